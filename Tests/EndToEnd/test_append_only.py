@@ -13,11 +13,12 @@ import redis
 
 from support import settings
 from support.append_log import (
-    accepts_connections, client, contents, kill, last_increment, start_in, start_redis_in, wait_for, wait_for_rewrite,
+    accepts_connections, client, contents, kill, last_increment, start_in, start_redis_in, wait_for_rewrite,
     write_everything, write_snapshot)
 from support.ledger import Ledger
 from support.resp import encode
 from support.server import Server
+from support.waiting import wait_for
 
 ROUNDS = 50
 
@@ -229,7 +230,7 @@ def test_both_ways_of_committing(method, folder):
     assert connection.info("everything")["log_commit_method"] == method
     for index in range(50):
         connection.set(f"k{index}", index)
-    assert f"commits by {method}, as aof-commit-method says" in server.log.read_text()
+    server.wait_for_log(f"commits by {method}, as aof-commit-method says")
     kill(server)
     server = start_in(folder, cores=2)
     assert [client(server).get(f"k{index}") for index in range(50)] == [b"%d" % index for index in range(50)]
@@ -239,7 +240,8 @@ def test_both_ways_of_committing(method, folder):
 def test_the_way_of_committing_is_probed_where_the_log_lies(folder):
     server = start_in(folder, cores=1)
     assert client(server).info("everything")["log_commit_method"] in ("fdatasync", "o_dsync")
-    assert "commits by" in server.log.read_text() and "a write with O_DSYNC" in server.log.read_text()
+    server.wait_for_log("commits by")
+    server.wait_for_log("a write with O_DSYNC")
     assert not list((folder / "appendonlydir").glob("temp-*"))
     server.stop()
 
@@ -258,7 +260,7 @@ def test_a_log_of_what_was_flushed_is_rewritten(folder):
     wait_for(lambda: connection.info("persistence")["aof_current_size"] < 1 << 20, "old files stay")
     wait_for_rewrite(connection)
     assert connection.info("persistence")["aof_rewrites"] == rewrites + 1
-    assert re.search(r"Starting automatic rewriting of AOF of \d+ bytes, more than 4 times the data's \d+", server.log.read_text())
+    server.wait_for_log(re.compile(r"Starting automatic rewriting of AOF of \d+ bytes, more than 4 times the data's \d+"))
     server.stop()
 
 
@@ -267,7 +269,7 @@ def test_a_log_that_has_grown_is_rewritten_and_says_so(folder):
     for _ in range(30):
         client(server).mset({f"k{number}": "v" * 100_000 for number in range(10)})
     wait_for(lambda: client(server).info("persistence")["aof_rewrites"], "no rewrite")
-    found = re.search(r"Starting automatic rewriting of AOF on (\d+)% growth, from \d+ to (\d+) bytes", server.log.read_text())
+    found = server.wait_for_log(re.compile(r"Starting automatic rewriting of AOF on (\d+)% growth, from \d+ to (\d+) bytes"))
     assert int(found[1]) >= 100 and int(found[2]) > 1 << 20
     server.stop()
 
@@ -343,7 +345,7 @@ def test_loading_shows_how_far_it_is(folder):
         assert int(info["loading_eta_seconds"]) >= 0
     done = [int(info["loading_loaded_bytes"]) for info in seen]
     assert done == sorted(done) and done[-1] > done[0]
-    assert "Loading the append-only file: " in server.log.read_text() and "s to go" in server.log.read_text()
+    server.wait_for_log(re.compile("Loading the append-only file: .*s to go"))
     server.stop()
 
 

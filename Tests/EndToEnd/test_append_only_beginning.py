@@ -10,8 +10,9 @@ import pytest
 import redis
 
 from support.append_log import (
-    accepts_connections, client, kill, start_in, wait_for, wait_for_rewrite, write_snapshot)
+    accepts_connections, client, kill, start_in, wait_for_rewrite, write_snapshot)
 from support.resp import encode
+from support.waiting import wait_for
 
 MANY = 3000
 
@@ -34,7 +35,7 @@ def test_a_start_that_is_refused_begins_no_log(folder):
     make_snapshot(folder, database=5)
     refused = start_in(folder, cores=1, wait=False, databases=4)
     assert refused.process.wait(20) == 1
-    assert "Nothing has been changed" in refused.log_end(1000)
+    assert "Nothing has been changed" in refused.whole_log()
     server = start_in(folder, cores=1, appendonly="no")
     view = redis.Redis(port=server.port, db=5)
     view.set("k0", "new")

@@ -77,8 +77,8 @@ def test_what_a_torn_tail_has_lost_is_counted_without_the_room_behind_it(folder,
     repaired = run_check(path, "--fix").stdout
     path.write_bytes(torn + room[len(torn):])
     server = start_in(folder, cores=1)
-    text = server.log.read_text()
     server.stop()
+    text = server.whole_log()
     if lost or filler[0] == 0:
         cut = f"offset {len(whole)} ({lost} bytes lost)"
         assert cut in text and cut in repaired
@@ -319,8 +319,7 @@ def test_left_overs_go_and_what_cannot_go_is_named(folder):
         (inside / name).mkdir()
     server = start_in(folder, cores=1)
     assert client(server).dbsize() == 6
-    text = server.log.read_text()
     for name in stuck:
-        assert f"{name} could not be removed: Is a directory" in text
+        server.wait_for_log(f"{name} could not be removed: Is a directory")
     assert sorted(name for name in os.listdir(inside) if "temp" in name or "77" in name or "88" in name) == sorted(stuck)
     server.stop()

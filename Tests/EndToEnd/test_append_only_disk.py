@@ -10,9 +10,10 @@ import pytest
 import redis
 
 from support import faulty_disk
-from support.append_log import accepts, client, kill, last_increment, start_in, wait_for, wait_for_rewrite
+from support.append_log import accepts, client, kill, last_increment, start_in, wait_for_rewrite
 from support.resp import Connection, encode
 from support.slots import keys_on_each_core
+from support.waiting import wait_for
 
 
 @pytest.fixture
@@ -174,13 +175,15 @@ def test_a_node_starts_on_a_full_disk(mount):
     _fill(filler)
     server = start_in(mount)
     assert client(server).get("a") == b"1"
-    failures = 0
-    while failures < 2:  # also after it has tried in vain to begin a log
+
+    def check_refusal():
         with pytest.raises(redis.ResponseError, match="MISCONF Errors writing to the AOF file"):
             client(server).set("b", 1)
         assert client(server).info("persistence")["aof_last_write_status"] == "err"
-        failures = server.log_end(1000).count("Background AOF rewrite failed") + 1
-        time.sleep(0.1)  # between two tries
+
+    check_refusal()
+    server.wait_for_log("Background AOF rewrite failed")  # it has tried in vain to begin a log
+    check_refusal()
     filler.unlink()
     wait_for(lambda: accepts(lambda: client(server).set("b", 2)), "writes do not come back")
     kill(server)
@@ -248,7 +251,7 @@ def test_a_failed_sync_under_always_ends_the_node_with_the_reason(disk, method, 
         redis.Redis(port=server.port, socket_timeout=10).set("bad", "1")
     assert server.process.wait(20) == 1
     server.process = None
-    assert step in server.log.read_text() and "nothing more is acknowledged" in server.log.read_text()
+    assert step in server.whole_log() and "nothing more is acknowledged" in server.whole_log()
     disk.heal()
     server = start_in(disk.path, cores=2)
     assert client(server).get("good") == b"1"
@@ -449,7 +452,7 @@ def test_a_broken_log_that_is_found_late_ends_the_node_with_the_reason(disk):
     disk.heal()
     assert server.process.wait(20) == 1
     server.process = None
-    assert "not started" in server.log.read_text() and "coronet check aof" in server.log.read_text()
+    assert "not started" in server.whole_log() and "coronet check aof" in server.whole_log()
 
 
 def test_a_log_on_the_disk_leaves_the_page_cache(folder):

@@ -7,9 +7,10 @@ import pytest
 import redis
 
 from support import settings
-from support.append_log import client, contents, kill, start_in, start_redis_in, wait_for, wait_for_rewrite
+from support.append_log import client, contents, kill, start_in, start_redis_in, wait_for_rewrite
 from support.resp import encode
 from support.slots import keys_on_each_core
+from support.waiting import wait_for
 
 
 @pytest.mark.parametrize("cores", [1, 2])
@@ -135,7 +136,7 @@ def test_a_folder_belongs_to_one_node(folder):
     client(first).set("k", 1)
     second = start_in(folder, cores=1, wait=False)
     assert second.process.wait(20) == 1
-    assert "appendonlydir: stop it, or give this node" in second.log_end()
+    assert "appendonlydir: stop it, or give this node" in second.whole_log()
     manifest = next((folder / "appendonlydir").glob("*.manifest"))
     newest = max((folder / "appendonlydir").glob("*.incr.aof"))
     with open(newest, "r+b") as file:  # what a repair would cut
@@ -156,7 +157,7 @@ def test_no_second_node_begins_a_log_in_a_folder(folder):
     second = start_in(folder, cores=1, appendonly="no")
     with pytest.raises(redis.ResponseError):
         client(second).config_set("appendonly", "yes")
-    assert "appendonlydir: stop it, or give this node" in second.log.read_text()
+    second.wait_for_log("appendonlydir: stop it, or give this node")
     client(first).set("k", 1)
     first.stop()
     second.stop()

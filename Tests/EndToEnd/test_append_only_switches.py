@@ -6,8 +6,9 @@ import threading
 import pytest
 import redis
 
-from support.append_log import client, kill, start_in, wait_for
+from support.append_log import client, kill, start_in
 from support.slots import keys_on_each_core
+from support.waiting import wait_for
 
 
 @pytest.mark.parametrize("cores", [1, 2])
@@ -17,7 +18,7 @@ def test_a_rewrite_may_begin_the_log_that_is_to_be(cores, folder):
         server = start_in(folder, cores=cores, appendonly="no", save="")
         pipeline = client(server).pipeline(transaction=False)
         pipeline.execute_command("BGREWRITEAOF").config_set("appendonly", "yes").execute()
-        _wait_for_log(client(server))
+        _wait_until_it_logs(client(server))
         server.stop()
 
 
@@ -31,7 +32,7 @@ def test_two_who_disagree_leave_all_cores_with_a_log(folder):
         for switch in switches:
             switch.join()
         connection.config_set("appendonly", "yes")
-        _wait_for_log(connection)
+        _wait_until_it_logs(connection)
         # Not its first base is to have them.
         keys = keys_on_each_core(2, 3, f"key{random.random()}")
         connection.mset(dict.fromkeys(keys, "v"))
@@ -80,7 +81,7 @@ def test_a_base_that_no_manifest_names_is_removed(folder):
     obstacle = log / "temp-appendonly.aof.manifest"
     obstacle.mkdir()
     wait_for(lambda: connection.info("persistence")["aof_last_bgrewrite_status"] == "err")
-    assert "the manifest cannot be replaced" in server.log.read_text()
+    server.wait_for_log("the manifest cannot be replaced")
     wait_for(lambda: not list(log.glob("*base*")), "the base is still there")
     obstacle.rmdir()
     kill(server)
@@ -89,7 +90,7 @@ def test_a_base_that_no_manifest_names_is_removed(folder):
     server.stop()
 
 
-def _wait_for_log(connection):
+def _wait_until_it_logs(connection):
     def has_begun():
         found = connection.info("persistence")
         return found["aof_enabled"] and not found["aof_rewrite_in_progress"] and not found["aof_rewrite_scheduled"]

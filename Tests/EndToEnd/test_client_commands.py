@@ -8,8 +8,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import redis
 
-from support.append_log import wait_for
 from support.resp import ConnectionClosed, ErrorReply, encode
+from support.waiting import wait_for
 
 # redis-server 7.0.15's fields; ours may add the ones of later versions behind them.
 FIELDS = ("id addr laddr fd name age idle flags db sub psub ssub multi qbuf qbuf-free argv-mem multi-mem rbs rbp obl oll "

@@ -3,8 +3,8 @@
 import random
 import time
 
-from support.append_log import wait_for
 from support.resp import encode
+from support.waiting import wait_for
 
 
 def _store(connection, numbers, size: int):
@@ -78,15 +78,15 @@ def test_it_can_be_switched_off(start):
     with server.connect(timeout=30) as connection:
         _fragmented(server, connection, 600_000)  # some three seconds of work at a hundredth of the time
         assert connection.command("CONFIG", "SET", "activedefrag", "yes") == b"+OK\r\n"
-        wait_for(lambda: "Compacting memory: " in server.log_end(), "the log does not say what takes so long", seconds=10)
+        server.wait_for_log("Compacting memory: ")
         assert connection.command("CONFIG", "SET", "activedefrag", "no") == b"+OK\r\n"
-        assert "Memory compacted in " in server.log_end()
         time.sleep(0.3)
         first = server.info("everything")
         time.sleep(0.5)
         second = server.info("everything")
         assert first["active_defrag_running"] == second["active_defrag_running"] == "0"
         assert first["active_defrag_key_hits"] == second["active_defrag_key_hits"]
+    server.wait_for_log("Memory compacted in ")
 
 
 def test_an_idle_node_gives_back_what_was_freed(start, cores):

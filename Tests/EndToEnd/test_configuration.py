@@ -10,7 +10,6 @@ import time
 import pytest
 
 from support import settings
-from support.append_log import wait_for
 from support.resp import Connection
 from support.server import Server, free_port
 
@@ -264,9 +263,9 @@ def test_help_and_version():
 def test_json_log(start):
     _ours_only()
     server = start([("log-format", "json")])
-    wait_for(lambda: server.log.read_text().strip(), "a line of the log")  # a thread of its own writes it
-    lines = [line for line in server.log.read_text().splitlines() if line.strip()]
-    assert all(line.startswith("{") for line in lines), lines[:3]
+    server.stop()
+    lines = server.whole_log().splitlines()
+    assert lines and all(line.startswith("{") for line in lines), lines[:3]
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
@@ -341,8 +340,10 @@ def test_log_levels(start):
     servers = {level: start({"loglevel": level}, cores=1) for level in ("notice", "verbose", "debug")}
     for server in servers.values():
         server.connect().close()
-    wait_for(lambda: " bytes in use" in servers["debug"].log_end(), "nothing of what is in use")
+    servers["debug"].wait_for_log(" bytes in use")
     time.sleep(1)  # the rounds of the three, one a second, do not begin together: by now each would have said it
+    for server in servers.values():
+        server.stop()
     lines = ["client closed", " bytes in use"]
-    said = {level: [line in server.log_end() for line in lines] for level, server in servers.items()}
+    said = {level: [line in server.whole_log() for line in lines] for level, server in servers.items()}
     assert said == {"notice": [False, False], "verbose": [True, False], "debug": [True, True]}

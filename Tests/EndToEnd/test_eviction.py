@@ -8,10 +8,10 @@ import time
 
 import pytest
 
-from support.append_log import wait_for
 from support.resp import Connection, encode
 from support.server import free_port
 from support.slots import keys_on_each_core
+from support.waiting import wait_for
 
 MIB = 1 << 20
 OOM = b"-OOM command not allowed when used memory > 'maxmemory'.\r\n"

@@ -4,8 +4,8 @@ import time
 
 import pytest
 
-from support.append_log import wait_for
 from support.resp import encode
+from support.waiting import wait_for
 
 KEYS = 1_000_000
 SPREAD_SECONDS = 4  # the keys' times are spread over this long

@@ -107,7 +107,7 @@ def test_records_that_no_longer_fit_a_repaired_base_are_passed_over(folder, core
     server = start_in(folder, cores)
     assert client(server).mget("kez", "other", "more", "new") == [b"v", b"w", b"x", None]
     server.stop()
-    text = server.log.read_text()
+    text = server.whole_log()
     assert text.count("passed over: ") == 1 and "'RENAME' answers: ERR no such key" in text
     assert "records that could not be executed: 1" in text
 

@@ -6,8 +6,9 @@ import subprocess
 import pytest
 import redis
 
-from support.append_log import accepts, client, kill, last_increment, run_check, start_in, wait_for, wait_for_rewrite
+from support.append_log import accepts, client, kill, last_increment, run_check, start_in, wait_for_rewrite
 from support.server import Server
+from support.waiting import wait_for
 
 
 def limit(server, size):

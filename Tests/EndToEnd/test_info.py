@@ -5,9 +5,9 @@ import re
 import pytest
 
 from support import settings
-from support.append_log import wait_for
 from support.resp import encode
 from support.slots import keys_on_each_core
+from support.waiting import wait_for
 
 SECTIONS = ["server", "clients", "memory", "persistence", "stats", "replication", "cpu", "modules", "errorstats", "cluster", "keyspace"]
 # redis-cli finds fields with strstr, first match wins: none of ours may contain these anywhere but in their own place.

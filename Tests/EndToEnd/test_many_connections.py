@@ -6,9 +6,9 @@ from contextlib import contextmanager
 
 import pytest
 
-from support.append_log import wait_for
 from support.resp import Connection
 from support.server import raise_file_limit
+from support.waiting import wait_for
 
 IDLE = 10_000
 IDLE_BYTES_MOST = 2048

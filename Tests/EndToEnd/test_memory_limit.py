@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from support.commands import ALL
-from support.append_log import wait_for
 from support.resp import encode, shown
+from support.waiting import wait_for
 
 MIB = 1 << 20
 OOM = b"-OOM command not allowed when used memory > 'maxmemory'.\r\n"
@@ -39,7 +39,8 @@ def test_a_limit_below_what_is_used_is_said(start):
         connection.command("SET", "k", "x" * 2_000_000)
         connection.command("CONFIG", "SET", "maxmemory", "1mb")
         connection.command("CONFIG", "SET", "maxmemory", "100mb")
-    lines = [line for line in server.log.read_text().splitlines() if "maxmemory is" in line]
+    server.stop()
+    lines = [line for line in server.whole_log().splitlines() if "maxmemory is" in line]
     assert len(lines) == 1 and "1048576" in lines[0]
 
 

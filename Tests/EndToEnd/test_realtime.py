@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from support import settings
-from support.append_log import wait_for
+from support.waiting import wait_for
 
 pytestmark = pytest.mark.skipif(settings.is_redis(settings.CORONET), reason="Redis has no such cores")
 SHARED, FIRST = os.SCHED_OTHER, os.SCHED_FIFO

@@ -7,7 +7,6 @@ import time
 
 import pytest
 
-from support.append_log import wait_for
 from support.resp import encode
 from support.server import Server
 
@@ -83,7 +82,7 @@ def test_a_manager_that_reads_nothing_keeps_nobody_waiting(manager, cores):
     environment = {"NOTIFY_SOCKET": manager.address, "WATCHDOG_USEC": "2000"}
     server = Server(cores=cores, environment=environment).start()
     try:
-        wait_for(lambda: "cannot be told" in server.log_end(), "the manager's queue is not full yet")
+        server.wait_for_log("cannot be told")  # the manager's queue is full
         server.process.send_signal(signal.SIGTERM)
         assert server.process.wait(WAIT_SECONDS) == 0
     finally:

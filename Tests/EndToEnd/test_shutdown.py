@@ -7,10 +7,10 @@ import time
 import pytest
 
 from support import settings
-from support.append_log import wait_for
 from support.hostile import Flood
 from support.resp import Connection, ConnectionClosed, Incomplete, encode, parse, reply_end
 from support.server import free_port
+from support.waiting import wait_for
 
 END_SECONDS = 10
 
@@ -123,7 +123,7 @@ def test_clients_come_in_again_if_the_last_snapshot_fails(start, cores, folder, 
         (folder / "dump.rdb").mkdir()
         if ask == "signal":
             server.process.send_signal(signal.SIGTERM)
-            wait_for(lambda: "can't exit" in server.log_end(), "the stop has not failed")
+            server.wait_for_log("can't exit")
         else:
             connection.ask("SHUTDOWN")
         with server.connect() as late:

@@ -37,7 +37,7 @@ def test_a_reload_that_fails_ends_the_node_and_leaves_the_file(cores):
         assert "Error trying to load the RDB dump" in refused(server, "DEBUG", "RELOAD", "NOSAVE")
         assert server.process.wait(20) == 1
         assert file.read_bytes() == damaged
-        assert f"coronet check rdb {file} --fix" in server.log.read_text()
+        assert f"coronet check rdb {file} --fix" in server.whole_log()
     finally:
         server.kill()
 
@@ -95,7 +95,7 @@ def test_a_file_with_more_databases_than_configured_names_the_directive():
         assert refused.process.wait(20) == 1
     finally:
         refused.kill()
-    text = refused.log.read_text()
+    text = refused.whole_log()
     assert "keys in database 32, beyond the configured ones: raise 'databases'" in text and "away" not in text
 
 
@@ -149,7 +149,7 @@ def test_a_damaged_file_is_refused_and_can_be_repaired(cores, damage):
     refused = Server(cores=cores, directives={"dir": file.parent}).start(wait=False)
     assert refused.process.wait(20) == 1
     refused.process = None
-    assert "dump.rdb cannot be loaded: at offset" in refused.log.read_text()
+    assert "dump.rdb cannot be loaded: at offset" in refused.whole_log()
     assert file.read_bytes() == damaged
     check = [settings.CORONET, "check", "rdb", str(file)]
     found = subprocess.run(check, capture_output=True, text=True)

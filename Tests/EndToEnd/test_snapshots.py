@@ -10,10 +10,10 @@ import time
 import pytest
 
 from support import settings
-from support.append_log import wait_for
 from support.resp import encode
 from support.server import Server
 from support.snapshots import CORES, call, check_rdb, contents, fill, info, refused, wait_for_save
+from support.waiting import wait_for
 
 # From how much data on a file is written past the page cache: all of these, or none.
 DIRECT = pytest.mark.parametrize("direct", ["0", "1gb"])
@@ -83,7 +83,7 @@ def test_fields_of_info(cores):
         assert (fields["current_save_keys_processed"], fields["current_save_keys_total"]) == ("0", "0")
         # The shards' chunks came from registered memory, and the log says what was written.
         assert int(node.info("everything")["ring_fixed_writes"]) >= 1
-        assert "dump.rdb: 100 keys, 0." in node.log.read_text()
+        node.wait_for_log("dump.rdb: 100 keys, 0.")
         call(node, "SET", "one", "more")
         assert info(node)["rdb_changes_since_last_save"] == "1"
         call(node, "CONFIG", "RESETSTAT")
@@ -256,7 +256,7 @@ def test_a_start_removes_what_killed_processes_have_left(folder):
     fresh.write_bytes(b"REDIS0010")
     with Server(directives={"dir": folder}) as node:
         assert sorted(folder.glob("temp-*")) == sorted([fresh, *others])
-        assert f"removed {orphan}, 9 bytes" in node.log.read_text()
+        node.wait_for_log(f"removed {orphan}, 9 bytes")
 
 
 def test_what_a_process_has_left_that_was_killed_just_now_goes_later(folder):
@@ -265,7 +265,7 @@ def test_what_a_process_has_left_that_was_killed_just_now_goes_later(folder):
     os.utime(remains, (0, time.time() - 55))
     with Server(directives={"dir": folder}) as node:
         wait_for(lambda: not remains.exists(), "it stays")
-        assert f"removed {remains}, 9 bytes" in node.log.read_text()
+        node.wait_for_log(f"removed {remains}, 9 bytes")
 
 
 @CORES

@@ -8,9 +8,9 @@ import threading
 import pytest
 import redis
 
-from support.append_log import wait_for
 from support.resp import encode
 from support.slots import keys_on_each_core
+from support.waiting import wait_for
 
 KEYS = keys_on_each_core(2, 4)
 

@@ -8,9 +8,9 @@ import time
 
 import redis
 
-from support.append_log import wait_for
 from support.resp import Connection, encode
 from support.server import free_port
+from support.waiting import wait_for
 
 
 def test_what_was_given_up_during_a_pause_is_not_done(start):

@@ -10,6 +10,7 @@ import redis
 
 from . import settings
 from .server import Server
+from .waiting import wait_for
 
 
 def client(server) -> redis.Redis:
@@ -107,20 +108,6 @@ def write_everything(connection, prefix=""):
     run("INCR", name("short"))
 
 
-def wait_for(condition, what: str = "it did not happen in time", seconds=20, every=0.05):
-    """Polls until `condition()` holds; gives what it gave."""
-    deadline = time.monotonic() + seconds
-    while True:
-        # Once more after the end: the machine may have stood still until then.
-        is_last = time.monotonic() >= deadline
-        found = condition()
-        if found:
-            return found
-        if is_last:
-            raise AssertionError(what)
-        time.sleep(every)
-
-
 def accepts_connections(server) -> bool:
     try:
         server.connect().close()
@@ -160,8 +147,8 @@ def refuses_to_start(folder, **directives) -> str:
     given = {"appendonly": "yes", **{name.replace("_", "-"): value for name, value in directives.items()}}
     server = Server(cores=1, directives={**given, "dir": folder})
     server.start(wait=False)
-    assert server.process.wait(20) == 1, server.log.read_text()
-    return server.log.read_text()
+    assert server.process.wait(20) == 1, server.log_end()
+    return server.whole_log()
 
 
 def last_increment(folder) -> Path:

@@ -6,6 +6,7 @@ The same class runs Coronet and redis-server, so that every test can take either
 import atexit
 import os
 import random
+import re
 import resource
 import shutil
 import signal
@@ -17,6 +18,7 @@ from pathlib import Path
 
 from . import settings
 from .resp import Connection, ConnectionClosed
+from .waiting import wait_for
 
 START_SECONDS = 10
 STOP_SECONDS = 20
@@ -213,7 +215,21 @@ class Server:
         if not self.is_alive():
             raise ServerFailed(f"the server ended with {self.process.poll()}\n{self.log_end()}")
 
+    def wait_for_log(self, wanted: str | re.Pattern) -> re.Match:
+        """Where the log says that. A thread of its own writes it: a line may come later than the reply that it belongs to."""
+        pattern = re.compile(re.escape(wanted)) if isinstance(wanted, str) else wanted
+        try:
+            return wait_for(lambda: pattern.search(self.log.read_text(errors="replace")))
+        except AssertionError:
+            raise AssertionError(f"the log does not say {wanted!r}\n{self.log_end()}") from None
+
+    def whole_log(self) -> str:
+        """Of a server that has ended: only that shows what is not said, or how often."""
+        assert not self.is_alive(), "lines may be on their way: stop the server, or use wait_for_log"
+        return self.log.read_text(errors="replace")
+
     def log_end(self, lines: int = 40) -> str:
+        """As far as it has been written: for the report of a failure, not for an assertion."""
         try:
             return "\n".join(self.log.read_text(errors="replace").splitlines()[-lines:])
         except OSError:

@@ -6,8 +6,8 @@ import time
 
 import pytest
 
-from .append_log import wait_for
 from .resp import ErrorReply
+from .waiting import wait_for
 
 CORES = pytest.mark.parametrize("cores", [1, 2])
 
