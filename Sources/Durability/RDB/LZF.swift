@@ -28,6 +28,15 @@ public enum LZF {
         return written > 0 ? written : nil
     }
 
+    /// Has the kernel provide the pages of the library's hash table, 256 KiB of this thread's stack. Else the first string takes
+    /// a millisecond, in page faults.
+    public static func warmUp() {
+        // Without repetitions, so that they fall all over the table.
+        let noise = (0..<4096 as Range<UInt32>).map { UInt8(($0 &* $0 &* 0x9E37_79B1) >> 24) }
+        var packed = ByteBuffer()
+        _ = compress(noise.span.raw, into: &packed)
+    }
+
     /// Appends what `bytes` was made from. False where it is no compressed string of `length` bytes; then nothing has
     /// been appended, and no byte outside of either was touched.
     public static func decompress(_ bytes: RawSpan, length: Int, into buffer: inout ByteBuffer) -> Bool {

@@ -18,7 +18,7 @@ public final class SnapshotEncoder: SnapshotSink {
     private var ready: [SnapshotChunk] = []
     private var spare: [SnapshotChunk] = []
     private var spareFixed: [SnapshotChunk]
-    /// The chunks whose memory stays where it is until the encoder goes.
+    /// The chunks whose memory stays where it is until the encoder goes. The first of them is filled first.
     public let fixedChunks: [SnapshotChunk]
     /// Bytes in chunks that are closed and have not been returned as written.
     private var closedBytes = 0
@@ -38,16 +38,19 @@ public final class SnapshotEncoder: SnapshotSink {
     /// Chunks that are not fixed which are kept for later: new memory costs the kernel more than a chunk's bytes cost us.
     private static let spareMax = 64
 
+    /// The fixed chunks of an encoder to come. They cost the kernel half a millisecond.
+    public static func makeFixedChunks() -> [SnapshotChunk] {
+        (0..<fixedCount).map { _ in SnapshotChunk(room: fixedRoom, isFixed: true) }
+    }
+
     /// An encoder without entries.
-    /// - Parameter chunks: the fixed chunks of another one that is done; empty to make them. New ones cost the kernel half a millisecond.
+    /// - Parameter chunks: fixed chunks, new or of another one that is done; empty to make them.
     public init(_ options: SnapshotOptions, reusing chunks: [SnapshotChunk] = []) {
         self.options = options
-        fixedChunks =
-            chunks.isEmpty
-            ? (0..<Self.fixedCount).map { _ in SnapshotChunk(room: Self.fixedRoom, isFixed: true) } : chunks
+        fixedChunks = chunks.isEmpty ? Self.makeFixedChunks() : chunks
         // Of a snapshot that has failed something may be left.
         for chunk in fixedChunks { chunk.content.removeAll() }
-        spareFixed = fixedChunks
+        spareFixed = fixedChunks.reversed()
     }
 
     /// Takes one entry of the walk.

@@ -55,7 +55,9 @@ extension Core where Ring: ~Copyable {
 }
 
 extension CoreState {
-    fileprivate mutating func choosePriority(usedNanos: UInt64) {
+    /// Runs before all else on its CPU, or ceases to, as `core-realtime` says.
+    /// - Parameter usedNanos: the processor time of this thread so far.
+    mutating func choosePriority(usedNanos: UInt64) {
         if tuning.realtime == .no { return }
         let isSaving = snapshots.savingSpan.contains(
             instant, isUnderWay: node.persistence.isUnderWay.load(ordering: .relaxed))

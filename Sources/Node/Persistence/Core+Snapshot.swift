@@ -13,6 +13,7 @@ extension Core where Ring: ~Copyable {
 
     private mutating func perform(_ step: SnapshotStep) {
         switch step {
+        case .choosePriority: state.choosePriority(usedNanos: ring.processorNanos())
         case .open(let path, let mode, let isDirect):
             state.snapshots.fileOpening = ring.openFile(path, mode, isDirect: isDirect)
         case .write(let chunk, let tag):

@@ -6,7 +6,7 @@ import Reactor
 struct SnapshotsOfCore {
     /// The part in the job under way.
     var share: SnapshotShare?
-    /// What the last snapshot was written from, some 6 MB: the next begins sooner with it. `MEMORY PURGE` gives it back.
+    /// What snapshots are written from, up to 6 MB, kept from one to the next. `MEMORY PURGE` gives it back.
     var chunks: [SnapshotChunk] = []
     /// When the kernel works for files of data.
     var savingSpan = SavingSpan()
@@ -34,12 +34,26 @@ struct SnapshotsOfCore {
     var reloading: MultiCall?
     /// The jobs; used on the first core only.
     var director = SnapshotDirector()
+
+    /// On the core's thread, before it has clients: what the first snapshot would else keep them waiting for. The chunks take no memory
+    /// until they are used.
+    mutating func warmUp() {
+        chunks = SnapshotEncoder.makeFixedChunks()
+        LZF.warmUp()
+    }
 }
 
 extension CoreState {
     // MARK: Begin
 
-    /// In the ordered step: this is the instant that the snapshot shows.
+    /// A job has begun, and its instant is still to come: what takes time is done now, on all cores side by side.
+    mutating func prepareShare() {
+        snapshots.steps.append(.choosePriority)
+        if snapshots.chunks.isEmpty { snapshots.chunks = SnapshotEncoder.makeFixedChunks() }
+    }
+
+    /// In the ordered step: this is the instant that the snapshot shows. All clients wait until the last core has been here, so the rest is
+    /// done before (`prepareShare`) or afterwards (`startWalking`).
     mutating func beginShare(of job: SnapshotJob) {
         let encoder = SnapshotEncoder(job.options, reusing: snapshots.chunks)
         snapshots.chunks = []
@@ -54,8 +68,14 @@ extension CoreState {
         job.changes.add(shard.changes, ordering: .relaxed)
         snapshots.share = SnapshotShare(job: job, encoder: encoder)
         snapshots.isWalking = true
-        snapshots.steps.append(.registerBuffers(encoder))
         if let rewrite = job.rewrite { joinRewrite(rewrite, of: job) }
+    }
+
+    /// The shards are free again, and the header has its place.
+    mutating func startWalking(for job: SnapshotJob) {
+        // A job that has failed may be over here.
+        guard snapshots.share?.job === job else { return }
+        snapshots.share?.mayWalk = true
         // The first core has it open already.
         if id != Self.director { openSnapshotFile(of: job, .write) }
     }
@@ -81,7 +101,7 @@ extension CoreState {
     }
 
     private mutating func walk(_ share: inout SnapshotShare) {
-        guard !share.isWalkDone else { return }
+        guard share.mayWalk, !share.isWalkDone else { return }
         if instant < share.restsUntil { return }
         // Whoever asks something now waits for the slice, and through a hop for those of two cores.
         let isAsked =
@@ -118,15 +138,18 @@ extension CoreState {
 
     /// Chunks that are full go to the kernel, a few at a time.
     private mutating func write(_ share: inout SnapshotShare) {
-        guard snapshots.file != nil, share.job.offset.load(ordering: .acquiring) > 0,
-            !share.job.isFailed.load(ordering: .relaxed)
-        else { return }
+        guard share.mayWalk, snapshots.file != nil, !share.job.isFailed.load(ordering: .relaxed) else {
+            return
+        }
         while let tag = share.freeTag, let chunk = share.encoder.takeChunk() {
             let length = chunk.content.bytes.count
             chunk.offset = share.job.offset.add(length, ordering: .relaxed).oldValue
             share.job.add(
                 SummedPiece(offset: chunk.offset, length: length, sum: chunk.content.sum.value))
             share.writing[tag] = chunk
+            // Only now that a chunk has its pages: the kernel takes a millisecond or two to find them all at once.
+            if !share.hasRegistered { snapshots.steps.append(.registerBuffers(share.encoder)) }
+            share.hasRegistered = true
             snapshots.steps.append(.write(chunk, tag: UInt16(tag)))
         }
         syncOnTheWay(&share)
@@ -198,9 +221,7 @@ extension CoreState {
             !share.isAllocating, !snapshots.isOpening
         else { return }
         let isFailed = share.job.isFailed.load(ordering: .acquiring)
-        // A shard without keys has nothing to write, and yet the file's end goes behind its header.
-        let hasHeader = share.job.offset.load(ordering: .acquiring) > 0
-        guard isFailed || hasHeader && share.encoder.pendingBytes == 0 else { return }
+        guard isFailed || share.encoder.pendingBytes == 0 else { return }
         share.hasEnded = true
         if share.isCongested { setCongested(false, &share) }
         snapshots.isWalking = false
@@ -220,11 +241,8 @@ extension CoreState {
         if !snapshots.steps.isEmpty { return true }
         guard let share = snapshots.share, !share.hasEnded else { return false }
         if share.job.isFailed.load(ordering: .relaxed) { return true }
-        if snapshots.file != nil, share.freeTag != nil, share.encoder.hasChunk,
-            share.job.offset.load(ordering: .relaxed) > 0
-        {
-            return true
-        }
+        guard share.mayWalk else { return false }
+        if snapshots.file != nil, share.freeTag != nil, share.encoder.hasChunk { return true }
         if !share.isWalkDone, share.encoder.pendingBytes < SnapshotEncoder.walkLimit {
             return instant >= share.restsUntil
         }

@@ -155,6 +155,7 @@ extension CoreState {
         node.persistence.keysDone.store(0, ordering: .relaxed)
         node.persistence.keysTotal.store(0, ordering: .relaxed)
         node.persistence.temporaryPath.withLock { $0 = job.temporaryPath }
+        tellAllCores { $0.prepareShare() }
         return job
     }
 
@@ -209,8 +210,7 @@ extension CoreState {
         job.add(SummedPiece(offset: 0, length: chunk.content.bytes.count, sum: chunk.content.sum.value))
         snapshots.steps.append(.write(chunk, tag: 0))
         job.offset.store(chunk.content.bytes.count, ordering: .releasing)
-        // Wakes them: now that there is an offset they may write.
-        tellAllCores { _ in }
+        tellAllCores { $0.startWalking(for: job) }
     }
 
     // MARK: End

@@ -8,9 +8,9 @@ import Synchronization
 /// file, at places taken from one counter.
 ///
 ///     first core          every core
-///     open the file
+///     open the file           run first on the CPU
 ///     ── one ordered step ──▶ begin the shard's snapshot: this is the instant
-///     write the header        walk, encode, write chunks; writes hand out what they change first
+///     write the header ─────▶ walk, encode, write chunks; writes hand out what they change first
 ///          ◀── ended ──────── nothing left, all written
 ///     write the end, sync, rename, sync the folder
 final class SnapshotJob: Sendable {
@@ -47,7 +47,8 @@ final class SnapshotJob: Sendable {
 
     private struct Shared {
         var pieces = SummedPieces()
-        var databases: [Int: (keys: Int, expiring: Int)] = [:]
+        /// With room from the beginning: it is filled while all clients wait.
+        var databases = [Int: (keys: Int, expiring: Int)](minimumCapacity: 16)
         var failure: Failure?
     }
 

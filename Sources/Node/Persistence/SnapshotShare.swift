@@ -7,6 +7,10 @@ struct SnapshotShare {
     let encoder: SnapshotEncoder
     /// Chunks that the kernel is writing, by tag.
     var writing: [SnapshotChunk?] = Array(repeating: nil, count: SnapshotShare.writesMax)
+    /// The ring has been told of the memory that chunks are written from.
+    var hasRegistered = false
+    /// The ordered step is over and the header has its place. Until then only writes hand something out, and no chunk is written.
+    var mayWalk = false
     var isWalkDone = false
     /// Nothing is left to do for this core, and the first core knows.
     var hasEnded = false
@@ -66,6 +70,8 @@ struct SnapshotShare {
 
 /// What a snapshot wants from the ring: worked off by `Core` at the end of the turn.
 enum SnapshotStep {
+    /// Run before all else on this CPU from now on, where the core is to and may.
+    case choosePriority
     case open(path: String, FileMode, isDirect: Bool)
     case write(SnapshotChunk, tag: UInt16)
     case sync(tag: UInt16)

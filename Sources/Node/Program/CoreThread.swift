@@ -34,6 +34,7 @@ struct CoreThread: Sendable {
         }
         do {
             var core = try makeCore()
+            core.state.snapshots.warmUp()
             gate.report(id, .running(core.ring.wakeHandle, core.ring.features))
             guard gate.waitForAll(id) else { return }
             core.state.diagnostics.ringFeatures = core.ring.features

@@ -94,6 +94,26 @@ import Testing
         #expect(try keysInFile("dump.rdb", on: disk) == Self.keys)
     }
 
+    /// While the cores agree on the instant every client waits: nobody makes that longer.
+    @Test(arguments: 1...10 as ClosedRange<UInt64>)
+    func nobodyWalksWhileTheShardsAreHeld(seed: UInt64) throws {
+        let disk = try disk()
+        let harness = try NodeHarness(seed: seed, cores: 3, disk: disk)
+        let peer = harness.connect(core: 1)
+        for number in 0..<30 { #expect(harness.ask(peer, ["SET", "key:\(number)", "v"]) == "+OK\r\n") }
+        peer.send(RequestText.bytes(["BGSAVE"]))
+        var wereHeld = false
+        for _ in 0..<200 {
+            harness.step()
+            guard harness.sum({ $0.ordering.locks.isIdle ? 0 : 1 }) > 0 else { continue }
+            wereHeld = true
+            #expect(harness.node.persistence.keysDone.load(ordering: .relaxed) == 0)
+        }
+        #expect(wereHeld)
+        harness.wait(millis: 60_000)
+        #expect(try keysInFile("dump.rdb", on: disk) == 30)
+    }
+
     /// What is written before the answer is in the file, what is written after it is not.
     @Test(arguments: 1...10 as ClosedRange<UInt64>)
     func theAnswerToBgsaveComesWithItsInstant(seed: UInt64) throws {
