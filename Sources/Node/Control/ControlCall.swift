@@ -47,6 +47,8 @@ struct ControlRound {
     var command: (index: StatIndex, id: CommandID, request: RequestCopy)?
     /// Whether the client hears of it only when every write has been executed that a core had accepted before it answered.
     let settlesWrites: Bool
+    /// What all cores do behind those writes, as one step.
+    var step: @Sendable (inout CoreState) -> Void = { _ in }
     var stage = Stage.asking
     var finish: Finish
     /// Whether the answers lead to another question.
@@ -161,6 +163,23 @@ extension CoreState {
         }
     }
 
+    /// Has every core do something at one point of the order of all writes, behind those under way; then answers the client. A transaction
+    /// that says this has to hold all shards itself.
+    mutating func performAsOneStep(
+        slot: Int, _ step: @escaping @Sendable (inout CoreState) -> Void,
+        finish: @escaping @Sendable (inout CoreState, inout ReplyWriter) -> Void
+    ) -> Progress {
+        if coreCount == 1 || connections[slot].flags.contains(.executing) {
+            return askAllCores(slot: slot, step) { state, _, reply in finish(&state, &reply) }
+        }
+        let progress = askAllCores(slot: slot, settlesWrites: true) { _ in
+        } finish: { state, _, reply in
+            finish(&state, &reply)
+        }
+        control.rounds[control.begun]?.step = step
+        return progress
+    }
+
     /// Puts a question to every core.
     private mutating func ask(in round: UInt64, _ body: @escaping ControlRound.Body) {
         for index in 0..<coreCount {
@@ -206,9 +225,8 @@ extension CoreState {
 
     /// Every core has answered: now their mail, and then the calls of several shards, which take several messages.
     private mutating func settleWrites(before number: UInt64) {
-        guard control.rounds[number]?.stage == .asking else {
-            beginStepOnAllShards { _ in
-            } finish: { state in
+        if let round = control.rounds[number], round.stage == .sweeping {
+            beginStepOnAllShards(round.step) { state in
                 if let round = state.control.rounds.removeValue(forKey: number) { state.answer(round) }
             }
             return

@@ -92,6 +92,8 @@ final class Transaction: @unchecked Sendable {
         if profile.flags.contains(.write) { writes = true }
         if profile.flags.contains(.denyOOM) { needsMemory = true }
         if case .everyShard = profile.route { wantsAllKeys = true }
+        // It may end the log, which must not be in the middle of somebody's write.
+        if call.command == .config { wantsAllKeys = true }
         if let owner, owners.count == count { owners.append(owner) }
         commands.body.append(call, from: .connection(client, ticket: 0), version: version)
     }

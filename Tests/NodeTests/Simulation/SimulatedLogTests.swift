@@ -249,6 +249,29 @@ import Testing
         #expect(harness.node.exitCode.load(ordering: .relaxed) == 1)
     }
 
+    @Test(arguments: 1...50 as ClosedRange<UInt64>, [false, true])
+    func aLogThatIsSwitchedOffHoldsNoHalfOfAWrite(seed: UInt64, isInTransaction: Bool) throws {
+        let disk = SimulatedDisk()
+        var random = SimulatedRandom(seed: seed)
+        let harness = try node(seed, on: disk, .everySecond)
+        harness.node.configuration.withLock { $0.assume("appendonly", "yes") }
+        let (writer, other) = (harness.connect(core: random.below(2)), harness.connect(core: random.below(2)))
+        let names = ["a", "b", "c", "d"]
+        #expect(harness.ask(writer, ["MSET"] + names.flatMap { [$0, "0"] }) == "+OK\r\n")
+        for round in 1...30 { writer.send(RequestText.bytes(["MSET"] + names.flatMap { [$0, "\(round)"] })) }
+        for _ in 0..<random.below(30) { harness.step() }
+        let off = ["CONFIG", "SET", "appendonly", "no"]
+        let reply = isInTransaction ? harness.ask(other, ["MULTI"], off, ["EXEC"]) : harness.ask(other, off)
+        #expect(reply.hasSuffix("+OK\r\n"))
+        harness.wait(millis: 100)
+        #expect(harness.sum { $0.log.isOn ? 1 : 0 } == 0 && harness.leftOvers == [])
+
+        let again = try node(seed, on: disk, .everySecond)
+        let peer = again.connect(core: 0)
+        let values = Set(names.map { again.ask(peer, ["GET", $0]) })
+        #expect(values.count == 1 && values != ["$-1\r\n"])
+    }
+
     /// SWAPDB begins new files for the logs that there are; one that is ending, behind a slow disk, is none of them.
     @Test func aLogThatEndsIsNotRevivedBySwappedDatabases() throws {
         let disk = SimulatedDisk()

@@ -45,6 +45,7 @@ extension CoreState {
     private struct SettingsChange {
         let before: SettingsStore
         let beginsLog: Bool
+        let endsLog: Bool
         let notes: [String]
     }
 
@@ -86,6 +87,7 @@ extension CoreState {
             noteLogSwitch(from: old, to: new)
             return SettingsChange(
                 before: store, beginsLog: new.log.isOn && !old.log.isOn,
+                endsLog: old.log.isOn && !new.log.isOn,
                 notes: changed.notes().filter { !known.contains($0) })
         }
     }
@@ -114,6 +116,7 @@ extension CoreState {
     {
         let settings = node.settings
         node.sink.level = settings.logLevel
+        if change.endsLog { return applySettingsAsOneStep(slot, words, change) }
         return askAllCores(slot: slot) { state -> Bool in
             state.take(CoreTuning(state.node.settings))
             guard change.beginsLog else { return true }
@@ -131,6 +134,18 @@ extension CoreState {
             state.restore(words, from: change.before)
             reply.error(
                 ConfigCommand.SetError("appendonly", "Unable to turn on AOF. Check server logs.").text)
+        }
+    }
+
+    /// The logs of all cores end at one instant: a write over several of them is in all, or in none.
+    private mutating func applySettingsAsOneStep(
+        _ slot: Int, _ words: [String], _ change: SettingsChange
+    ) -> Progress {
+        performAsOneStep(slot: slot) {
+            $0.take(CoreTuning($0.node.settings))
+        } finish: { state, reply in
+            state.note(words, change)
+            reply.ok()
         }
     }
 
