@@ -10,7 +10,7 @@ import pytest
 import redis
 
 from support.append_log import (
-    accepts_connections, client, kill, start_in, wait_for_rewrite, write_snapshot)
+    accepts_connections, client, kill, refuses_to_start, start_in, wait_for_rewrite, write_snapshot)
 from support.resp import encode
 from support.waiting import wait_for
 
@@ -234,6 +234,30 @@ def test_a_log_that_has_lost_its_manifest_is_nobodys_to_replace(folder):
     server = start_in(folder, cores=1)
     assert client(server).get("only") == b"here"
     server.stop()
+
+
+def test_a_log_begins_beside_one_with_a_longer_name(folder):
+    """Whose files are not its own: neither a log without a manifest, nor remains to be removed."""
+    server = start_in(folder, cores=1)
+    client(server).set("whose", "the first")
+    server.stop()
+    unfinished = folder / "appendonlydir" / "temp-appendonly.aof.manifest"
+    unfinished.touch()
+    server = start_in(folder, cores=1, appendfilename="appendonly")
+    assert client(server).set("whose", "the second", nx=True)
+    server.stop()
+    assert unfinished.exists()
+    for name, value in [("appendonly.aof", b"the first"), ("appendonly", b"the second")]:
+        server = start_in(folder, cores=1, appendfilename=name)
+        assert client(server).get("whose") == value
+        server.stop()
+
+
+def test_no_log_begins_over_an_adopted_file_whose_manifest_is_lost(folder):
+    (folder / "appendonly.aof").write_bytes(encode("SET", "only", "here"))
+    start_in(folder, cores=1).stop()
+    (folder / "appendonlydir" / "appendonly.aof.manifest").unlink()
+    assert "holds appendonly.aof, but there is no appendonly.aof.manifest" in refuses_to_start(folder)
 
 
 def test_a_log_begins_with_the_snapshot_that_a_link_names(folder):

@@ -276,7 +276,7 @@ final class LogFolder: Sendable {
     /// Whether there is a log without its manifest. One that was beginning is none (`undoBeginning`).
     private func hasOrphans() throws(DiskError) -> Bool {
         let entries = try disk.list(path)
-        return entries.contains { names.isNumbered($0.name) && $0.size > 0 }
+        return entries.contains { names.holdsData($0.name) && $0.size > 0 }
             && !entries.contains { $0.name == names.temporaryManifest }
     }
 

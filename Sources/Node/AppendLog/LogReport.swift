@@ -100,7 +100,7 @@ public struct LogInspector {
             return report
         }
         guard entries.contains(where: { $0.name == names.manifest }) else {
-            let own = entries.filter { names.isOwn($0.name) && !names.isTemporary($0.name) && $0.size > 0 }
+            let own = entries.filter { names.holdsData($0.name) && $0.size > 0 }
             report.unlisted = entries.map(\.name).filter(names.isOwn)
             if !own.isEmpty {
                 report.findings.log = .headless
