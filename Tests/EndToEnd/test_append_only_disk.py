@@ -135,6 +135,15 @@ def test_a_log_that_cannot_begin_refuses_writes(mount):
     server.stop()
 
 
+def test_a_stop_says_that_the_log_could_not_begin(mount):
+    server = start_in(mount, appendonly="no")
+    client(server).set("only", "in memory")
+    _fill(mount / "filler")
+    client(server).config_set("appendonly", "yes")
+    assert server.stop() == 1
+    assert "stopping although it could not begin (No space left on device" in server.whole_log()
+
+
 def test_whoever_gives_up_a_log_that_is_beginning_writes_on(mount):
     """Writes are refused since the first base did not fit; then there is room, and while the next is written the log is given up."""
     server = start_in(mount, appendonly="no", save="", rdb_key_save_delay=1000)
@@ -276,6 +285,25 @@ def test_after_a_failed_sync_writes_wait_for_a_rewrite(disk):
     server = start_in(disk.path, cores=2)
     assert client(server).mget("first", "again") == [b"1", b"1"]
     server.stop()
+
+
+@pytest.mark.parametrize("spoil, reason", [
+    pytest.param(lambda disk: disk.fail_syncs(), "Input/output error", id="failing"),
+    pytest.param(lambda disk: disk.slow_syncs(13), "not done after 10 s", id="stuck")])
+def test_a_stop_says_that_the_log_is_not_on_the_disk(disk, spoil, reason):
+    server = start_in(disk.path, cores=1, appendfsync="no")
+    client(server).set("k", "v")
+    spoil(disk)
+    assert server.stop() == 1
+    assert f".incr.aof may not be on the disk ({reason}" in server.whole_log()
+
+
+def test_a_stop_waits_for_a_slow_disk(disk):
+    server = start_in(disk.path, cores=1, appendfsync="no")
+    client(server).set("k", "v")
+    disk.slow_syncs(1)
+    assert server.stop() == 0
+    assert b"#SYNCED:" in last_increment(disk.back).read_bytes()
 
 
 @pytest.mark.parametrize("words", ["BGREWRITEAOF", "FLUSHDB", "CONFIG SET appendonly yes"])

@@ -233,45 +233,4 @@ extension Core where Ring: ~Copyable {
         state.log.stream.writeFailed(errno, now: state.instant.nanoseconds)
         state.logWriteFailed(errno)
     }
-
-    /// The node stops: what is still to be written goes to the disk before the core ends.
-    mutating func finishLog() {
-        guard state.log.isOn, state.log.standing != .gaveUp else { return }
-        let end = ring.now().advanced(byMillis: 10_000)
-        var isMarked = false
-        while ring.now() < end {
-            state.log.stream.wantSync(upTo: state.logEnd)
-            writeLog()
-            if state.log.standing == .gaveUp { return }
-            let isWritten = state.log.stream.written == state.logEnd && state.log.isSettled
-            if isWritten, state.log.stream.synced == state.log.stream.written {
-                // One last mark, behind all records: then it goes to the disk too.
-                if isMarked || !state.markSynced() { return cutRoom() }
-                isMarked = true
-                continue
-            }
-            if state.log.stream.hasFailed { return }
-            ring.turn(until: ring.now().advanced(byMillis: 50), into: &events)
-            state.instant = ring.now()
-            for index in 0..<events.count {
-                switch events[index].kind {
-                case .fileOpened, .fileWritten, .fileSynced: logEvent(events[index])
-                case .received: ring.recycle(events[index].buffer)
-                default: break
-                }
-            }
-        }
-    }
-
-    /// The node ends, and its log with its last record.
-    private func cutRoom() {
-        guard state.log.roomBytes > 0 else { return }
-        do throws(DiskError) {
-            try ring.disk.truncate(state.log.path, to: Int(state.log.offset))
-        } catch {
-            state.node.sink.logger(core: state.id.index).notice(
-                "append-only file: \(state.log.path) keeps \(state.log.roomBytes) bytes of room behind its last record: \(error)"
-            )
-        }
-    }
 }

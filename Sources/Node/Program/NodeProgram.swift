@@ -32,7 +32,7 @@ public enum NodeProgram {
         )
     }
 
-    /// Starts the node and returns when it has stopped: 0 after an orderly stop, 1 if it could not start.
+    /// Starts the node and returns when it has stopped: 0 after an orderly stop, 1 if it could not start or not write its data.
     ///
     /// - Parameters:
     ///   - store: the directives as given, for CONFIG.
