@@ -3,6 +3,9 @@
 from bisect import bisect_left
 from dataclasses import dataclass
 
+# A snapshot has taken its instant and written its first chunks by then.
+BEGINNING_NANOS = 50_000_000
+
 
 @dataclass(frozen=True)
 class Pauses:
@@ -12,9 +15,12 @@ class Pauses:
     waits: tuple
     own: tuple
     latest: int
+    # The longest wait right behind the command, as clients had it. So short a time the machine seldom disturbs.
+    at_beginning: int
 
     @staticmethod
-    def parse(text: str) -> "Pauses":
+    def parse(text: str, began: int = 0) -> "Pauses":
+        """`began`: when the command was sent, by the monotonic clock."""
         spells = {"wait": [], "late": [], "asked": []}
         for line in text.splitlines():
             kind, *numbers = line.split()
@@ -24,10 +30,12 @@ class Pauses:
             asked=spells["asked"][0][0],
             waits=tuple(to - since for since, to in spells["wait"]),
             own=tuple(to - since - overlap(standstill, since, to) for since, to in spells["wait"]),
-            latest=max((to - since for since, to in spells["late"]), default=0))
+            latest=max((to - since for since, to in spells["late"]), default=0),
+            at_beginning=max((to - since for since, to in spells["wait"] if began < to and since < began + BEGINNING_NANOS), default=0))
 
     def __add__(self, other: "Pauses") -> "Pauses":
-        return Pauses(self.asked + other.asked, self.waits + other.waits, self.own + other.own, max(self.latest, other.latest))
+        return Pauses(self.asked + other.asked, self.waits + other.waits, self.own + other.own, max(self.latest, other.latest),
+                      max(self.at_beginning, other.at_beginning))
 
 
 def union(spells) -> list:

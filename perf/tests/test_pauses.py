@@ -19,3 +19,9 @@ def test_each_wait_has_its_own_standstill():
     assert (pauses.asked, pauses.waits, pauses.own, pauses.latest) == (7000, (3000, 500), (500, 500), 1600)
     both = pauses + pauses
     assert (both.asked, len(both.waits)) == (14000, 4)
+
+
+def test_the_beginning_has_the_waits_that_reach_into_it():
+    text = "wait 0 9000\nwait 9500 12500\nwait 20000 21000\nwait 60000000 70000000\nasked 4\n"
+    assert Pauses.parse(text, began=10_000).at_beginning == 3000
+    assert Pauses.parse(text, began=13_000).at_beginning == 1000
