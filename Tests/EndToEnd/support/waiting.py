@@ -14,4 +14,4 @@ def wait_for(condition, what: str = "it did not happen in time", seconds=20, eve
             return found
         if is_last:
             raise AssertionError(what)
-        time.sleep(every)
+        time.sleep(every)  # leaves the processor to whoever is waited for
