@@ -9,9 +9,9 @@ import Testing
 @Suite struct SimulatedLogTests {
     private func node(
         _ seed: UInt64, on disk: SimulatedDisk, _ policy: SyncPolicy, commitsByWrite: Bool = false,
-        backlogBytesMax: Int = 64 << 20
+        backlogBytesMax: Int = 64 << 20, cores: Int = 2
     ) throws -> NodeHarness {
-        let harness = try NodeHarness(seed: seed, cores: 2, disk: disk) { tuning in
+        let harness = try NodeHarness(seed: seed, cores: cores, disk: disk) { tuning in
             tuning.log.isOn = true
             tuning.log.policy = policy
             tuning.log.rewritePercentage = 0
@@ -249,13 +249,15 @@ import Testing
         #expect(harness.node.exitCode.load(ordering: .relaxed) == 1)
     }
 
-    @Test(arguments: 1...50 as ClosedRange<UInt64>, [false, true])
+    @Test(arguments: 1...100 as ClosedRange<UInt64>, [false, true])
     func aLogThatIsSwitchedOffHoldsNoHalfOfAWrite(seed: UInt64, isInTransaction: Bool) throws {
         let disk = SimulatedDisk()
         var random = SimulatedRandom(seed: seed)
-        let harness = try node(seed, on: disk, .everySecond)
+        // Of two cores whose turns never overlap, each has the other's mail before it hears of anything new.
+        let harness = try node(seed, on: disk, .everySecond, cores: 4)
         harness.node.configuration.withLock { $0.assume("appendonly", "yes") }
-        let (writer, other) = (harness.connect(core: random.below(2)), harness.connect(core: random.below(2)))
+        let writer = harness.connect(core: random.below(4))
+        let other = harness.connect(core: random.below(4))
         let names = ["a", "b", "c", "d"]
         #expect(harness.ask(writer, ["MSET"] + names.flatMap { [$0, "0"] }) == "+OK\r\n")
         for round in 1...30 { writer.send(RequestText.bytes(["MSET"] + names.flatMap { [$0, "\(round)"] })) }
