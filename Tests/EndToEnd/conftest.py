@@ -19,6 +19,10 @@ def pytest_collection_modifyitems(items):
     """Without a server there is nothing to say: fail with the reason instead of a hundred stack traces."""
     if not os.path.exists(settings.CORONET):
         pytest.exit(f"{settings.CORONET} does not exist: build it or set CORONET", returncode=2)
+    for item in items:
+        if settings.LONG or item.get_closest_marker("long"):
+            # Appended, so that a test's own time-out takes precedence.
+            item.add_marker(pytest.mark.timeout(1800))
 
 
 @pytest.hookimpl(hookwrapper=True)

@@ -5,22 +5,21 @@ The same class runs Coronet and redis-server, so that every test can take either
 
 import atexit
 import os
-import random
 import re
 import resource
 import shutil
 import signal
-import socket
 import subprocess
 import tempfile
 import time
 from pathlib import Path
 
 from . import settings
+from .ports import free_port
 from .resp import Connection, ConnectionClosed
 from .waiting import wait_for
 
-START_SECONDS = 10
+START_SECONDS = 30
 STOP_SECONDS = 20
 
 # Directives of ours that redis-server would refuse; dropped when Redis stands in.
@@ -43,25 +42,6 @@ def raise_file_limit(wanted: int) -> int:
     except (ValueError, PermissionError):
         resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
     return resource.getrlimit(resource.RLIMIT_NOFILE)[0]
-
-
-def free_port(run: int = 1) -> int:
-    """A port of our range on which nobody listens; with `run` > 1, the first of so many in a row."""
-    low, high = (int(part) for part in settings.PORTS.split("-"))
-    for _ in range(200):
-        port = random.SystemRandom().randrange(low, high - run + 1)
-        if all(_is_free(port + step) for step in range(run)):
-            return port
-    raise RuntimeError(f"no free port in {settings.PORTS}")
-
-
-def _is_free(port: int) -> bool:
-    with socket.socket() as probe:
-        try:
-            probe.bind(("127.0.0.1", port))
-        except OSError:
-            return False
-    return True
 
 
 class Directories:
@@ -99,7 +79,7 @@ class Server:
         self.binary = binary or settings.CORONET
         self.is_redis = settings.is_redis(self.binary)
         self.cores = cores
-        self.port = port or free_port()
+        self.port = port or free_port(run=cores + 1)
         # A list, not a dict: some directives come several times.
         self.directives = list(directives.items()) if isinstance(directives, dict) else list(directives)
         self.environment = environment
