@@ -67,6 +67,9 @@ def shared():
 def _lend(shared, **options):
     """A shared server for one test, which must leave it alive."""
     server = shared.get(**options)
+    # Which test had it before depends on how the files are spread over workers.
+    with server.connect(timeout=30) as connection:
+        assert connection.command("FLUSHALL") == b"+OK\r\n"
     yield server
     server.check_alive()
 

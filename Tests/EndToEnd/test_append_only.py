@@ -20,7 +20,7 @@ from support.resp import encode
 from support.server import Server
 from support.waiting import wait_for
 
-ROUNDS = 50
+ROUNDS = settings.by_tier(4, 50)
 
 
 @pytest.mark.parametrize("policy", ["always", "everysec", "no"])
@@ -191,6 +191,7 @@ def test_waitaof(folder):
 
 
 @pytest.mark.parametrize("spares", ["yes", "no"])
+@pytest.mark.long
 def test_no_sync_during_a_rewrite_where_that_is_wished(folder, spares):
     """Once a second the log says how much of it is synced."""
     server = start_in(folder, cores=1, no_appendfsync_on_rewrite=spares)
@@ -308,6 +309,7 @@ def test_a_base_of_commands(folder, cores):
     ours.stop()
 
 
+@pytest.mark.long
 def test_loading_shows_how_far_it_is(folder):
     """A log that takes some seconds: -LOADING to clients, true figures in INFO, a line a second."""
     folder.joinpath("appendonlydir").mkdir()
@@ -349,6 +351,7 @@ def test_loading_shows_how_far_it_is(folder):
     server.stop()
 
 
+@pytest.mark.long
 def test_loading_shows_the_keys_of_the_base(folder):
     """They count up, and stand there with what the base says of itself until clients are served."""
     keys = 1_000_000

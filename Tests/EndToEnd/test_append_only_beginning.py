@@ -125,6 +125,7 @@ def test_info_says_when_the_log_has_begun(cores, has_begun, folder):
     server.stop()
 
 
+@pytest.mark.long
 def test_the_log_is_switched_only_when_all_is_loaded(folder):
     """Other directives change meanwhile."""
     write_snapshot(folder / "dump.rdb", keys=1_000_000)

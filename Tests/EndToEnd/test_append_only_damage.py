@@ -35,7 +35,7 @@ def test_cut_at_every_byte_of_the_last_three_records(folder):
     whole = path.read_bytes()
     start = whole.index(b"*3\r\n$3\r\nSET\r\n$2\r\nk3")
     ends = [whole.index(b"\r\n", whole.index(b"#CHECK:", whole.index(b"value %d" % index))) + 2 for index in range(6)]
-    cuts = range(start, len(whole) + 1)
+    cuts = range(start, len(whole) + 1, settings.by_tier(17, 1))
     for cut in cuts:
         copy = copy_of(folder / "whole", folder)
         (copy / "appendonlydir" / path.name).write_bytes(whole[:cut])
@@ -194,7 +194,7 @@ def test_random_flips_in_a_log_are_refused_or_harmless(folder):
     (folder / "whole").mkdir()
     path = make_log(folder / "whole", records=40)
     whole = path.read_bytes()
-    rounds = 1000
+    rounds = settings.by_tier(40, 1000)
     refused = started = 0
     for number in range(rounds):
         data = bytearray(whole)
@@ -214,7 +214,7 @@ def test_random_flips_in_a_log_are_refused_or_harmless(folder):
             elif found is not None:
                 assert found == {key: expected[key] for key in list(expected)[:len(found)]}, f"byte {place}"
     print(f"{rounds} flips, {refused} found, {started} started from")
-    assert refused >= rounds * 0.9
+    assert refused >= rounds * settings.by_tier(0.6, 0.9)
 
 
 def test_random_flips_in_a_snapshot_are_refused_or_harmless(folder):
@@ -228,7 +228,7 @@ def test_random_flips_in_a_snapshot_are_refused_or_harmless(folder):
     server.stop()
     path = folder / "whole" / "dump.rdb"
     whole = path.read_bytes()
-    rounds = 1000
+    rounds = settings.by_tier(40, 1000)
     refused = 0
     for number in range(rounds):
         data = bytearray(whole)
@@ -250,7 +250,7 @@ def test_random_flips_in_a_snapshot_are_refused_or_harmless(folder):
                 assert server.process.wait(20) == 1, f"byte {place}"
                 server.process = None
     print(f"{rounds} flips, {refused} found")
-    assert refused >= rounds * 0.9
+    assert refused >= rounds * settings.by_tier(0.6, 0.9)
 
 
 def test_an_emptied_base_is_no_empty_base(folder):

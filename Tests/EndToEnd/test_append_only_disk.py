@@ -61,7 +61,7 @@ def test_after_a_failed_sync_writes_wait_for_a_rewrite(disk):
 
 @pytest.mark.parametrize("spoil, reason", [
     pytest.param(lambda disk: disk.fail_syncs(), "Input/output error", id="failing"),
-    pytest.param(lambda disk: disk.slow_syncs(13), "not done after 10 s", id="stuck")])
+    pytest.param(lambda disk: disk.slow_syncs(13), "not done after 10 s", id="stuck", marks=pytest.mark.long)])
 def test_a_stop_says_that_the_log_is_not_on_the_disk(disk, spoil, reason):
     server = start_in(disk.path, cores=1, appendfsync="no")
     client(server).set("k", "v")
@@ -98,6 +98,7 @@ def test_a_file_that_cannot_be_opened_is_tried_again(disk, words):
     server.stop()
 
 
+@pytest.mark.long
 def test_a_slow_disk_makes_writers_wait_and_nobody_else(disk):
     """everysec: when a sync takes longer than two seconds replies to writes wait for it; the loop goes on."""
     server = start_in(disk.path, cores=1, appendfsync="everysec")
@@ -129,6 +130,7 @@ def test_a_slow_disk_makes_writers_wait_and_nobody_else(disk):
 
 
 @pytest.mark.parametrize("words", ["BGREWRITEAOF", "FLUSHDB", "SWAPDB 1 2"])
+@pytest.mark.long
 def test_new_files_on_a_slow_disk_keep_nobody_waiting(disk, cores, words):
     """The manifest is replaced, with syncs."""
     server = start_in(disk.path, cores=cores, appendfsync="everysec")
@@ -272,6 +274,7 @@ def test_a_log_on_the_disk_leaves_the_page_cache(folder):
     server.stop()
 
 
+@pytest.mark.long
 def test_a_rewrite_does_not_mend_what_came_after_its_instant(disk):
     """The sync of the file that began with it fails: its base holds nothing of that file, so the next one has to help."""
     server = start_in(disk.path, cores=1, save="", rdb_key_save_delay=50_000)

@@ -11,7 +11,7 @@ import redis
 from support import settings
 from support.append_log import client, kill, start_in
 
-LIVES = settings.scaled(12, 100)
+LIVES = settings.scaled(settings.by_tier(4, 12), 100)
 DATABASES = range(3)
 KEYS = [b"k%d" % number for number in range(12)]
 

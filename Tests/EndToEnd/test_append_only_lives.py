@@ -14,6 +14,7 @@ from support.waiting import wait_for
 
 
 @pytest.mark.parametrize("cores", [1, 2])
+@pytest.mark.long
 def test_keys_that_were_prolonged_are_there_after_their_first_time(cores, folder):
     server = start_in(folder, cores)
     connection = client(server)
@@ -104,6 +105,7 @@ def test_shutdown_waits_for_the_first_base(folder):
 
 
 @pytest.mark.parametrize("cores", [1, 2])
+@pytest.mark.long
 def test_shutdown_while_loading_leaves_the_file_alone(cores, folder):
     server = start_in(folder, cores, appendonly="no", save="900 1")
     value = "v" * 200

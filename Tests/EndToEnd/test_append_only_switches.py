@@ -6,6 +6,7 @@ import threading
 import pytest
 import redis
 
+from support import settings
 from support.append_log import client, kill, start_in
 from support.slots import keys_on_each_core
 from support.waiting import wait_for
@@ -14,7 +15,7 @@ from support.waiting import wait_for
 @pytest.mark.parametrize("cores", [1, 2])
 def test_a_rewrite_may_begin_the_log_that_is_to_be(cores, folder):
     """It began without a log, and then there was to be one: nobody may go on waiting for that, least of all a stop."""
-    for _ in range(10):
+    for _ in range(settings.by_tier(3, 10)):
         server = start_in(folder, cores=cores, appendonly="no", save="")
         pipeline = client(server).pipeline(transaction=False)
         pipeline.execute_command("BGREWRITEAOF").config_set("appendonly", "yes").execute()
@@ -25,7 +26,7 @@ def test_a_rewrite_may_begin_the_log_that_is_to_be(cores, folder):
 def test_two_who_disagree_leave_all_cores_with_a_log(folder):
     server = start_in(folder)
     connection = client(server)
-    for _ in range(40):
+    for _ in range(settings.by_tier(8, 40)):
         switches = [threading.Thread(target=client(server).config_set, args=("appendonly", word)) for word in ("no", "yes")]
         for switch in switches:
             switch.start()

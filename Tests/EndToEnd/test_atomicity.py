@@ -19,7 +19,7 @@ from support.server import Server
 from support.slots import core, keys_on_each_core
 
 CORES = 2
-SECONDS = settings.scaled(1.5, 30)
+SECONDS = settings.scaled(settings.by_tier(0.4, 1.5), 30)
 UNORDERED_SECONDS = 20  # at most; one torn read ends it
 BATCH = 20  # commands in a pipeline
 CONNECTIONS = 8  # of each thread: many requests under way at once are what makes a race
@@ -108,7 +108,7 @@ class Runners:
             self.failures.append(repr(failure))
 
     def _running(self) -> bool:
-        return time.monotonic() < self.deadline and not self.torn and not self.failures
+        return (time.monotonic() < self.deadline or self.reads <= 100) and not self.torn and not self.failures
 
     @contextmanager
     def _connections(self):
@@ -177,6 +177,7 @@ def unordered():
 
 
 @pytest.mark.parametrize("name", ["MSET", "MSETNX and DEL", "RENAME"])
+@pytest.mark.long
 def test_the_race_tears_without_ordering(unordered, name):
     runners = Runners(unordered, RACES[name], UNORDERED_SECONDS).run()
     assert not runners.failures

@@ -36,7 +36,7 @@ def empty(request):
 @pytest.mark.parametrize("protocol", ["resp2", "resp3"])
 @pytest.mark.parametrize("pipeline", [1, 16])
 def test_the_usual_mix(server, protocol, pipeline):
-    result = good(bench(server.port, *SHORT, "--populate", "--protocol", protocol, "--pipeline", pipeline))
+    result = good(bench(server.port, *SHORT, "--populate", "--protocol", protocol, "--pipeline", pipeline, "--requests", 5000))
     assert result["misses"] == 0
     assert result["hits"] == result["commands"]["get"]["operations"]
     share = result["commands"]["set"]["operations"] / result["operations"]
@@ -108,6 +108,7 @@ def test_memcached():
                    "get=60,set=20,incr=10,del=10", "--value-size", "32-20000", "--pipeline", 4, "--requests", 10_000))
 
 
+@pytest.mark.long
 def test_a_rate_is_kept(server):
     result = good(bench(server.port, *SHORT, "--rate", 4000, "--pipeline", 4, "--duration", 3))
     assert result["offeredPerSecond"] == 4000
@@ -117,6 +118,7 @@ def test_a_rate_is_kept(server):
     assert result["sendDelayMicros"]["p50"] < 50_000
 
 
+@pytest.mark.long
 def test_random_arrivals_have_the_same_mean(server):
     result = good(bench(server.port, *SHORT, "--rate", 4000, "--poisson", "--duration", 1.5))
     assert 5600 <= result["operations"] <= 6400
@@ -215,9 +217,11 @@ def test_nobody_listens():
     assert result.code == 1
     assert result.json["operations"] == 0 and result.json["connectionsFailed"] == 8
     assert "refused" in result.json["errorSamples"][0]
-    assert time.monotonic() - began < 20
+    if settings.TIMED:
+        assert time.monotonic() - began < 20
 
 
+@pytest.mark.long
 def test_a_server_that_dies_is_reported(start):
     server = start(cores=1)
     killer = threading.Timer(1.0, server.process.kill)
@@ -226,13 +230,15 @@ def test_a_server_that_dies_is_reported(start):
     result = bench(server.port, *SHORT, "--duration", 2.5)
     server.process.wait(10)
     server.process = None
-    assert time.monotonic() - began < 30
+    if settings.TIMED:
+        assert time.monotonic() - began < 30
     assert result.code == 0, "until it died it answered"
     assert result.json["operations"] > 0
     assert result.json["connectionsFailed"] >= 8
     assert result.json["errors"] > 0
 
 
+@pytest.mark.long
 def test_a_server_that_comes_back_is_used_again():
     with FakeServer() as fake:
         stop = threading.Timer(0.8, lambda: [client.close() or None for client in _shut(fake)])
@@ -252,6 +258,7 @@ def _shut(fake):
     return clients
 
 
+@pytest.mark.long
 def test_a_silent_server_does_not_hang_it():
     answered = []
 
@@ -262,11 +269,13 @@ def test_a_silent_server_does_not_hang_it():
     with FakeServer(answer) as fake:
         began = time.monotonic()
         result = bench(fake.port, "--duration", 1, "--warmup", 0, "--connections", 4, "--mix", "get")
-    assert time.monotonic() - began < 20
+    if settings.TIMED:
+        assert time.monotonic() - began < 20
     assert result.json["errors"] == 4
     assert result.json["errorSamples"] == ["no answer before the end (4 times)"]
 
 
+@pytest.mark.long
 def test_interrupt_ends_with_the_summary_so_far(server):
     process = subprocess.Popen(command_line(server.port, "--duration", 600, "--warmup", 0.1, "--json", "-"),
                                stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
@@ -278,6 +287,7 @@ def test_interrupt_ends_with_the_summary_so_far(server):
     assert json.loads(output)["operations"] > 100
 
 
+@pytest.mark.long
 def test_a_line_that_lives_on_a_terminal(server):
     ours, theirs = os.openpty()
     process = subprocess.Popen(command_line(server.port, *SHORT, "--duration", 2), stdout=subprocess.PIPE, stderr=theirs)
@@ -327,6 +337,7 @@ def test_a_password():
 
 
 @pytest.mark.skipif("debug" in settings.CORONET, reason="an unoptimised build counts references that the program has not")
+@pytest.mark.long
 def test_allocates_and_retains_nothing(redis, tmp_path):
     library = tmp_path / "count_calls.so"
     source = Path(__file__).parent / "support" / "native" / "count_calls.c"

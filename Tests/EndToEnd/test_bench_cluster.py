@@ -74,6 +74,7 @@ class Cluster:
             self.ask(index, "CLUSTER", "SETSLOT", slot, "NODE", ids[1])
 
 
+@pytest.mark.long
 def test_a_slot_moves_under_verification(start):
     """All keys lie in one slot, which moves: what has left is asked for at its new place, then the map changes."""
     cluster = Cluster(start)

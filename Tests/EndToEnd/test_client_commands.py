@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import redis
 
+from support import settings
 from support.resp import ConnectionClosed, ErrorReply, encode
 from support.waiting import wait_for
 
@@ -240,7 +241,9 @@ def test_pause_of_all_ends_by_itself(node):
         began = time.monotonic()
         pauser.command("CLIENT", "PAUSE", 200)
         assert other.command("GET", "k")
-        assert 0.15 < time.monotonic() - began < 2
+        assert time.monotonic() - began > 0.15
+        if settings.TIMED:
+            assert time.monotonic() - began < 2
 
 
 def test_no_touch(node1):

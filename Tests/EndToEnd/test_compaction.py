@@ -3,6 +3,8 @@
 import random
 import time
 
+import pytest
+
 from support.resp import encode
 from support.waiting import wait_for
 
@@ -57,6 +59,7 @@ def test_waste_is_won_back(start, cores):
         assert b"activedefrag" not in connection.ask("MEMORY", "DOCTOR")
 
 
+@pytest.mark.long
 def test_freed_room_is_used_by_other_sizes(start):
     """100-byte values, 70 % deleted at random, then 300-byte values: resident memory follows what is used."""
     server = start({"activedefrag": "yes", "active-defrag-ignore-bytes": "1mb", "active-defrag-cycle-max": "75"})
@@ -73,6 +76,7 @@ def test_freed_room_is_used_by_other_sizes(start):
         assert server.rss() - bare < used * 1.15
 
 
+@pytest.mark.long
 def test_it_can_be_switched_off(start):
     server = start({"active-defrag-ignore-bytes": "1mb", "active-defrag-cycle-max": "1"})
     with server.connect(timeout=30) as connection:

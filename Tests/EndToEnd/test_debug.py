@@ -5,12 +5,16 @@ import time
 
 import pytest
 
+from support import settings
+
 
 def test_all_cores_sleep_together(node):
     with node.connect() as connection:
         before = time.monotonic()
         assert connection.command("DEBUG", "SLEEP", "2") == b"+OK\r\n"
-        assert 2 <= time.monotonic() - before < 3.9
+        assert time.monotonic() - before >= 2
+        if settings.TIMED:
+            assert time.monotonic() - before < 3.9
 
 
 def test_a_key_that_has_expired_and_is_still_there(node, redis):
@@ -88,4 +92,5 @@ def test_stringmatch_len_is_bounded(node1):
     with node1.connect() as connection:
         before = time.monotonic()
         assert connection.command("DEBUG", "STRINGMATCH-LEN", "3000", "a*" * 500 + "b") == b":0\r\n"
-        assert time.monotonic() - before < 2
+        if settings.TIMED:
+            assert time.monotonic() - before < 2

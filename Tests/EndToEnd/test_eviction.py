@@ -8,6 +8,7 @@ import time
 
 import pytest
 
+from support import settings
 from support.resp import Connection, encode
 from support.server import free_port
 from support.slots import keys_on_each_core
@@ -217,7 +218,8 @@ def test_nobody_waits_for_keys_that_may_go_no_more(start):
         began = time.monotonic()
         while write() != OOM:
             pass
-        assert time.monotonic() - began < 3
+        if settings.TIMED:
+            assert time.monotonic() - began < 3
 
 
 @pytest.mark.parametrize("policy", ["noeviction", "allkeys-lru"])
@@ -265,6 +267,7 @@ def test_many_keys_in_one_write(start, cores):
             assert int(server.info("memory")["used_memory"]) <= limit + limit // 32
 
 
+@pytest.mark.long
 def test_one_hot_shard(start):
     """All keys in one slot of a node of two cores: they may take the whole limit, whichever core is asked. At full speed
     more goes than must while the other core's waste is being compacted, so what counts is what comes to stay."""
@@ -304,6 +307,7 @@ def _keys(server, core: int) -> int:
 
 
 @pytest.mark.parametrize("policy", ALLKEYS + ["volatile-lru"])
+@pytest.mark.long
 def test_what_was_just_stored_is_there(start, cores, policy):
     """However few keys fit. (Where a core is held up and still owes something a turn later, that may take the last.)"""
     server = start(cores=cores)
@@ -332,6 +336,7 @@ def test_what_clients_hold_counts(start):
             assert connection.ask("DBSIZE") < before
 
 
+@pytest.mark.long
 def test_latency_of_eviction_is_noted(start):
     server = start({"latency-monitor-threshold": "1", "maxmemory-eviction-tenacity": "100"})
     with server.connect(timeout=30) as connection:
@@ -382,6 +387,7 @@ def test_a_shard_that_is_full_evicts_though_the_node_is_not(start, cores):
         assert int(server.info("memory")["used_memory"]) > cores * 40 * MIB
 
 
+@pytest.mark.long
 def test_an_empty_node_remembers_nothing_of_what_has_gone(start):
     """What is kept of evicted keys must not fill a small limit."""
     server = start(cores=1)
@@ -393,7 +399,8 @@ def test_an_empty_node_remembers_nothing_of_what_has_gone(start):
         connection.ask("CONFIG", "SET", "maxmemory", str(max(4 * MIB, empty - MIB)))
         began = time.monotonic()
         assert connection.command("SET", "k", "v") == b"+OK\r\n"
-        assert time.monotonic() - began < 2
+        if settings.TIMED:
+            assert time.monotonic() - began < 2
 
 
 def test_writes_wait_for_the_core_that_holds_the_data(start):

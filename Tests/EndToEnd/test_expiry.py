@@ -4,6 +4,7 @@ import time
 
 import pytest
 
+from support import settings
 from support.resp import encode
 from support.waiting import wait_for
 
@@ -47,6 +48,7 @@ def server(start, cores):
     return start(cores=cores)
 
 
+@pytest.mark.long
 def test_a_million_keys_are_reclaimed_in_time(server):
     """Nobody reads the keys: only the node itself can find them."""
     with server.connect(timeout=60) as connection:
@@ -75,6 +77,7 @@ def _watch(connection, first: int, last: int) -> float:
         time.sleep(0.05)
 
 
+@pytest.mark.long
 def test_background_cost(server):
     """A million keys, 16,000 of them running out each second: at most 5 % of one core for each core."""
     with server.connect(timeout=60) as connection:
@@ -92,7 +95,7 @@ def test_never_seen_after_its_time(server):
     """Read at once after its time, a key is gone, before anybody swept it up."""
     with server.connect() as connection:
         connection.command("DEBUG", "SET-ACTIVE-EXPIRE", "0")
-        until = _now() + 150
+        until = _now() + 1500
         connection.pipeline([("SET", f"k{number}", "v", "PXAT", until) for number in range(100)])
         assert connection.ask("EXISTS", *[f"k{number}" for number in range(100)]) == 100
         time.sleep(max(0.0, (until - _now()) / 1000) + 0.002)
@@ -110,7 +113,7 @@ def test_short_times_of_a_few_keys(server):
     with server.connect() as connection:
         for milliseconds in (1, 2, 5, 10, 50, 100):
             connection.pipeline([("SET", f"s{number}", "v", "PX", milliseconds) for number in range(500)])
-        deadline = time.monotonic() + RECLAIM_SECONDS + 0.1 + SLACK_SECONDS
+        deadline = time.monotonic() + (RECLAIM_SECONDS + 0.1 + SLACK_SECONDS if settings.TIMED else 20)
         while connection.ask("DBSIZE") and time.monotonic() < deadline:
             time.sleep(0.02)
         assert connection.ask("DBSIZE") == 0
@@ -122,7 +125,8 @@ def test_expiry_in_every_database_and_after_swapdb(server):
             connection.command("SELECT", database)
             connection.pipeline([("SET", f"k{number}", "v", "PX", 300) for number in range(50)])
         connection.command("SWAPDB", 0, 9)
-        time.sleep(0.3 + RECLAIM_SECONDS + SLACK_SECONDS)
+        seconds = 0.3 + RECLAIM_SECONDS + SLACK_SECONDS if settings.TIMED else 20
+        wait_for(lambda: not server.info("keyspace"), "expired keys stay", seconds=seconds)
         for database in range(16):
             connection.command("SELECT", database)
             assert connection.ask("DBSIZE") == 0, f"database {database}"
@@ -141,6 +145,7 @@ def test_changed_and_removed_times(server):
         assert sorted(alive) == [b"copied", b"later", b"overwritten", b"persisted", b"recreated", b"target"]
 
 
+@pytest.mark.long
 def test_a_life_begins_when_the_command_is_executed(node):
     """Not with the turn in which it came: behind slow commands it would be over before anybody hears of it."""
     with node.connect(timeout=60) as connection:

@@ -112,7 +112,7 @@ KILLERS = {
 }
 
 
-@pytest.mark.parametrize("killer", KILLERS)
+@pytest.mark.parametrize("killer", [pytest.param(name, marks=[pytest.mark.long] if "limit" in name else []) for name in KILLERS])
 def test_killers_of_old(killer):
     with Server() as ours, Server(binary=settings.REDIS) as theirs:
         with ours.connect(timeout=60) as a, theirs.connect(timeout=60) as b:
@@ -138,7 +138,8 @@ def test_glob_bombs(node1, glob):
                       ["COMMAND", "LIST", "FILTERBY", "PATTERN", GLOBS[glob]]):
             assert connection.command(*words)[:1] in b"*-%"
         # Redis itself takes 6 s for one of them.
-        assert time.monotonic() - began < (20 if node1.is_redis else 4)
+        if settings.TIMED:
+            assert time.monotonic() - began < (20 if node1.is_redis else 4)
 
 
 def test_names_with_line_ends_do_not_split_replies(node, redis):

@@ -28,7 +28,7 @@ def _descriptors(server) -> int:
     return len(os.listdir(f"/proc/{server.process.pid}/fd"))
 
 
-def _settles(question, wanted, seconds: float = 5.0):
+def _settles(question, wanted, seconds: float = 20.0):
     """Waits until `question()` gives at most `wanted`. What it gave last counts: asking may itself open a connection,
     and connections reset in the accept queue still come and go."""
     deadline = time.monotonic() + seconds

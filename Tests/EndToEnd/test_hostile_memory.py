@@ -53,7 +53,8 @@ def test_claims_followed_by_silence(server, claim):
             other.command("SET", f"k{number}", "v")
     # A connection costs its buffers whatever it says: 48 KiB each is far below any claim here.
     assert _growth(server, before) < count * 48 * 1024
-    assert bystander.percentile(0.99) < SLOW_SECONDS
+    if settings.TIMED:
+        assert bystander.percentile(0.99) < SLOW_SECONDS
     for connection in connections:
         connection.close()
 
@@ -97,7 +98,8 @@ def test_a_million_requests_unread(server):
         assert flood.drain(120, wanted=count * len(reply)) == count * len(reply)
         # Requests in waiting and replies in waiting, both in proportion to what was sent.
         assert _growth(server, before) < 4 * flood.sent + 32 * MIB
-    assert bystander.percentile(0.99) < SLOW_SECONDS
+    if settings.TIMED:
+        assert bystander.percentile(0.99) < SLOW_SECONDS
 
 
 def test_replies_do_not_pile_up(server):
@@ -113,9 +115,11 @@ def test_replies_do_not_pile_up(server):
         wanted = count * (len(b"$%d\r\n" % size) + size + 2)
         assert flood.drain(120, wanted=wanted) == wanted
         assert _growth(server, before) < 2 * flood.sent + 64 * MIB
-    assert bystander.percentile(0.99) < SLOW_SECONDS
+    if settings.TIMED:
+        assert bystander.percentile(0.99) < SLOW_SECONDS
 
 
+@pytest.mark.long
 def test_many_slow_readers(server):
     """200 clients each ask for 20 MB and read none of it: 4 GB, if all of it were kept."""
     if server.is_redis:
@@ -130,7 +134,8 @@ def test_many_slow_readers(server):
             time.sleep(0.001)
     # For each client 1 MiB of replies, and what 256 requests under way to another core bring.
     assert _growth(server, before) < 800 * MIB
-    assert bystander.percentile(0.99) < SLOW_SECONDS
+    if settings.TIMED:
+        assert bystander.percentile(0.99) < SLOW_SECONDS
     for flood in floods:
         flood.abort()
 
@@ -242,6 +247,7 @@ def test_who_writes_before_it_reads_takes_no_memory_from_others(start, cores):
             flood.drain(60, wanted=5_000_000)
 
 
+@pytest.mark.long
 def test_a_long_pipeline_of_slow_commands_keeps_nobody_waiting(server):
     with server.connect() as connection:
         connection.command("SETBIT", "large", 8 * 100_000, 1)

@@ -179,7 +179,7 @@ def _said(outcome) -> str:
 def test_nul_bytes_do_no_harm(node, case):
     with node.connect() as connection:
         _send(connection, NULS[case])
-        received, closed = _outcome(connection, 2.0 if len(NULS[case]) > 1000 else QUIET)
+        received, closed = _outcome(connection, PATIENCE if len(NULS[case]) > 1000 else QUIET)
         if len(NULS[case]) > 1000:
             assert closed and (not received or received.startswith(b"-ERR")), shown(received)
     with node.connect() as other:

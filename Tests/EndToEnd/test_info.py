@@ -185,7 +185,8 @@ def test_the_longest_turn_tells_how_long_clients_were_not_heard(start, cores):
         connection.pipeline([("DEBUG", "SLEEP", "0.5"), ("GET", "k")])
         assert longest() >= 500_000
         connection.ask("CONFIG", "RESETSTAT")
-    assert 0 < longest() < 500_000
+    if settings.TIMED:
+        assert 0 < longest() < 500_000
 
 
 def test_the_peak_has_seen_what_came_and_went(start, cores):

@@ -6,6 +6,7 @@ from contextlib import contextmanager
 
 import pytest
 
+from support import settings
 from support.resp import Connection
 from support.server import raise_file_limit
 from support.waiting import wait_for
@@ -86,6 +87,7 @@ def test_maxclients_at_run_time(start, cores):
         assert _pings(server)
 
 
+@pytest.mark.long
 def test_twenty_thousand(start, cores, files):
     """All are accepted and all are answered; the node raises its own file limit, here from 1024.
 
@@ -103,6 +105,7 @@ def test_twenty_thousand(start, cores, files):
     print(f"{many} connections")
 
 
+@pytest.mark.long
 def test_idle_connections_are_cheap(start, cores):
     """Ten thousand that have each said something and now wait: at most 2 KiB each of our memory, and no CPU."""
     server = _start(start, IDLE + 150, cores=cores)
@@ -133,6 +136,7 @@ def test_what_a_burst_of_clients_took_comes_back(start, cores):
         wait_for(lambda: int(server.info("memory")["used_memory"]) < most / 3)
 
 
+@pytest.mark.long
 def test_an_idle_node_sleeps(start, cores):
     server = start(cores=cores)
     time.sleep(0.5)
@@ -150,7 +154,7 @@ def test_file_descriptors_run_out(start, cores):
     with _opened(server, 100) as connections:
         before = server.cpu_seconds()
         time.sleep(1)
-        if not server.is_redis:  # redis-server spins here
+        if settings.TIMED and not server.is_redis:  # redis-server spins here
             assert server.cpu_seconds() - before < 0.2
         assert connections[0].command("PING") == b"+PONG\r\n"
     assert _eventually(lambda: _pings(server))

@@ -83,8 +83,10 @@ def test_stat(filled):
 
 
 def test_latency(node):
-    samples = watched(node, "--latency", "-i", "1", "--raw", seconds=2.5).split()
-    assert len(samples) >= 4 and float(samples[0]) < 50
+    samples = watched(node, "--latency", "-i", "1", "--raw", seconds=SECONDS).split()
+    assert len(samples) >= 4
+    if settings.TIMED:
+        assert float(samples[0]) < 50
 
 
 def test_pipe(node):
@@ -114,7 +116,7 @@ def benchmark(server, *arguments) -> str:
 @pytest.mark.parametrize("pipeline", [1, 16])
 @pytest.mark.parametrize("resp3", [False, True], ids=["resp2", "resp3"])
 def test_benchmark(node, pipeline, resp3):
-    count = settings.scaled(10_000, 500_000)
+    count = settings.scaled(settings.by_tier(2000, 10_000), 500_000)
     options = ["-3"] if resp3 else []
     output = benchmark(
         node, "-t", "ping,set,get,incr,mset", "-n", str(count), "-P", str(pipeline), "-r", "10000", "--csv", *options)
@@ -140,6 +142,7 @@ def test_benchmark_as_a_cluster_client(start):
 
 
 @pytest.mark.skipif(settings.is_redis(settings.CORONET), reason="redis-server takes them as they come")
+@pytest.mark.long
 def test_busy_cores_take_requests_up_together(start):
     node = start(cores=1)
     if "minimum waits" not in node.info("coronet")["kernel_interface"].split("; without")[0]:

@@ -106,6 +106,7 @@ def test_ready_means_that_the_data_is_there(manager, folder):
         server.kill()
 
 
+@pytest.mark.long
 def test_watchdog(tmp_path):
     """A living node pets the watchdog; one whose cores do not turn leaves it alone."""
     manager = Manager(str(tmp_path / "notify"))

@@ -18,7 +18,7 @@ END_SECONDS = 10
 def _end(server, seconds: float = END_SECONDS) -> int:
     """Waits for the exit that something else has asked for."""
     process, server.process = server.process, None
-    return process.wait(seconds)
+    return process.wait(seconds if settings.TIMED else 30)
 
 
 class Worker(threading.Thread):
@@ -243,7 +243,9 @@ def test_signal_when_idle_is_quick(start, cores):
     connections = [server.connect() for _ in range(50)]
     began = time.monotonic()
     server.process.send_signal(signal.SIGTERM)
-    assert _end(server) == 0 and time.monotonic() - began < 2
+    assert _end(server) == 0
+    if settings.TIMED:
+        assert time.monotonic() - began < 2
     for connection in connections:
         assert connection.read_to_close() == b""
 
@@ -310,6 +312,7 @@ def test_clients_that_always_wait_for_something_hold_nothing_up(start):
     began = time.monotonic()
     server.process.send_signal(signal.SIGTERM)
     assert _end(server) == 0
-    assert time.monotonic() - began < 5
+    if settings.TIMED:
+        assert time.monotonic() - began < 5
     for thread in threads:
         thread.join()

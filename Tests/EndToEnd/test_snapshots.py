@@ -76,7 +76,7 @@ def test_fields_of_info(cores):
         fields = info(node)
         assert fields["rdb_changes_since_last_save"] == "0"
         assert fields["rdb_last_bgsave_status"] == "ok"
-        assert 0 <= int(fields["rdb_last_bgsave_time_sec"]) <= 5
+        assert 0 <= int(fields["rdb_last_bgsave_time_sec"]) <= time.time() - before + 1
         assert fields["rdb_saves"] == "1"
         assert int(fields["rdb_last_save_time"]) >= before
         assert call(node, "LASTSAVE") == int(fields["rdb_last_save_time"])

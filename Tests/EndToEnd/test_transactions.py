@@ -8,6 +8,7 @@ import threading
 import pytest
 import redis
 
+from support import settings
 from support.resp import encode
 from support.slots import keys_on_each_core
 from support.waiting import wait_for
@@ -281,11 +282,11 @@ def test_inline_commands_are_done_once(start, cores):
 def test_time_stands_for_all_of_it(node, between):
     """What it stores for a millisecond is still there behind something slow, whatever comes in between."""
     with node.connect() as client:
-        client.pipeline([("SELECT", 1), ("SETBIT", "large", "1000000000", "1"), ("SELECT", 0)])
+        client.pipeline([("SELECT", 1), ("SETBIT", "large", settings.by_tier(200_000_000, 1_000_000_000), "1"), ("SELECT", 0)])
         p, q = (key.decode() for key in KEYS[2:4])
         # MGET waits for what comes before it, and so does the next.
         slow = ["SELECT 1", "BITCOUNT large", "SELECT 0", f"MGET {p} {q}"]
-        for key in (key.decode() for key in KEYS[:2] * 5):
+        for key in (key.decode() for key in KEYS[:2] * settings.by_tier(1, 5)):
             commands = [f"SET {key} v PX 1", *slow, *between.format(p=p, q=q).split("|"), *slow, f"GET {key}"]
             replies = client.pipeline([command.split() for command in ["MULTI", *commands, "EXEC"]])
             assert replies[-1].endswith(b"$1\r\nv\r\n"), (key, replies[-1])
@@ -306,7 +307,7 @@ def test_what_is_watched_has_expired_for_all_of_it_or_not_at_all(start, first):
     """One core looks at it at once, another is busy for longer than it lives."""
     server = start(cores=2)
     with server.connect() as client, server.connect() as busy:
-        for key, other in [KEYS[:2], KEYS[1::-1]] * 10:
+        for key, other in [KEYS[:2], KEYS[1::-1]] * settings.by_tier(2, 10):
             busy.ask("SETBIT", other, "400000000", "1")
             if client.pipeline([("SET", key, "v", "PX", 20), ("WATCH", key), ("PTTL", key)])[-1] == b":-2\r\n":
                 continue  # a slow machine

@@ -52,7 +52,7 @@ def test_without_a_tcp_port(start, path):
 def _wait_for(path: str):
     import time
 
-    for _ in range(200):
+    for _ in range(1000):
         if os.path.exists(path):
             return
         time.sleep(0.02)

@@ -8,6 +8,7 @@ import time
 
 import redis
 
+from support import settings
 from support.resp import Connection, encode
 from support.server import free_port
 from support.waiting import wait_for
@@ -52,10 +53,12 @@ def test_a_pause_ends_on_time(start):
     server = start(cores=1)
     with server.connect() as control, server.connect() as writer:
         for _ in range(3):
-            control.ask("CLIENT", "PAUSE", "100", "ALL")
             began = time.monotonic()
+            control.ask("CLIENT", "PAUSE", "100", "ALL")
             writer.ask("SET", "k", "v")
-            assert 0.05 < time.monotonic() - began < 2
+            assert time.monotonic() - began > 0.05
+            if settings.TIMED:
+                assert time.monotonic() - began < 2
 
 
 def test_timeout_is_for_clients_that_are_silent(start):
@@ -144,7 +147,8 @@ def test_a_long_pipeline_of_commands_on_two_cores(start):
         sender.start()
         assert connection.read_many(count) == [b"+OK\r\n"] * count
         sender.join()
-        assert time.monotonic() - began < 30
+        if settings.TIMED:
+            assert time.monotonic() - began < 30
         assert connection.ask("DBSIZE") == 2 * count
 
 

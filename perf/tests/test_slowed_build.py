@@ -13,6 +13,8 @@ PERF = Path(__file__).resolve().parents[1]
 NODE = servers.RELEASE / "coronet"
 
 pytestmark = [
+    pytest.mark.long,
+    pytest.mark.timeout(900),
     pytest.mark.skipif(not NODE.exists(), reason=f"there is no release build; build: {servers.BUILDS}"),
     pytest.mark.skipif(not counters.tracer(), reason="neither perf nor strace counts system calls here"),
 ]

@@ -50,3 +50,8 @@ def is_redis(binary: str) -> bool:
 def scaled(short, long):
     """The quick figure, or the long one when CORONET_LONG is set."""
     return long if LONG else short
+
+
+def by_tier(quick, full):
+    """A size for the quick tier, or the full one for the long tier."""
+    return full if TIMED or LONG else quick
