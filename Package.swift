@@ -52,8 +52,32 @@ let package = Package(
             swiftSettings: house),
         .target(name: "Commands", dependencies: ["Durability", "Keyspace", "Wire"], swiftSettings: house),
         .target(
+            name: "Configuration", dependencies: ["Durability", "Keyspace", "Wire"], swiftSettings: house),
+        .target(
+            name: "Service",
+            dependencies: [
+                "CShims", "Configuration", "Reactor", .product(name: "Logging", package: "swift-log"),
+            ], swiftSettings: house),
+        .target(
+            name: "Statistics",
+            dependencies: [
+                "Commands", "Reactor", .product(name: "BasicContainers", package: "swift-collections"),
+            ], swiftSettings: house),
+        .target(
+            name: "PersistenceFiles",
+            dependencies: [
+                "Commands", "Configuration", "Durability", "Reactor", "Service", "Statistics", "Wire",
+                .product(name: "Logging", package: "swift-log"),
+            ], swiftSettings: house),
+        .target(
+            name: "Journal",
+            dependencies: ["Wire", .product(name: "BasicContainers", package: "swift-collections")],
+            swiftSettings: house),
+        .target(
             name: "Node",
             dependencies: [
+                "Journal",
+                "Configuration", "PersistenceFiles", "Service", "Statistics",
                 "Durability", "Commands", "Keyspace", "Wire", "Reactor", "CShims",
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "BasicContainers", package: "swift-collections"),
@@ -61,7 +85,9 @@ let package = Package(
             swiftSettings: house),
 
         // What a machine needs to have.
-        .target(name: "Doctor", dependencies: ["Node", "Reactor"], swiftSettings: house),
+        .target(
+            name: "Doctor", dependencies: ["Configuration", "Service", "Node", "Reactor"],
+            swiftSettings: house),
 
         // The load generator.
         .target(
@@ -77,7 +103,7 @@ let package = Package(
         .executableTarget(
             name: "coronet",
             dependencies: [
-                "Node", "Doctor", "Bench",
+                "Node", "Doctor", "Bench", "Configuration", "PersistenceFiles", "Service",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "Logging", package: "swift-log"),
             ],
@@ -112,6 +138,10 @@ let package = Package(
                 .product(name: "BasicContainers", package: "swift-collections"),
             ],
             swiftSettings: house),
+        .testTarget(name: "ConfigurationTests", dependencies: ["Configuration"], swiftSettings: house),
+        .testTarget(name: "ServiceTests", dependencies: ["Service"], swiftSettings: house),
+        .testTarget(name: "StatisticsTests", dependencies: ["Statistics"], swiftSettings: house),
+        .testTarget(name: "PersistenceFilesTests", dependencies: ["PersistenceFiles"], swiftSettings: house),
         .testTarget(name: "DoctorTests", dependencies: ["Doctor", "Node"], swiftSettings: house),
         .testTarget(name: "BenchTests", dependencies: ["Bench", "Reactor", "Wire"], swiftSettings: house),
         .testTarget(name: "TidyTests", swiftSettings: house),

@@ -1,4 +1,5 @@
 import Node
+import Configuration
 
 /// The kernel's small files under a root folder: `/` for this machine, another folder for a made-up one.
 struct KernelFiles {

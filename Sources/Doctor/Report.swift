@@ -1,4 +1,5 @@
 import Node
+import Configuration
 
 /// What a doctor hands over: the findings, for people or for programs.
 public struct Report: Sendable {

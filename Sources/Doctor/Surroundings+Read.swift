@@ -1,4 +1,5 @@
 import Node
+import Configuration
 import Reactor
 
 extension Surroundings {

@@ -4,6 +4,7 @@
 //
 //   Core/         the loop: one turn is wait, receive, execute, mailboxes, flush, background
 //   Connections/  what a core remembers of one client, and the order of its replies
+//   Links/        connections to other servers
 //   Dispatch/     from a parsed request to the code that answers it
 //   Hops/         requests that another core owns: batches, mailboxes, replies that come back
 //   Ordering/     commands that touch several shards and must look like one: numbers, locks, two steps
@@ -11,16 +12,13 @@
 //   Gathering/    reads that several shards answer in part, and their one reply
 //   Control/      what asks all cores at once (INFO, CONFIG SET, CLIENT LIST, ...)
 //   Clients/      HELLO, CLIENT, MONITOR, pauses, passwords
-//   Persistence/  snapshots: SAVE, BGSAVE, loading, `coronet check rdb`
-//   AppendLog/    the append-only file: writing, rewriting, replaying, `coronet check aof`
+//   Persistence/  snapshots: SAVE, BGSAVE, loading
+//   AppendLog/    the append-only file: writing, rewriting, replaying
 //   Eviction/     what a core does when memory is short
 //   Compaction/   and when it is wasted
 //   Cluster/      one node's cores as a cluster (core-ports)
 //   Server/       INFO, CONFIG, DEBUG, SLOWLOG, LATENCY, MEMORY, SHUTDOWN
-//   Statistics/   the counters behind them
-//   Process/      signals, the service manager, what the kernel says of the process
-//   Logging/      log lines, and the file that they go to
+//   Statistics/   counting commands and errors for them
 //   Program/      from settings to running threads and back
-//   Settings/     the one list of directives; redis.conf; CONFIG
 //
-// In names `log` is the append-only file, outside of Logging/. What the operator is to read is reported, through a `logger`.
+// In names `log` is the append-only file. What the operator is to read is reported, through a `logger`.

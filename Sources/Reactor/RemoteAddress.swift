@@ -32,6 +32,13 @@ public struct RemoteAddress: Equatable, Hashable, Sendable, CustomStringConverti
     /// By the name asked for.
     public func hash(into hasher: inout Hasher) { hasher.combine(description) }
 
+    /// Whether a host is an IPv4 or IPv6 address, which needs no resolver.
+    package static func isNumeric(_ host: String) -> Bool {
+        var address = in6_addr()
+        // Safe: either family's address fits the structure.
+        return unsafe inet_pton(AF_INET, host, &address) == 1 || inet_pton(AF_INET6, host, &address) == 1
+    }
+
     /// The Unix socket at a path. Whether there is one, connecting says.
     public init(path: String) throws(Failure) {
         guard path.utf8.count <= coronet_unix_path_limit() else {

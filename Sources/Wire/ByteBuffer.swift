@@ -371,3 +371,6 @@ extension MutableRawSpan {
         }
     }
 }
+
+// A buffer is the only owner of its memory, and changes it only through exclusive access.
+extension ByteBuffer: @unchecked Sendable {}

@@ -1,4 +1,5 @@
 import ArgumentParser
+import Configuration
 import Bench
 import Node
 

@@ -1,4 +1,5 @@
 import ArgumentParser
+import PersistenceFiles
 import Node
 
 /// `coronet check aof MANIFEST|FILE [--fix]`

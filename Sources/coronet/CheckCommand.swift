@@ -1,4 +1,5 @@
 import ArgumentParser
+import PersistenceFiles
 import Node
 
 /// `coronet check`: looks at the files that a node leaves behind, while no node uses them.

@@ -1,4 +1,5 @@
 import ArgumentParser
+import Configuration
 import Doctor
 import Glibc
 import Node

@@ -1,4 +1,6 @@
 import ArgumentParser
+import Service
+import Configuration
 import Logging
 import Node
 

@@ -1,4 +1,5 @@
 import Glibc
+import Configuration
 import Node
 
 /// What a command says to whoever started it, where there is no log.

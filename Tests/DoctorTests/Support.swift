@@ -1,4 +1,5 @@
 import Node
+@testable import Configuration
 
 @testable import Doctor
 

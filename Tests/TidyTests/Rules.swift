@@ -9,13 +9,26 @@ enum Rules {
         "Keyspace": ["Memory", "Glibc"],
         "Commands": ["Durability", "Keyspace", "Wire", "Glibc"],
         "Durability": ["Keyspace", "Wire", "CShims"],
+        "Configuration": ["Durability", "Keyspace", "Wire", "Glibc"],
+        "Service": ["CShims", "Configuration", "Reactor", "Logging", "Glibc", "Synchronization"],
+        "Statistics": ["Commands", "Reactor", "BasicContainers"],
+        "PersistenceFiles": [
+            "Commands", "Configuration", "Durability", "Reactor", "Service", "Statistics", "Wire", "Logging",
+            "Glibc", "Synchronization",
+        ],
+        "Journal": ["Wire", "BasicContainers", "Synchronization"],
         "Node": [
+            "Journal",
+            "Configuration", "PersistenceFiles", "Service", "Statistics",
             "Durability", "Commands", "Keyspace", "Wire", "Reactor", "CShims", "Logging", "Glibc",
             "Synchronization", "BasicContainers",
         ],
-        "Doctor": ["Node", "Reactor"],
+        "Doctor": ["Configuration", "Service", "Node", "Reactor"],
         "Bench": ["Wire", "Reactor", "BasicContainers", "Histogram", "Glibc", "Synchronization"],
-        "coronet": ["Node", "Doctor", "Bench", "ArgumentParser", "Logging", "Glibc"],
+        "coronet": [
+            "Configuration", "PersistenceFiles", "Service", "Node", "Doctor", "Bench", "ArgumentParser",
+            "Logging", "Glibc",
+        ],
     ]
 
     /// Arrows point down only.
@@ -48,17 +61,18 @@ enum Rules {
     static let unsafeModules: Set<String> = ["Memory", "Reactor", "Keyspace"]
     static let unsafeFiles: [String: String] = [
         "Wire/ByteBuffer.swift": "the one growable buffer under everything that is written",
-        "Node/Settings/ConfigFiles.swift": "system calls that take paths and buffers",
-        "Node/Logging/LogSink.swift": "a pipe's system calls take buffers",
-        "Node/Logging/LogFile.swift": "system calls that take paths and buffers",
-        "Node/Process/Pipe.swift": "pipe(2) fills two integers",
-        "Node/Process/Signals.swift": "signal sets are C structs",
-        "Node/Process/ServiceManager.swift": "getenv(3), and a datagram from arrays",
+        "Configuration/ConfigFiles.swift": "system calls that take paths and buffers",
+        "Service/Logging/LogSink.swift": "a pipe's system calls take buffers",
+        "Service/Logging/LogFile.swift": "system calls that take paths and buffers",
+        "Service/Process/Pipe.swift": "pipe(2) fills two integers",
+        "Service/Process/Signals.swift": "signal sets are C structs",
+        "Service/Process/ServiceManager.swift": "getenv(3), and a datagram from arrays",
         "Node/Program/Semaphore.swift": "a semaphore of the C library must not move",
-        "Node/Server/ProcessReport.swift": "getrusage(2), getrlimit(2) and their like fill structs",
+        "Service/Process/ProcessReport.swift": "getrusage(2), getrlimit(2) and their like fill structs",
         "Node/Program/Doors.swift": "unlink(2) of the Unix socket",
         "Node/Core/Core+Flush.swift": "a reply buffer is lent to the ring until its send is over",
         "Node/AppendLog/Core+WriteLog.swift": "a batch is lent to the ring until it is written",
+        "Node/Links/Core+Links.swift": "a link's buffer is lent to the ring until its send is over",
         "Node/Connections/SocketAddress.swift": "the shim writes an address into a string",
         "Node/Hops/HopBatch.swift": "handed from core to core, owned by one at a time",
         "Node/Ordering/MultiCall.swift": "handed from core to core, owned by one at a time",
@@ -75,7 +89,7 @@ enum Rules {
         "Durability/RDB/LZF.swift": "liblzf takes addresses",
         "Durability/RDB/CRC64.swift": "the shim of the processor's instruction takes an address",
         "Node/Persistence/Core+Snapshot.swift": "a chunk is lent to the ring until it is written",
-        "Node/Persistence/FileRepair.swift": "system calls that take paths and buffers",
+        "PersistenceFiles/FileRepair.swift": "system calls that take paths and buffers",
     ]
 
     static func unsafeStaysInItsRooms(_ sources: [SourceFile]) -> [String] {

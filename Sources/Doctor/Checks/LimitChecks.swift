@@ -1,4 +1,6 @@
 import Node
+import Service
+import Configuration
 
 extension Doctor {
     static let limitChecks: [Check] = [

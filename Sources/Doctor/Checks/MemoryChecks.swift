@@ -1,4 +1,5 @@
 import Node
+import Configuration
 
 extension Doctor {
     static let memoryChecks: [Check] = [

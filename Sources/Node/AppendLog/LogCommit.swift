@@ -1,4 +1,6 @@
 import Durability
+import PersistenceFiles
+import Configuration
 import Logging
 import Reactor
 

@@ -1,4 +1,5 @@
 import Durability
+import PersistenceFiles
 import Logging
 import Reactor
 import Synchronization

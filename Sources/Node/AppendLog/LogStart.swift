@@ -1,4 +1,6 @@
 import Durability
+import PersistenceFiles
+import Configuration
 import Glibc
 import Logging
 import Reactor

@@ -1,4 +1,5 @@
 import Logging
+import Statistics
 import Reactor
 
 // What the log says about a pass of compaction that takes long: on its way, and at its end.

@@ -9,6 +9,7 @@ extension Core where Ring: ~Copyable {
         for index in state.flushList.indices { flush(slot: Int(state.flushList[index])) }
         state.flushList.removeAll(keepingCapacity: true)
         closeAsked()
+        if !state.links.queued.isEmpty { flushLinks() }
         performSnapshotSteps()
         wakePeers()
     }

@@ -9,6 +9,7 @@ extension Core where Ring: ~Copyable {
         state.slice.begin()
         for index in 0..<events.count {
             let event = events[index]
+            if Int(event.socket.slot) < state.links.bySlot.count, takeLinkEvent(event) { continue }
             switch event.kind {
             case .received: received(event)
             case .sent: state.sent(event.socket)
@@ -20,7 +21,7 @@ extension Core where Ring: ~Copyable {
             case .closed: state.closed(event.socket)
             case .acceptFailed: state.acceptFailed(errno: event.count)
             case .connected, .connectFailed:
-                preconditionFailure("a node opens no connections")
+                preconditionFailure("only links connect")
             case .woken: state.statistics.counters.wakeUps += 1
             case .fileOpened, .fileRead, .fileWritten, .fileSynced, .fileAllocated, .fileCut, .fileClosed,
                 .fileRenamed, .fileRemoved:

@@ -1,4 +1,5 @@
 import BasicContainers
+import Statistics
 import Commands
 import Keyspace
 import Reactor
@@ -23,6 +24,8 @@ struct CoreState: ~Copyable {
     /// Indexed by the socket's slot.
     var connections = UniqueArray<Connection>()
     var connectionCount = 0
+    /// Connections to other servers.
+    var links = Links()
 
     /// Set once per turn, right after the wait, and followed where something took milliseconds (`followTime`).
     var now = UnixMillis(rawValue: 0)

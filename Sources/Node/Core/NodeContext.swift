@@ -1,4 +1,8 @@
 import Durability
+import Journal
+import PersistenceFiles
+import Service
+import Configuration
 import Glibc
 import Keyspace
 import Logging
@@ -8,11 +12,12 @@ import Synchronization
 /// What all cores share. Shared: everything in it is constant after the start, atomic, or a mailbox with one
 /// writer and one reader.
 final class NodeContext: Sendable {
-    static let coresMax = 1024
+    static let coresMax = CPUList.coresMax
     let coreCount: Int
     let identity: NodeIdentity
     let mail: MailGrid
     let multiWrites = MultiWrites()
+    let journal = Journal()
     let disk: any Disk
     let logFolder: LogFolder
     let logFigures = LogFigures()

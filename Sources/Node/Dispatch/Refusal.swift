@@ -1,4 +1,5 @@
 import Wire
+import Configuration
 
 /// Error replies of the dispatcher that are no matter of one command. What the command table knows (unknown
 /// commands, numbers of arguments) it says itself.
@@ -11,7 +12,7 @@ enum Refusal {
     static let notInside: StaticString = "ERR Command not allowed inside a transaction"
     static let execWithoutMulti: StaticString = "ERR EXEC without MULTI"
     static let discardWithoutMulti: StaticString = "ERR DISCARD without MULTI"
-    static let loading: StaticString = "LOADING Redis is loading the dataset in memory"
+    static let loading = ConfigCommand.loadingError
     static let cannotPersist: StaticString =
         """
         MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk. Commands \

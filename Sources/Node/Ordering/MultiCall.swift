@@ -1,4 +1,5 @@
 import Commands
+import PersistenceFiles
 import Durability
 import Keyspace
 import Reactor

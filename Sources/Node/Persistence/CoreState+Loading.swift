@@ -1,4 +1,7 @@
 import Durability
+import PersistenceFiles
+import Statistics
+import Configuration
 import Glibc
 import Logging
 import Reactor
@@ -140,21 +143,6 @@ extension CoreState {
             "Loading \(job.path): \(FixedText.decimals(figures.percent, 2)) %, \(figures.secondsLeft) s to go"
         )
     }
-}
-
-/// How far a load is.
-struct LoadFigures: Sendable {
-    var startedSeconds: Int64 = 0
-    var bytesTotal = 0
-    var bytesLoaded = 0
-    /// What the server that wrote the file used then, as the file says; 0 where it does not.
-    var usedMemory = 0
-    var secondsLeft: Int64 = 0
-    /// Keys of the snapshot: stored, and passed over because their time was over.
-    var keysLoaded = 0
-    var keysExpired = 0
-
-    var percent: Double { bytesTotal == 0 ? 0 : Double(bytesLoaded) / Double(bytesTotal) * 100 }
 }
 
 extension LoadFigures {

@@ -1,4 +1,5 @@
 import Synchronization
+import PersistenceFiles
 
 /// What the node knows about its snapshots: figures for INFO, and what cores tell each other. Shared; all of it atomic.
 /// Written by the first core, which runs the jobs, unless something else is said.

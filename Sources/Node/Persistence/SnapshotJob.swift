@@ -1,4 +1,7 @@
 import Durability
+import Configuration
+import PersistenceFiles
+import Service
 import Glibc
 import Keyspace
 import Reactor

@@ -1,4 +1,5 @@
 import Logging
+import Statistics
 import Reactor
 
 // What the log says about a snapshot, or the base of a log, on its way and at its end.

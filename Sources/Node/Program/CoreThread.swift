@@ -1,4 +1,5 @@
 import Keyspace
+import Configuration
 import Logging
 import Reactor
 

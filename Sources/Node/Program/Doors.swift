@@ -1,4 +1,5 @@
 import Glibc
+import Configuration
 import Reactor
 
 /// The listening sockets of a node: its port on every core, each core's own port, the Unix socket. Main thread.

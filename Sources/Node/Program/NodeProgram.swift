@@ -1,4 +1,6 @@
 import CShims
+import Service
+import Configuration
 import Glibc
 import Keyspace
 import Logging

@@ -1,4 +1,5 @@
 import Glibc
+import Service
 import Logging
 import Reactor
 

@@ -1,4 +1,6 @@
 import Commands
+import Service
+import Configuration
 import Glibc
 import Keyspace
 import Reactor

@@ -1,4 +1,7 @@
 import Glibc
+import PersistenceFiles
+import Service
+import Configuration
 import Logging
 import Reactor
 import Synchronization

@@ -1,4 +1,5 @@
 import Commands
+import Service
 import Keyspace
 import Logging
 import Reactor

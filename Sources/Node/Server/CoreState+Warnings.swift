@@ -1,4 +1,5 @@
 import Logging
+import Configuration
 import Reactor
 
 /// What a core has already warned of. Lives on one core.

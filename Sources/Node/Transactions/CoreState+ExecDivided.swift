@@ -1,4 +1,5 @@
 import Commands
+import Statistics
 import Keyspace
 import Reactor
 import Wire

@@ -1,4 +1,5 @@
 import Testing
+@testable import PersistenceFiles
 
 @testable import Node
 

@@ -1,4 +1,7 @@
 import Durability
+@testable import Service
+@testable import Configuration
+@testable import PersistenceFiles
 import Glibc
 import Logging
 import Reactor

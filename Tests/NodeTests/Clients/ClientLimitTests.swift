@@ -1,4 +1,5 @@
 import Reactor
+@testable import Configuration
 import Testing
 
 @testable import Node

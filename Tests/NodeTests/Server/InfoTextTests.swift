@@ -1,4 +1,6 @@
 import Keyspace
+@testable import Statistics
+@testable import Configuration
 import Testing
 
 @testable import Node

@@ -1,4 +1,7 @@
 import BasicContainers
+@testable import PersistenceFiles
+@testable import Service
+@testable import Configuration
 import Keyspace
 import Reactor
 

@@ -1,4 +1,5 @@
 import Durability
+@testable import Configuration
 import Reactor
 import Testing
 

@@ -1,4 +1,6 @@
 import Commands
+import Service
+import Configuration
 import Logging
 import Reactor
 import Wire

@@ -1,4 +1,6 @@
 import Commands
+import Statistics
+import Service
 import Keyspace
 import Reactor
 import Wire

@@ -1,4 +1,8 @@
 import Commands
+import PersistenceFiles
+import Statistics
+import Service
+import Configuration
 import Keyspace
 import Reactor
 import Wire

@@ -1,4 +1,5 @@
 import Reactor
+import Statistics
 
 // What only Coronet has. Tools find fields of Redis by searching the text, so no name here may contain one of theirs.
 extension InfoText {

@@ -1,3 +1,5 @@
+import Statistics
+
 extension InfoText {
     mutating func writeMemory() {
         writeUse()

@@ -1,3 +1,6 @@
+import Statistics
+import PersistenceFiles
+
 /// What INFO says about snapshots and loading, as found when the question was asked.
 struct PersistenceFigures: Sendable {
     /// How far the load under way is, or the last one was.

@@ -1,4 +1,5 @@
 import Reactor
+import Statistics
 
 extension InfoText {
     mutating func writeStats() {

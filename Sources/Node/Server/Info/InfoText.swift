@@ -1,3 +1,6 @@
+import Service
+import Statistics
+
 /// Writes INFO: a pure function of a report. Redis's fields stand in Redis's order, since tools read them by place as
 /// well as by name; what does not exist here yet (replicas, scripts, modules) shows the value of a Redis without it.
 struct InfoText {

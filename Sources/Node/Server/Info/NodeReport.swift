@@ -1,4 +1,7 @@
 import Keyspace
+import Statistics
+import Service
+import Configuration
 import Reactor
 
 /// All that INFO shows: what the cores said, and what belongs to the whole process. A plain value, so that the text is

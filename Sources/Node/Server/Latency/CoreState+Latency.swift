@@ -1,4 +1,5 @@
 import Commands
+import Statistics
 import Keyspace
 import Reactor
 import Wire
@@ -174,9 +175,4 @@ extension StatIndex {
     private static func rows(of spec: CommandSpec) -> [StatIndex] {
         [StatIndex(spec.id)] + spec.subcommands.compactMap(\.subcommand).map { StatIndex($0) }
     }
-}
-
-extension RawSpan {
-    /// The bytes as text; what is no UTF-8 is replaced. For names and messages, not for data.
-    var text: String { String(decoding: copied(), as: UTF8.self) }
 }

@@ -1,4 +1,5 @@
 import Commands
+import Configuration
 import Wire
 
 /// Which arguments of a request nobody may read later: passwords.

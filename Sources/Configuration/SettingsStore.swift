@@ -1,0 +1,89 @@
+/// Every directive's value, as text. A plain value: copy it, change the copy, throw it away if the change fails.
+///
+/// One copy lives with whoever answers `CONFIG`; the cores get the typed `Settings` made from it.
+public struct SettingsStore: Sendable {
+    /// By `DirectiveID`.
+    private var texts: [String]
+    /// Where somebody set it, be it to the default: `redis.conf:12`, `command line`; nil if nobody did.
+    private var places: [String?]
+    /// The file that `CONFIG REWRITE` writes; nil when the node was started without one.
+    public var file: String?
+
+    /// Every directive at its default.
+    public init() {
+        texts = Directive.all.map(\.defaultText)
+        places = Directive.all.map { _ in nil }
+    }
+
+    /// A value, as `CONFIG GET` shows it.
+    public subscript(_ id: DirectiveID) -> String { texts[id.index] }
+
+    /// The value of a directive that exists.
+    public subscript(_ name: String) -> String {
+        guard let id = Directive.find(name) else { preconditionFailure("no directive is called \(name)") }
+        return texts[id.index]
+    }
+
+    /// Takes a value that `Directive.read` made from what stands at `place`.
+    package mutating func take(_ id: DirectiveID, _ text: String, from place: String) {
+        texts[id.index] = text
+        places[id.index] = place
+    }
+
+    /// Takes some directives back to what they were.
+    package mutating func restore(_ names: [String], from before: SettingsStore) {
+        for id in names.compactMap(Directive.find) {
+            texts[id.index] = before.texts[id.index]
+            places[id.index] = before.places[id.index]
+        }
+    }
+
+    /// What is wrong with a directive's value, behind the place where it was given.
+    public func complaint(about name: String, _ text: String) -> String {
+        let place = Directive.find(name).flatMap { places[$0.index] }
+        return (place.map { $0 + ": " } ?? "") + "\(name): \(text)"
+    }
+
+    /// A value that follows from the surroundings, such as the working folder. Nobody gave it.
+    package mutating func assume(_ name: String, _ text: String) {
+        guard let id = Directive.find(name) else { preconditionFailure("no directive is called \(name)") }
+        texts[id.index] = text
+    }
+
+    /// Why no node can serve anybody with these values together; nil if one can.
+    package var problem: String? {
+        let settings = Settings(self)
+        if settings.corePorts, settings.port == 0, integer("core-port-base") == 0 {
+            return complaint(about: "core-ports", "without a port there must be a core-port-base")
+        }
+        if settings.corePorts, settings.port == .max, integer("core-port-base") == 0 {
+            return complaint(
+                about: "core-ports", "there is no port behind \(settings.port): give a core-port-base")
+        }
+        guard settings.port == 0 || settings.bind.isEmpty, !settings.corePorts, settings.unixSocket.isEmpty
+        else { return nil }
+        return complaint(
+            about: settings.port == 0 ? "port" : "bind",
+            "nothing to listen on: port is 0 or bind is empty, and there is no unixsocket")
+    }
+
+    package func flag(_ name: String) -> Bool { self[name] == "yes" }
+
+    /// The lists check ranges, so what is kept parses; 0 is for a list and a reader that do not agree (tests look).
+    package func integer<Number: FixedWidthInteger>(_ name: String) -> Number { Number(self[name]) ?? 0 }
+
+    /// Sentences about directives that were given and have no effect: one a reason.
+    public func notes() -> [String] {
+        var names: [String: [String]] = [:]
+        var reasons: [String] = []
+        for (index, directive) in Directive.all.enumerated() where places[index] != nil {
+            guard case .accepted(let reason) = directive.standing, texts[index] != directive.defaultText
+            else {
+                continue
+            }
+            if names[reason] == nil { reasons.append(reason) }
+            names[reason, default: []].append(directive.name)
+        }
+        return reasons.map { "accepted without effect (\($0)): " + (names[$0] ?? []).joined(separator: ", ") }
+    }
+}

@@ -1,0 +1,95 @@
+import BasicContainers
+import Commands
+
+/// Which row of the command statistics: a command, a subcommand, or nothing known.
+package struct StatIndex: Hashable, Sendable {
+    package let rawValue: UInt16
+
+    package init(_ command: CommandID) { rawValue = command.rawValue }
+
+    package init(_ subcommand: SubcommandID) {
+        rawValue = UInt16(CommandID.allCases.count) + subcommand.rawValue
+    }
+
+    /// Of a call on keys: OBJECT and MEMORY (USAGE) have subcommands, which count for themselves.
+    @inline(__always)
+    package init(_ call: borrowing Call) {
+        self =
+            call.command == .object || call.command == .memory
+            ? Self.ofSubcommand(call) : StatIndex(call.command)
+    }
+
+    @inline(never)
+    private static func ofSubcommand(_ call: borrowing Call) -> StatIndex {
+        CommandTable.findSubcommand(of: call.command, call.arguments[1]).map { StatIndex($0) }
+            ?? StatIndex(call.command)
+    }
+
+    private init(rawValue: UInt16) { self.rawValue = rawValue }
+
+    /// No command we know.
+    package static let unknown = StatIndex(
+        rawValue: UInt16(CommandID.allCases.count + SubcommandID.allCases.count))
+    /// Nothing executed yet.
+    package static let none = unknown
+    package static let count = Int(unknown.rawValue) + 1
+
+    /// The command's row as a spec; nil for unknown commands.
+    package var spec: CommandSpec? {
+        let index = Int(rawValue)
+        let commands = CommandTable.specs.count
+        if index < commands { return CommandTable.specs[index] }
+        return index < commands + CommandTable.subcommandSpecs.count
+            ? CommandTable.subcommandSpecs[index - commands] : nil
+    }
+}
+
+/// One command's counters on one core.
+package struct CommandStatistic: Sendable {
+    package init() {}
+
+    package var calls: UInt64 = 0
+    /// Processor cycles spent in it.
+    package var cycles: UInt64 = 0
+    /// Refused before execution: arity, memory, authentication.
+    package var rejected: UInt64 = 0
+    /// Executed and answered with an error.
+    package var failed: UInt64 = 0
+}
+
+/// A core's counters. Lives on one core; INFO adds them up over all cores.
+package struct CoreStatistics: ~Copyable {
+    package init() {}
+
+    package var counters = CoreCounters()
+    package var acceptErrnoLast: Int32 = 0
+
+    /// One row per command and subcommand.
+    package var byCommand = UniqueArray<CommandStatistic>(
+        repeating: CommandStatistic(), count: StatIndex.count)
+    /// Latencies per command; each takes its memory at its first call.
+    package var latencies = UniqueArray<LatencyHistogram>(
+        repeating: LatencyHistogram(), count: StatIndex.count)
+    /// Different error codes kept: scripts and typing errors must not grow memory.
+    static let errorCodesMax = 128
+    /// Replies by error code: "ERR", "WRONGTYPE", ...
+    package var errorsByCode: [String: UInt64] = [:]
+    /// Bits by chance, good enough to pick a key: the time at which the last command ended, spread over the word.
+    package var chance: UInt64 {
+        let bits = cyclesMark &* 0x9E37_79B9_7F4A_7C15
+        return bits ^ (bits &>> 32)
+    }
+
+    /// Where the cycles of the next command begin.
+    package var cyclesMark: UInt64 = 0
+    package var rates = RateSampler()
+    /// The shard's counters when CONFIG RESETSTAT was said last; they themselves only grow.
+    package var shardAtReset: (hits: UInt64, misses: UInt64, expired: UInt64, evicted: UInt64) = (0, 0, 0, 0)
+
+    /// Counts an error reply by its code; codes beyond the bound are not told apart.
+    package mutating func noteError(_ code: String) {
+        counters.errorReplies &+= 1
+        if errorsByCode.count >= Self.errorCodesMax, errorsByCode[code] == nil { return }
+        errorsByCode[code, default: 0] += 1
+    }
+}

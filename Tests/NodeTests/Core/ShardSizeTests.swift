@@ -1,0 +1,28 @@
+import Testing
+@testable import Configuration
+
+@testable import Node
+
+/// How much a core's shard may hold, and the address space for it.
+@Suite struct ShardSizeTests {
+    private func sizes(reserve: UInt64 = 0, maxMemory: UInt64 = 0) -> [UInt64] {
+        var settings = Settings(SettingsStore())
+        settings.shardReserveBytes = reserve
+        settings.maxMemoryBytes = maxMemory
+        return [settings.shardBytesMax(coreCount: 2), settings.reservedBytes(coreCount: 2)]
+    }
+
+    /// Else a node that was full may not start again.
+    @Test func aStartHasMoreRoomThanWrites() {
+        #expect(sizes() == [30 << 30, 32 << 30])
+        #expect(sizes(reserve: 16 << 20) == [16 << 20, 32 << 20])
+        #expect(sizes(reserve: 20 << 30) == [20 << 30, 32 << 30])
+        #expect(sizes(maxMemory: 60 << 30) == [45 << 30, 64 << 30])
+    }
+
+    /// Handles reach no further.
+    @Test func thereIsAnEnd() {
+        #expect(sizes(reserve: 32 << 30) == [32 << 30, 32 << 30])
+        #expect(sizes(maxMemory: 4000 << 30) == [256 << 30, 256 << 30])
+    }
+}
