@@ -1,0 +1,131 @@
+"""A primary with one replica: the primary's CPU per SET, the replica's lag, and a full sync."""
+
+import contextlib
+import math
+import random
+import threading
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+
+from ..load import KEY_DIGITS, KEY_PREFIX
+from ..scenario import Load
+from ..servers import Contender
+from .rig import REPLICA_CPU, Metrics, Rig, ask, caught_up, follow, node, wait_for
+
+PROBE_SECONDS = 0.002
+SYNC_VALUE_BYTES = 1000
+SYNC_WRITES_PER_SECOND = 10_000
+
+
+@contextlib.contextmanager
+def _pair(binary: str) -> Iterator[tuple[Contender, Contender]]:
+    """Two servers, not yet linked. Redis gets its fastest full sync: no delay, no compression, no disk on either side."""
+    with (
+        node(binary, repl_diskless_sync_delay=0, rdbcompression="no") as primary,
+        node(binary, [REPLICA_CPU], repl_diskless_load="on-empty-db") as replica,
+    ):
+        yield primary, replica
+        caught_up(replica, primary)
+        # A replica that was dropped or incomplete would flatter the figures.
+        syncs = primary.info("stats")["sync_full"]
+        if syncs != "1" or replica.key_count() != primary.key_count():
+            raise RuntimeError(f"after {syncs} full syncs the replica has {replica.key_count()} of {primary.key_count()} keys")
+
+
+def set_cost(rig: Rig, binary: str) -> Metrics:
+    """The primary's CPU time per SET, counted until the replica has applied the last one."""
+    metrics = {}
+    with _pair(binary) as (primary, replica):
+        follow(replica, primary)
+        for pipeline in (1, 16):
+            load = Load(mix="set=100", keys=rig.keys, pipeline=pipeline)
+            rig.generator.populate(primary, load)
+            caught_up(replica, primary)
+            before = primary.cpu_seconds()
+            report = rig.generator.run(primary, load, rig.seconds)
+            caught_up(replica, primary)
+            metrics[f"CPU us, pipeline {pipeline}"] = (primary.cpu_seconds() - before) / report["operations"] * 1e6
+    return metrics
+
+
+def lag(rig: Rig, binary: str) -> Metrics:
+    """The time from sending a write to the primary until it is read on the replica, under a fixed rate of SETs."""
+    load = Load(mix="set=100", keys=rig.keys, pipeline=16, connections=4)
+    sent: list[float] = []
+    millis: list[float] = []
+    with _pair(binary) as (primary, replica), ThreadPoolExecutor() as pool:
+        follow(replica, primary)
+        rig.generator.populate(primary, load)
+        caught_up(replica, primary)
+        running = pool.submit(rig.generator.run, primary, load, 3 * rig.seconds, rig.rate)
+
+        def probe() -> None:
+            # Independent of the reader, so that a stalled replica shows in every sample that it delays.
+            with primary.connect() as writer:
+                while not running.done():
+                    sent.append(time.monotonic())
+                    if (reply := writer.ask("SET", "probe", len(sent))) != b"OK":
+                        raise RuntimeError(f"the probe was refused: {reply}")
+                    time.sleep(PROBE_SECONDS)
+
+        probing = pool.submit(probe)
+        with replica.connect() as reader:
+            while not probing.done() or len(millis) < len(sent):
+                seen = int(reader.ask("GET", "probe") or 0)
+                now = time.monotonic()
+                millis += [(now - moment) * 1000 for moment in sent[len(millis) : seen]]
+                if probing.done():
+                    probing.result()
+                    if sent and now > sent[-1] + 60:
+                        raise TimeoutError("the last probe did not reach the replica")
+                time.sleep(PROBE_SECONDS / 2)
+        report = running.result()
+    millis.sort()
+    return {
+        "p50 ms": millis[len(millis) // 2],
+        "p99 ms": millis[math.ceil(len(millis) * 0.99) - 1],
+        "% of the rate reached": 100 * report["operationsPerSecond"] / rig.rate,
+    }
+
+
+def full_sync(rig: Rig, binary: str) -> Metrics:
+    """The time from REPLICAOF until the link is up, and the primary's peak extra memory, while keys are overwritten."""
+    load = Load(keys=rig.sync_megabytes * 1_000_000 // SYNC_VALUE_BYTES, value_size=str(SYNC_VALUE_BYTES))
+    done = threading.Event()
+    with _pair(binary) as (primary, replica), ThreadPoolExecutor() as pool:
+        rig.generator.populate(primary, load)
+        before = primary.rss()
+        primary.forget_peak()
+        writing = pool.submit(_overwrite, primary, load.keys, done)
+        began = time.monotonic()
+        try:
+            follow(replica, primary)
+            seconds = time.monotonic() - began
+        finally:
+            done.set()
+        writing.result()
+        extra = max(0, primary.peak_rss() - before) + _fork_bytes(primary)
+        if ask(primary, "DBSIZE") != str(load.keys):
+            raise RuntimeError(f"the primary does not hold exactly {load.keys} keys")
+    return {"seconds": seconds, "extra memory %": 100 * extra / before}
+
+
+def _overwrite(server: Contender, keys: int, done: threading.Event) -> None:
+    """Overwrites random keys at SYNC_WRITES_PER_SECOND until `done` is set."""
+    choice, value, batch = random.Random(1), b"w" * SYNC_VALUE_BYTES, 100
+    due = time.monotonic()
+    with server.connect(timeout=60) as connection:
+        while not done.wait(max(0, due - time.monotonic())):
+            names = [b"%b%0*d" % (KEY_PREFIX, KEY_DIGITS, choice.randrange(keys)) for _ in range(batch)]
+            if (replies := set(connection.pipeline([("SET", name, value) for name in names]))) != {b"+OK\r\n"}:
+                raise RuntimeError(f"writes were refused during the sync: {replies}")
+            due += batch / SYNC_WRITES_PER_SECOND
+
+
+def _fork_bytes(server: Contender) -> int:
+    """The copy-on-write pages of Redis's forked child, which the parent's resident size leaves out."""
+    if not server.is_redis:
+        return 0
+    wait_for(lambda: server.info("persistence")["rdb_bgsave_in_progress"] == "0", "the child did not exit")
+    return int(server.info("persistence")["rdb_last_cow_size"])

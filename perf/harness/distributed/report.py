@@ -1,0 +1,57 @@
+"""The targets, and the table that holds the measurements against them."""
+
+from dataclasses import dataclass
+from statistics import median
+
+# One repetition of a scenario: server name -> metric name -> value.
+Repetition = dict[str, dict[str, float]]
+
+SERVERS = ("coronet", "redis", "baseline")
+HEADING = "| scenario | metric | coronet | redis | baseline | target | measured (range) | verdict |\n" + "|---" * 8 + "|"
+
+
+@dataclass(frozen=True)
+class Target:
+    """A bound on the metrics whose names start with `metric`: on Coronet's value, or on its ratio to the server `against`."""
+
+    scenario: str
+    metric: str
+    bound: float
+    against: str = ""
+    is_minimum: bool = False
+
+
+TARGETS = (
+    Target("replica-set", "CPU us", 0.6, "redis"),
+    Target("lag", "p99 ms", 100),
+    Target("lag", "% of the rate", 99, is_minimum=True),
+    Target("full-sync", "seconds", 1, "redis"),
+    Target("full-sync", "extra memory", 10),
+    Target("failover", "seconds after", 1.5),
+    Target("get", "CPU us", 1.05, "baseline"),
+    Target("everysec", "operations/s", 0.8, "baseline", is_minimum=True),
+)
+
+
+def rows(scenario: str, repetitions: list[Repetition]) -> list[list[str]]:
+    """One row of medians per metric. The last cell is `met`, `MISSED`, `not compared`, or empty without a target."""
+    table = []
+    for metric in repetitions[0]["coronet"]:
+        medians = [_number(median(each[name][metric] for each in repetitions)) if name in repetitions[0] else "" for name in SERVERS]
+        target = next((each for each in TARGETS if each.scenario == scenario and metric.startswith(each.metric)), None)
+        table.append([scenario, metric, *medians, *(_judge(target, metric, repetitions) if target else ["", "", ""])])
+    return table
+
+
+def _judge(target: Target, metric: str, repetitions: list[Repetition]) -> list[str]:
+    text = f"{'>=' if target.is_minimum else '<='} {target.bound:g}" + (f" x {target.against}" if target.against else "")
+    if target.against and target.against not in repetitions[0]:
+        return [text, "", "not compared"]
+    values = [each["coronet"][metric] / (each[target.against][metric] if target.against else 1) for each in repetitions]
+    middle = median(values)
+    is_met = middle >= target.bound if target.is_minimum else middle <= target.bound
+    return [text, f"{_number(middle)} ({_number(min(values))} to {_number(max(values))})", "met" if is_met else "MISSED"]
+
+
+def _number(value: float) -> str:
+    return f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
