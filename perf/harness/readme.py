@@ -1,4 +1,4 @@
-"""Puts a result's tables and two of its charts into perf/README.md, between its two marks."""
+"""Puts a result's tables and two of its charts into perf/results.md, between its two marks."""
 
 from pathlib import Path
 
@@ -10,7 +10,7 @@ BEGIN, END = "<!-- figures: written by perf/plots --readme -->", "<!-- end of fi
 CHARTS = {"latency": "Latency against load", "cpu": "CPU time per operation by server"}
 
 
-def update(result: Result, charts: dict, readme: Path = PERF / "README.md", folder: Path = PERF / "charts"):
+def update(result: Result, charts: dict, readme: Path = PERF / "results.md", folder: Path = PERF / "charts"):
     """`charts`: name -> SVG text that stands alone."""
     folder.mkdir(exist_ok=True)
     pictures = []

@@ -1,0 +1,68 @@
+"""The manual: generated tables are current, links resolve, and examples give the output they show."""
+
+import re
+import shlex
+import subprocess
+import sys
+
+import pytest
+
+from support.settings import CORONET, REDIS_CLI, ROOT
+
+MANUAL = sorted((ROOT / "docs").glob("*.md"))
+OTHERS = sorted(page for top in ("Sources", "Tests", "perf", "tuning") for page in (ROOT / top).rglob("*.md"))
+PAGES = [ROOT / "README.md", *MANUAL, *(page for page in OTHERS if "/." not in str(page.relative_to(ROOT)))]
+
+
+def prose(page):
+    return re.sub(r"```.*?```", "", page.read_text(), flags=re.DOTALL)
+
+
+def anchors(page):
+    headings = re.findall(r"^#+ (.+)$", prose(page), flags=re.MULTILINE)
+    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+
+
+def links(page):
+    return re.findall(r"\]\((?!\w+:)([^)\s]+)\)", prose(page))
+
+
+def broken_links(page):
+    broken = []
+    for link in links(page):
+        path, _, anchor = link.partition("#")
+        target = page.parent / path if path else page
+        if not target.exists() or (anchor and anchor not in anchors(target)):
+            broken.append(link)
+    return broken
+
+
+def test_generated_tables_are_current():
+    command = [sys.executable, ROOT / "docs/generate", CORONET, "--check"]
+    result = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+    assert result.returncode == 0, result.stdout + result.stderr
+
+
+def test_links_resolve():
+    assert [f"{page}: {link}" for page in PAGES for link in broken_links(page)] == []
+
+
+def test_missing_files_and_headings_are_found(tmp_path):
+    page = tmp_path / "page.md"
+    page.write_text("# The `AOF`\n[a](#the-aof) [b](page.md#gone) ![c](gone.svg)\n```\n# gone\n```\n")
+    assert broken_links(page) == ["page.md#gone", "gone.svg"]
+
+
+def test_the_readme_lists_every_page():
+    assert {f"docs/{page.name}" for page in MANUAL} - set(links(ROOT / "README.md")) == set()
+
+
+@pytest.mark.parametrize("page", ["commands", "configuration", "limits", "memory", "persistence"])
+def test_examples_give_the_output_shown(start, page):
+    text = (ROOT / f"docs/{page}.md").read_text()
+    examples = re.findall(r"^\$ redis-cli (.+)\n((?:[^$`].*\n)*)", text, flags=re.MULTILINE)
+    assert examples
+    node = start(cores=2)
+    for arguments, shown in examples:
+        command = [REDIS_CLI, "-p", str(node.port), "--no-raw", *shlex.split(arguments)]
+        assert subprocess.check_output(command, text=True, timeout=60) == shown, arguments
