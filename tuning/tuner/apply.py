@@ -31,7 +31,7 @@ def apply(machine: Machine, settings: list, wishes: Wishes, confirm_within: floa
         taken = [setting for setting in lasting if setting not in failed]
         made = persist.write(machine, journal, persist.lines(journal, taken, again))
         for path in made:
-            print(f"  made     {path}")
+            print(f"  wrote    {path}")
         if not changes and not made:
             print("nothing to change")
         journals.save(machine, journal)
@@ -49,10 +49,10 @@ def _change(machine: Machine, journal: Journal, changes: list, confirm_within: f
     journals.save(machine, journal)
     if resetting:
         clock = undo.start(machine, journal.pending, confirm_within)
-        print(f"undone in {confirm_within:g} s unless you say `tune confirm`: {', '.join(map(access.title, resetting))} ({clock})")
+        print(f"undone in {confirm_within:g} s unless you run `tune confirm`: {', '.join(map(access.title, resetting))} ({clock})")
     failed = [setting for setting in values if not _set(machine, journal, setting)]
     if any(":channels:" in setting.address and setting not in failed for setting in changes):
-        print("a card has other queues now: apply once more to place and steer those that are new")
+        print("the NIC's queue count changed: run apply once more to configure the new queues")
     return failed
 
 
@@ -72,5 +72,5 @@ def _set(machine: Machine, journal: Journal, setting: Setting) -> bool:
         return True
     journal.entry(setting.address).ours.append(taken)
     journals.save(machine, journal)
-    print(line("FAILED", setting, f"the machine took {taken} instead"))
+    print(line("FAILED", setting, f"the kernel set {taken} instead"))
     return False

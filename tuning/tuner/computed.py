@@ -34,7 +34,7 @@ def _channels(topology: Topology, layout: Layout, place: Place) -> str:
 
 
 def _irq(topology: Topology, layout: Layout, place: Place) -> str:
-    return str(layout.interrupts[place.queue % len(layout.interrupts)])
+    return str(layout.interrupt_cpu(place.queue))
 
 
 def _steered(layout: Layout, card: Card) -> bool:
@@ -48,7 +48,7 @@ def _rps(topology: Topology, layout: Layout, place: Place) -> str:
 
 def _rfs(topology: Topology, layout: Layout, place: Place) -> str:
     if not topology.cards:
-        raise Absent("there is no network card to steer flows of")
+        raise Absent("no NIC found")
     return str(FLOWS if any(_steered(layout, card) for card in topology.cards) else 0)
 
 
@@ -62,6 +62,6 @@ def _rfs_queue(topology: Topology, layout: Layout, place: Place) -> str:
 def _xps(topology: Topology, layout: Layout, place: Place) -> str:
     """Send queue i belongs to shards i, i + n, ...: each shard has one queue, whose interrupt is near it."""
     if place.card.send_queues < 2:
-        raise Absent(f"{place.card.name} has one send queue: there is nothing to choose")
+        raise Absent(f"{place.card.name} has only one transmit queue")
     ours = [cpu for index, cpu in enumerate(layout.shards) if index % place.card.send_queues == place.queue]
     return cpulist.mask(ours)

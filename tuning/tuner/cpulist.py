@@ -10,7 +10,7 @@ def parse(text: str) -> list:
         first, _, last = part.strip().partition("-")
         ends = int(first), int(last or first)
         if ends[0] < 0 or ends[1] < ends[0] or ends[1] >= 8192:
-            raise ValueError(f"{text} is no list of CPUs")
+            raise ValueError(f"{text} is not a CPU list, such as 0-3,8")
         cpus.update(range(ends[0], ends[1] + 1))
     return sorted(cpus)
 

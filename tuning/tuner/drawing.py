@@ -7,7 +7,7 @@ from .topology import Topology
 #: CPUs in one row of the drawing.
 WIDTH = 16
 
-LEGEND = "S shard   I interrupts   B both   . system   x offline   - not allowed"
+LEGEND = "S shard   I network (interrupts, steering)   B both   . system   x offline   - not allowed"
 
 
 def report(topology: Topology, layout: Layout) -> str:
@@ -16,8 +16,8 @@ def report(topology: Topology, layout: Layout) -> str:
         LEGEND,
         "",
         f"shards      {cpulist.text(layout.shards)}",
-        f"interrupts  {cpulist.text(layout.interrupts)}",
-        f"system      {cpulist.text(layout.system) or 'shares the others'}",
+        *_interrupt_lines(topology, layout),
+        f"system      {cpulist.text(layout.system) or 'no CPU of its own'}",
         *[f"note: {note}" for note in layout.notes],
         "",
         "# redis.conf",
@@ -26,6 +26,17 @@ def report(topology: Topology, layout: Layout) -> str:
         *command_lines(topology, layout),
     ]
     return "\n".join(parts) + "\n"
+
+
+def _interrupt_lines(topology: Topology, layout: Layout) -> list:
+    """Where `tune` sends each IRQ. A queue interrupts one CPU, so with few queues some network CPUs get no IRQ."""
+    irqs = layout.irqs(topology)
+    cpus = sorted(set(irqs.values()))
+    lines = [f"interrupts  {cpulist.text(cpus) or 'no NIC interrupts found'}"]
+    lines += [f"            CPU {cpu}: IRQ {cpulist.text([irq for irq in irqs if irqs[irq] == cpu])}" for cpu in cpus]
+    if spare := set(layout.interrupts) - set(cpus):
+        lines.append(f"steering    {cpulist.text(spare)} (no NIC queue: tune adds queues if it can, or steers packets here with RPS)")
+    return lines
 
 
 def draw(topology: Topology, layout: Layout) -> str:
@@ -40,7 +51,7 @@ def draw(topology: Topology, layout: Layout) -> str:
                 cpus = [core.threads[thread] if thread < len(core.threads) else None for core in row]
                 lines += _cells("thread" if thread else "cpu", cpus, layout)
     unplaced = [card for card in topology.cards if card.node not in topology.nodes]
-    lines += [f"{_card(card)}, on no node that it tells of" for card in unplaced]
+    lines += [f"{_card(card)}, NUMA node unknown" for card in unplaced]
     for letter, cpus in (("x", topology.offline), ("-", topology.forbidden)):
         if cpus:
             lines.append(f"  {letter} {cpulist.text(cpus)}")
@@ -66,15 +77,15 @@ def command_lines(topology: Topology, layout: Layout) -> list:
     """One node on all shards; and where there are several NUMA nodes, one node on each as the other way."""
     every = cpulist.text(layout.shards)
     lines = [
-        "# one node; it keeps each shard's memory on its NUMA node by itself",
+        "# start one node (it keeps each shard's memory NUMA-local)",
         f"taskset -c {every} coronet node redis.conf",
-        "# the same by systemd, in a drop-in of coronet.service",
+        "# or with systemd, in a drop-in of coronet.service",
         f"# CPUAffinity={every.replace(',', ' ')}",
     ]
     nodes = [(node, [cpu for cpu in layout.shards if topology.core_of(cpu).node == node]) for node in topology.nodes]
     nodes = [(node, cpus) for node, cpus in nodes if cpus]
     if len(nodes) > 1:
-        lines.append("# or one for each NUMA node, joined by a cluster: no memory is ever far")
+        lines.append("# or start one node per NUMA node and join them in a cluster")
         for index, (node, cpus) in enumerate(nodes):
             list_text = cpulist.text(cpus)
             lines.append(

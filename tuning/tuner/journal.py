@@ -140,7 +140,7 @@ def _check_folder(machine: Machine):
     except FileNotFoundError:
         return
     if not stat.S_ISDIR(found.st_mode) or found.st_uid not in (0, os.geteuid()) or found.st_mode & 0o022:
-        raise Refused(f"{FOLDER} is no folder that only root can write to; nothing in it was read or changed")
+        raise Refused(f"{FOLDER} must be a directory that only root can write to; nothing in it was read or changed")
 
 
 def save(machine: Machine, journal: Journal):

@@ -30,6 +30,14 @@ class Layout:
     system: list
     notes: list = field(default_factory=list)
 
+    def interrupt_cpu(self, queue: int) -> int:
+        """The CPU for a NIC queue's interrupt: what `tune` sets and `cpu-layout` shows."""
+        return self.interrupts[queue % len(self.interrupts)]
+
+    def irqs(self, topology: Topology) -> dict:
+        """IRQ number -> CPU, for the queues that the NICs have now."""
+        return {irq: self.interrupt_cpu(queue) for card in topology.cards for queue, irq in card.interrupts}
+
     def letter(self, cpu: int) -> str:
         """The role in one letter of the drawing."""
         if cpu in self.shards:
@@ -66,7 +74,7 @@ def decide(topology: Topology, siblings: str = "interrupts") -> Layout:
         interrupts = [cpu for core in near for cpu in core.threads if cpu in shards]
     used = set(shards) | set(interrupts)
     if reserved:
-        notes.append(f"left to the system, a whole core: {cpulist.text(reserved[0].threads)}")
+        notes.append(f"one physical core is left to the system: CPU {cpulist.text(reserved[0].threads)}")
     return Layout(sorted(shards), sorted(interrupts), [cpu for cpu in topology.cpus if cpu not in used], notes)
 
 
@@ -75,7 +83,7 @@ def _around_isolated(topology: Topology) -> Layout:
     others = [cpu for cpu in topology.cpus if cpu not in topology.isolated]
     nodes = {card.node for card in topology.cards if card.node is not None}
     near = [cpu for cpu in others if topology.core_of(cpu).node in nodes] or others
-    note = f"isolated at boot, so for shards: {cpulist.text(shards)}; the others take interrupts and the system"
+    note = f"shards use the CPUs isolated at boot: {cpulist.text(shards)}; the others take interrupts and the system"
     return Layout(shards, near, [cpu for cpu in others if cpu not in near], [note])
 
 
@@ -85,14 +93,14 @@ def _near(topology: Topology, cores: list, notes: list) -> list:
         return cores
     nodes = {card.node for card in topology.cards if card.node is not None}
     if not nodes:
-        notes.append("no network card tells its NUMA node: interrupts are spread over all of them")
+        notes.append("no NIC reports its NUMA node, so interrupts are spread over all NUMA nodes")
         return cores
     near = [core for core in cores if core.node in nodes]
     if not near:
-        notes.append(f"no CPU of the card's NUMA node {cpulist.text(nodes)} is allowed: its packets cross between sockets")
+        notes.append(f"no CPU of the NIC's NUMA node {cpulist.text(nodes)} is allowed: its packets cross between sockets")
         return cores
     if len(near) < len(cores):
         notes.append(
-            f"the card is on NUMA node {cpulist.text(nodes)}; shards elsewhere reach it across sockets: "
-            "a node for each NUMA node keeps at least their memory near")
+            f"the NIC is on NUMA node {cpulist.text(nodes)}; shards elsewhere reach it across sockets: "
+            "consider one Coronet node per NUMA node")
     return near

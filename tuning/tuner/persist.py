@@ -78,7 +78,7 @@ def texts(machine: Machine, files: dict) -> dict:
     stale = {path: text for path, text in found.items() if not _stands(machine, path, text)}
     for path in stale:
         if machine.exists(path) and not machine.read_or(path).startswith(MARK):
-            raise Refused(f"{path} is there and not ours; nothing was changed")
+            raise Refused(f"{path} exists and was not written by tune; nothing was changed")
     return stale
 
 
@@ -151,7 +151,7 @@ def remove(machine: Machine, journal: Journal, force: bool) -> list:
             del journal.files[path]
             continue
         if not force and _was_changed(target, file):
-            drift.append((path, "somebody changed it since; it stays"))
+            drift.append((path, "modified since apply; use --force to remove it"))
             continue
         target.unlink()
         removed.append(path)
@@ -182,4 +182,4 @@ def _tell_systemd(machine: Machine, paths):
         try:
             machine.run("systemctl", "daemon-reload")
         except Refused as error:
-            print(f"systemd was not told of it: {error}", file=sys.stderr)
+            print(f"systemctl daemon-reload failed: {error}", file=sys.stderr)

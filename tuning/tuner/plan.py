@@ -46,22 +46,33 @@ def settings(machine: Machine, topology: Topology, knobs: list, wishes: Wishes) 
         if wishes.groups and knob.group not in wishes.groups:
             continue
         if knob.way == "print":
-            found.append(_printed(knob, topology, roles))
+            found.append(_printed(machine, knob, topology, roles))
             continue
         places = _places(machine, topology, knob)
         if not places:
-            reason = "there is no card for it" if "{" in knob.address or knob.way == "ethtool" else "this machine has none"
+            reason = "no NIC found" if "{" in knob.address or knob.way == "ethtool" else "not available on this machine"
             found.append(Setting(knob, "", state=SKIPPED, reason=reason))
         for address, place in places:
             found.append(_judged(machine, topology, roles, wishes, Setting(knob, address), place))
     return found
 
 
-def _printed(knob: Knob, topology: Topology, roles) -> Setting:
+def _printed(machine: Machine, knob: Knob, topology: Topology, roles) -> Setting:
+    """Advice, unless the machine already follows it or cannot."""
     text = knob.value("throughput")
     if "{shards}" in text and not set(topology.cpus) - set(roles.shards):
-        text = "nothing: every CPU is a shard's, so none is left to keep the rest of the machine"
-    return Setting(knob, "", wanted=text.replace("{shards}", cpulist.text(roles.shards)), state=PRINTED)
+        return Setting(knob, "", state=SKIPPED, reason="every CPU runs a shard, so none can be isolated")
+    setting = Setting(knob, "", wanted=text.replace("{shards}", cpulist.text(roles.shards)), state=PRINTED)
+    if knob.address.startswith("/"):
+        found = {machine.read_or(path) for path in _paths(machine, knob.address)} - {""}
+        if not found:
+            return Setting(knob, "", state=SKIPPED, reason="not available on this machine")
+        setting.current = ", ".join(sorted(found))
+    elif "{shards}" in text and set(setting.wanted.split()) <= set(machine.read_or("/proc/cmdline").split()):
+        setting.current = setting.wanted
+    if setting.current == setting.wanted:
+        setting.state = HOLDS
+    return setting
 
 
 def _places(machine: Machine, topology: Topology, knob: Knob) -> list:
@@ -110,12 +121,12 @@ def _judged(machine: Machine, topology: Topology, roles, wishes: Wishes, setting
     if setting.wanted == setting.current:
         setting.state = HOLDS
     elif setting.knob.way == "limit" and not wishes.persist:
-        setting.state, setting.reason = SKIPPED, f"a limit lives in {access.LIMITS[0]}: takes --persist"
+        setting.state, setting.reason = SKIPPED, "needs --persist, which writes a systemd drop-in"
     elif setting.knob.resets_link and wishes.keep_links:
         setting.state, setting.reason = SKIPPED, f"resets the link of {place.card.name}, which --keep-links forbids"
     elif setting.knob.resets_link and place.card.carries_default_route and not wishes.allow_link_reset:
         setting.state = REFUSED
-        setting.reason = f"resets the link of {place.card.name}, which carries the default route: takes --allow-link-reset"
+        setting.reason = f"resets the link of {place.card.name}, which carries the default route: needs --allow-link-reset"
     return setting
 
 

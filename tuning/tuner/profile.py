@@ -45,7 +45,7 @@ def load(folder=None) -> list:
     names = [knob.name for knob in knobs]
     doubles = sorted({name for name in names if names.count(name) > 1})
     if doubles:
-        raise ValueError(f"{folder}: {', '.join(doubles)} stands there twice")
+        raise ValueError(f"{folder}: {', '.join(doubles)} is defined twice")
     if not knobs:
         raise ValueError(f"{folder} holds no profile")
     return knobs
@@ -68,13 +68,13 @@ def _knob(path: Path, name: str, section) -> Knob:
     where = f"{path.name} [{name}]"
     unknown = sorted(set(section) - _KEYS)
     if unknown:
-        raise ValueError(f"{where}: nothing is called {', '.join(unknown)}")
+        raise ValueError(f"{where}: unknown key {', '.join(unknown)}")
     ways = [way for way in WAYS if way in section]
     if len(ways) != 1:
         raise ValueError(f"{where}: exactly one of {', '.join(WAYS)} says how it is set")
     missing = [key for key in ("value", "what", "why", "measured") if not section.get(key, "").strip()]
     if missing:
-        raise ValueError(f"{where}: {', '.join(missing)} must be said")
+        raise ValueError(f"{where}: {', '.join(missing)} must be set")
 
     def text(key: str, default: str = "") -> str:
         return " ".join(section.get(key, default).split())

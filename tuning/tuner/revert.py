@@ -43,12 +43,12 @@ def _restore_one(machine: Machine, entry: Entry, force: bool) -> bool:
     title = access.title(entry.address)
     state, now = entry.standing(machine)
     if state == GONE:
-        print(f"  gone     {title}: it is there no more")
+        print(f"  gone     {title}: no longer exists")
         return True
     if state == ORIGINAL:
         return True
     if state == DRIFT and not force:
-        print(f"  drift    {title}: {now} is neither ours ({entry.ours[-1]}) nor the original ({entry.original}); it stays, --force restores")
+        print(f"  drift    {title}: {now} is neither the applied value ({entry.ours[-1]}) nor the original ({entry.original}); left unchanged, use --force to restore it")
         return False
     try:
         access.write(machine, entry.address, entry.original)
@@ -57,7 +57,7 @@ def _restore_one(machine: Machine, entry: Entry, force: bool) -> bool:
         print(f"  FAILED   {title}: {reason}")
         return False
     if taken != access.canonical(entry.address, entry.original):
-        print(f"  FAILED   {title}: the machine took {taken} instead of {entry.original}")
+        print(f"  FAILED   {title}: the kernel set {taken} instead of {entry.original}")
         return False
     print(f"  restored {title}: {now} -> {entry.original}")
     return True
@@ -74,7 +74,7 @@ def undo_unconfirmed(machine: Machine, token: str, after: float) -> int:
     with journals.session(machine, patience=60) as journal:
         if not _is_pending(journal, token):
             return 0
-        _say("nobody confirmed: undoing what reset the link", machine)
+        _say("not confirmed in time: reverting the changes that reset the link", machine)
         addresses = set(journal.pending.addresses)
         journal.pending = None
         left = _restore(machine, journal, [entry for entry in journal.entries if entry.address in addresses], force=False)
@@ -118,20 +118,20 @@ def status(machine: Machine) -> int:
         print("nothing is applied")
         return 0
     if journal.boot != machine.boot:
-        print("the machine was booted since: only what files of ours set is still ours")
+        print("the machine has rebooted: only changes made with --persist still apply")
     drifted = sum(_tell(machine, entry) for entry in journal.entries)
     for path, state in persist.standing(machine, journal):
         print(f"  {state:<8} {path}")
         drifted += state == "changed"
     if journal.pending:
         left = max(0, round(journal.pending.deadline - time.time()))
-        print(f"undone in {left} s unless you say `tune confirm`: {', '.join(map(access.title, journal.pending.addresses))}")
+        print(f"undone in {left} s unless you run `tune confirm`: {', '.join(map(access.title, journal.pending.addresses))}")
     return drifted
 
 
 def _tell(machine: Machine, entry: Entry) -> bool:
     state, now = entry.standing(machine)
     words = {OURS: "ours", ORIGINAL: "original", DRIFT: "drift", GONE: "gone"}
-    note = f"; neither ours ({entry.ours[-1]}) nor the original" if state == DRIFT else ""
-    print(f"  {words[state]:<8} {access.title(entry.address)}: was {entry.original}, is {now or 'there no more'}{note}")
+    note = f"; neither the applied value ({entry.ours[-1]}) nor the original" if state == DRIFT else ""
+    print(f"  {words[state]:<8} {access.title(entry.address)}: was {entry.original}, is {now or 'gone'}{note}")
     return state == DRIFT

@@ -32,7 +32,7 @@ def start(machine: Machine, pending: Pending, seconds: float) -> str:
                 "systemd-run", f"--unit={unit(pending)}", f"--on-active={seconds:g}s", "--timer-property=AccuracySec=1s", *command)
             return f"systemd timer {unit(pending)}"
         except Refused as error:
-            print(f"no timer of systemd: {error}", file=sys.stderr)
+            print(f"cannot start a systemd timer: {error}", file=sys.stderr)
     process = subprocess.Popen(
         [*command, "--after", f"{seconds:g}"], start_new_session=True,
         stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, cwd="/")

@@ -19,7 +19,7 @@ def wanted(value: str, current: str, most: int = None) -> str:
     if words[0] == "instead-of" and len(words) == 3:
         return words[2] if current == words[1] else current
     if words[0] in ("instead-of", "layout"):
-        raise ValueError(f"{value} is no value")
+        raise ValueError(f"{value} is not a valid value")
     return " ".join(words)
 
 

@@ -23,7 +23,7 @@ def test_the_plan_says_from_what_to_what(machine):
     assert "net/ipv4/tcp_rmem: 4096 131072 6291456 -> 4096 131072 16777216" in plan
     assert "net/ipv4/tcp_wmem" not in plan
     assert "eth0 rings rx: 512 -> 1024" in plan
-    assert "isolcpus" not in plan and "advice   boot.nohz_full" in plan
+    assert "isolcpus" not in plan and "skipped  boot.nohz_full" in plan
 
 
 def test_modes_differ_and_groups_narrow(machine):
@@ -31,7 +31,7 @@ def test_modes_differ_and_groups_narrow(machine):
     assert "busy_read" not in machine.run("plan")
     only = machine.run("plan", "--only", "irq,cpu")
     assert "irq/40/smp_affinity_list" in only and "somaxconn" not in only
-    assert "there is no group" in machine.run("plan", "--only", "wishes", status=2)
+    assert "unknown group" in machine.run("plan", "--only", "wishes", status=2)
 
 
 # Applying and reverting
@@ -77,7 +77,7 @@ def test_what_somebody_changed_since_is_reported_and_stays(machine):
     machine.file("proc/sys/net/core/somaxconn", "8192")
     assert "drift    net/core/somaxconn" in machine.run("status", status=1)
     told = machine.run("revert", status=1)
-    assert "drift    net/core/somaxconn: 8192 is neither ours (65535) nor the original (4096)" in told
+    assert "drift    net/core/somaxconn: 8192 is neither the applied value (65535) nor the original (4096)" in told
     assert machine.sysctl("net/core/somaxconn") == "8192"
     # The others went back; what is left stays known, until it is forced.
     assert machine.sysctl("net/ipv4/tcp_congestion_control") == "bbr"
@@ -112,9 +112,9 @@ def test_interrupts_are_known_by_the_names_that_drivers_give(tmp_path, label):
 
 
 def test_irqbalance_is_warned_of(machine):
-    assert "irqbalance" not in machine.run("plan")
+    assert "irqbalance runs" not in machine.run("plan")
     machine.folder("run/irqbalance")
-    assert "careful: irqbalance runs" in machine.run("plan")
+    assert "warning: irqbalance runs" in machine.run("plan")
 
 
 def test_a_share_of_the_flow_table_is_a_power_of_two(tmp_path):

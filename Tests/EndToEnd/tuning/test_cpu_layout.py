@@ -66,7 +66,7 @@ def test_two_nodes_of_32_with_the_card_on_the_second(tmp_path):
     assert roles["system"] == [0]
     assert roles["interrupts"] == span(32, 35)
     assert roles["shards"] == span(1, 31) + span(36, 63)
-    assert any("the card is on NUMA node 1" in note for note in roles["notes"])
+    assert any("the NIC is on NUMA node 1" in note for note in roles["notes"])
 
 
 def test_two_nodes_with_threads_and_the_card_on_the_second(tmp_path):
@@ -129,7 +129,7 @@ def test_cpus_can_be_named(tmp_path):
     machine = FakeMachine(tmp_path, nodes=[cores(0, 8)]).card(queues=4)
     assert layout(machine, "--cpus", "1,4-5")["shards"] == [1, 4, 5]
     assert "no CPU is both online and allowed" in machine.run("--cpus", "64", program=CPU_LAYOUT, status=1)
-    assert "no list of CPUs" in machine.run("--cpus", "5-1", program=CPU_LAYOUT, status=1)
+    assert "not a CPU list" in machine.run("--cpus", "5-1", program=CPU_LAYOUT, status=1)
 
 
 def test_a_machine_without_a_card_or_nodes(tmp_path):

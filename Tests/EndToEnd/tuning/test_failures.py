@@ -57,7 +57,7 @@ def test_a_value_that_is_taken_differently_is_reported_and_reverted(machine):
     before = machine.tree(without=[LOG])
     machine.ethtool(stubborn={"RX": "1008"})
     applied = machine.run("apply", "--only", "nic", status=1)
-    assert "FAILED   eth0 rings rx: 512 -> 1024  (the machine took 1008 instead)" in applied
+    assert "FAILED   eth0 rings rx: 512 -> 1024  (the kernel set 1008 instead)" in applied
     # Known as ours, so that it is no drift.
     assert "drift" not in machine.run("status")
     machine.ethtool(stubborn={})
@@ -68,7 +68,7 @@ def test_a_value_that_is_taken_differently_is_reported_and_reverted(machine):
 def test_what_cannot_be_restored_stays_known(machine):
     machine.run("apply", "--only", "nic")
     machine.ethtool(stubborn={"RX": "2000"})
-    assert "the machine took 2000 instead of 512" in machine.run("revert", status=1)
+    assert "the kernel set 2000 instead of 512" in machine.run("revert", status=1)
     machine.ethtool(stubborn={})
     assert "eth0 rings rx" in machine.run("status", status=1)
     machine.run("revert", "--force")
@@ -146,7 +146,7 @@ def test_a_journal_that_others_could_write_is_not_followed(machine, spoil):
     spoil((machine.root / JOURNAL).parent)
     before = machine.tree()
     for verb in ("apply", "revert", "status", "confirm"):
-        assert "is no folder that only root can write to" in machine.run(verb, status=1)
+        assert "must be a directory that only root can write to" in machine.run(verb, status=1)
     assert machine.tree() == before
 
 

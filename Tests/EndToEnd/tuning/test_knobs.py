@@ -12,14 +12,14 @@ from support.settings import ROOT
 def test_every_knob_has_its_row_in_the_readme():
     tables = subprocess.run([sys.executable, str(TUNE), "explain", "--markdown"], capture_output=True, text=True, check=True).stdout
     readme = (ROOT / "tuning/README.md").read_text()
-    assert tables.strip() in readme, "put `tuning/tune explain --markdown` into tuning/README.md"
+    assert tables.strip() in readme, "run docs/generate"
     assert all(f"`{knob.name}`" in tables for knob in knobs())
 
 
 def test_every_knob_says_whether_it_was_measured():
     for knob in knobs():
         said = knob.measured.split(":")[0].split(".")[0]
-        assert any(character.isdigit() for character in knob.measured) or said.startswith(("Not here", "Nothing to measure", "As ", "The node ")), (
+        assert any(character.isdigit() for character in knob.measured) or said.startswith(("Not measured", "Nothing to measure", "As ")), (
             f"{knob.name}: figures, or why there are none: {knob.measured}")
 
 
@@ -29,13 +29,13 @@ def test_every_knob_can_be_explained(machine):
     for knob in {knob.way: knob for knob in knobs()}.values():
         told = machine.run("explain", knob.name)
         assert knob.why in told and knob.measured in told and "undo " in told
-    assert "there is no knob" in machine.run("explain", "net.core.wishes", status=1)
+    assert "unknown setting" in machine.run("explain", "net.core.wishes", status=1)
 
 
 @pytest.mark.parametrize("text, complaint", [
-    ("[a]\nfile = /x\nvalue = 1\nwhat = w\nwhy = y\n", "measured must be said"),
+    ("[a]\nfile = /x\nvalue = 1\nwhat = w\nwhy = y\n", "measured must be set"),
     ("[a]\nvalue = 1\nwhat = w\nwhy = y\nmeasured = m\n", "exactly one of"),
-    ("[a]\nfile = /x\nvalu = 1\n", "nothing is called valu"),
+    ("[a]\nfile = /x\nvalu = 1\n", "unknown key valu"),
     ("", "holds no profile"),
 ])
 def test_a_profile_that_is_wrong_says_where(machine, tmp_path_factory, text, complaint):

@@ -36,7 +36,7 @@ def test_what_lasts_is_in_files_of_our_own_that_revert_removes(machine):
     machine.folder("etc/sysctl.d")
     before = machine.tree(without=[LOG])
     applied = machine.run("apply", "--persist", "--nic", "eth0")
-    assert "made     /etc/sysctl.d/90-coronet.conf" in applied
+    assert "wrote    /etc/sysctl.d/90-coronet.conf" in applied
     lines = machine.text("etc/sysctl.d/90-coronet.conf").splitlines()
     assert "net.core.somaxconn = 65535" in lines
     # Only what was changed: enough already, or ours to compute at boot, is not in it.
@@ -68,7 +68,7 @@ def test_two_lasting_applies_leave_one_whole_file(machine):
 def test_what_was_applied_before_lasts_once_that_is_asked(machine):
     machine.run("apply")
     machine.run("confirm")
-    assert "to make: /etc/sysctl.d/90-coronet.conf" in machine.run("check", "--persist", "--only", "sysctl", status=1)
+    assert "to write: /etc/sysctl.d/90-coronet.conf" in machine.run("check", "--persist", "--only", "sysctl", status=1)
     machine.run("apply", "--persist")
     assert "net.core.somaxconn = 65535" in machine.text(SYSCTL)
     machine.run("check", "--persist")
@@ -146,7 +146,7 @@ def test_a_file_that_a_death_left_as_it_was_is_still_ours(machine):
 def test_a_file_of_somebody_else_is_not_overwritten(machine):
     machine.file("etc/sysctl.d/90-coronet.conf", "net.core.somaxconn = 1024")
     before = machine.tree()
-    assert "is there and not ours; nothing was changed" in machine.run("apply", "--persist", "--only", "sysctl", status=1)
+    assert "exists and was not written by tune; nothing was changed" in machine.run("apply", "--persist", "--only", "sysctl", status=1)
     assert machine.tree() == before
 
 
@@ -154,7 +154,7 @@ def test_a_file_of_ours_that_somebody_changed_stays(machine):
     machine.run("apply", "--persist", "--only", "sysctl")
     path = machine.root / "etc/sysctl.d/90-coronet.conf"
     path.write_text(path.read_text() + "net.core.optmem_max = 131072\n")
-    assert "somebody changed it since" in machine.run("revert", status=1)
+    assert "modified since apply" in machine.run("revert", status=1)
     assert path.exists()
     machine.run("revert", "--force")
     assert not path.exists()

@@ -49,7 +49,7 @@ def test_the_default_route_is_found_wherever_it_is(tmp_path, route):
 
 def test_unconfirmed_link_resets_are_undone(remote):
     applied = remote.run("apply", "--allow-link-reset", "--confirm-within", 2)
-    assert "undone in 2 s unless you say `tune confirm`" in applied
+    assert "undone in 2 s unless you run `tune confirm`" in applied
     assert "set      eth0 rings rx: 512 -> 1024" in applied
     until(lambda: remote.ethtool()["rings"]["now"]["RX"] == "512")
     until(lambda: "undone in" not in remote.run("status"))
@@ -61,7 +61,7 @@ def test_unconfirmed_link_resets_are_undone(remote):
 
 def test_confirmed_link_resets_stay(remote):
     applied = remote.run("apply", "--only", "nic", "--allow-link-reset")
-    assert "undone in 120 s unless you say `tune confirm`" in applied
+    assert "undone in 120 s unless you run `tune confirm`" in applied
     assert "undone in" in remote.run("status")
     assert "kept: eth0 rings rx" in remote.run("confirm")
     # The clock finds nothing to do, and ends.
@@ -101,5 +101,5 @@ def test_a_failing_timer_falls_back_to_a_process(remote):
     remote.folder("run/systemd/system")
     remote.program("systemd-run", "#!/bin/sh\necho no bus >&2\nexit 1\n")
     applied = remote.run("apply", "--only", "nic", "--allow-link-reset", "--confirm-within", 1)
-    assert "no timer of systemd: " in applied and "(process " in applied
+    assert "cannot start a systemd timer: " in applied and "(process " in applied
     until(lambda: remote.ethtool()["rings"]["now"]["RX"] == "512")

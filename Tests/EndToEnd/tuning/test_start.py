@@ -1,0 +1,33 @@
+"""`tuning/start`: the directory that the node runs in. Scripts stand in for the build and the node."""
+
+import os
+import shutil
+import subprocess
+
+import pytest
+
+from support.settings import ROOT
+
+
+@pytest.mark.parametrize(("files", "arguments", "directory"), [
+    ([], [], "caller"),
+    (["caller/my.conf", "checkout/my.conf"], ["my.conf"], "caller"),
+    (["checkout/my.conf"], ["my.conf"], "checkout"),
+    (["checkout/dump.rdb"], [], "checkout"),
+    (["checkout/appendonlydir/appendonly.aof.manifest"], ["--appendonly", "yes"], "checkout"),
+    (["checkout/dump.rdb", "caller/dump.rdb"], [], "caller"),
+    (["checkout/dump.rdb"], ["--dir", "my data"], "caller"),
+])
+def test_working_directory(tmp_path, files, arguments, directory):
+    scripts = {"bin/swift": "", "checkout/tuning/setup": "", "checkout/.build/release/coronet": 'printf "%s\\n" "$PWD" "$@"'}
+    (tmp_path / "caller").mkdir()
+    for name in [*files, *scripts]:
+        path = tmp_path / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(f"#!/bin/sh\n{scripts.get(name, '')}\n")
+        path.chmod(0o755)
+    shutil.copy(ROOT / "tuning/start", tmp_path / "checkout/tuning")
+    printed = subprocess.check_output(
+        ["../checkout/tuning/start", *arguments], cwd=tmp_path / "caller", text=True, timeout=60,
+        env={**os.environ, "PATH": f"{tmp_path / 'bin'}:{os.environ['PATH']}"})
+    assert printed.splitlines() == [str(tmp_path / directory), "node", *arguments]
