@@ -52,7 +52,8 @@ let package = Package(
             swiftSettings: house),
         .target(name: "Commands", dependencies: ["Durability", "Keyspace", "Wire"], swiftSettings: house),
         .target(
-            name: "Configuration", dependencies: ["Durability", "Keyspace", "Wire"], swiftSettings: house),
+            name: "Configuration", dependencies: ["Commands", "Durability", "Keyspace", "Wire"],
+            swiftSettings: house),
         .target(
             name: "Service",
             dependencies: [

@@ -89,6 +89,6 @@ extension Call {
     func databaseIndex(at index: Int) throws(CommandError) -> DatabaseIndex {
         let number = try narrowInteger(at: index)
         guard 0..<databaseCount ~= number else { throw .databaseOutOfRange }
-        return DatabaseIndex(rawValue: UInt8(number))
+        return DatabaseIndex(number: number)
     }
 }

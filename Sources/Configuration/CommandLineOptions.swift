@@ -1,6 +1,6 @@
 /// A node's command line: `[file | -] [--directive value ...]`, with Redis's rules.
 ///
-/// - The first argument is the file unless it starts with `--`; `-h` or `-v` alone is `--help` or `--version`.
+/// - The file comes before the first directive, switches anywhere; `-h` or `-v` alone is `--help` or `--version`.
 /// - `--name` starts a directive; what follows is its values. The first argument after a name is a value even if it
 ///   starts with `--` (a password may), except after `--save`, where nothing means "never".
 /// - Name and value may come in one argument: `"--port 7000"`.
@@ -46,7 +46,7 @@ public struct CommandLineOptions: Equatable, Sendable {
             return
         }
         var rest = arguments[...]
-        if let first = rest.first, !first.hasPrefix("--") { file = rest.removeFirst() }
+
         /// Whether the next argument is a value whatever it looks like.
         var needsValue = false
         while let argument = rest.popFirst() {
@@ -62,6 +62,8 @@ public struct CommandLineOptions: Equatable, Sendable {
                     options[options.count - 1].values = [""]
                     needsValue = false
                 }
+            } else if options.isEmpty, file == nil {
+                file = argument
             } else {
                 guard !options.isEmpty else {
                     throw ConfigError(

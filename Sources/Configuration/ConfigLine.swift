@@ -9,6 +9,23 @@ enum ConfigLine {
         return texts.count == words.count ? texts : nil
     }
 
+    /// The lines of a file, without a leading byte order mark. A line ends with LF, CR LF or CR.
+    static func lines(of file: [UInt8]) -> [ArraySlice<UInt8>] {
+        var text = file.dropFirst(file.starts(with: [0xEF, 0xBB, 0xBF]) ? 3 : 0)
+        if text.last == 10 { text.removeLast() }
+        guard !text.isEmpty else { return [] }
+        return text.split(separator: 10, omittingEmptySubsequences: false).flatMap(splitAtCarriageReturns)
+    }
+
+    /// A CR between quotes is part of a value, and the one before an LF stays with its line.
+    private static func splitAtCarriageReturns(_ line: ArraySlice<UInt8>) -> [ArraySlice<UInt8>] {
+        guard line.dropLast().contains(13) else { return [line] }
+        let pieces = line.split(separator: 13, omittingEmptySubsequences: false)
+        let cutsQuotes =
+            pieces[0].first { !isSpace($0) } != UInt8(ascii: "#") && words(of: Array(pieces[0])) == nil
+        return cutsQuotes ? [line] : pieces
+    }
+
     static func isSpace(_ byte: UInt8) -> Bool { byte == 32 || (9...13).contains(byte) }
 
     /// A word as it can stand in a line: quoted only when it must be.

@@ -1,3 +1,5 @@
+import Commands
+
 /// From a file and a command line to a store, as Redis reads them: line by line, the later line wins, the command
 /// line comes last.
 
@@ -24,6 +26,8 @@ public struct ConfigLoad {
     private var defaultUser: DefaultUser?
     /// What `dir` has said so far. As with Redis, relative paths behind it begin there.
     private var folder: String?
+    /// Why the latest `dir` cannot be used. A later one may still replace it.
+    private var folderError: ConfigError?
 
     private init(files: ConfigFiles) {
         self.files = files
@@ -44,6 +48,7 @@ public struct ConfigLoad {
             try load.apply(
                 [option.name] + option.values, place: "command line", shown: "--" + option.name, depth: 0)
         }
+        if let error = load.folderError { throw error }
         try load.defaultUser?.check(password: load.store["requirepass"])
         if let problem = load.store.problem { throw ConfigError(place: "configuration", text: problem) }
         return load.store
@@ -61,8 +66,11 @@ public struct ConfigLoad {
             throw ConfigError(place: place ?? path, text: "can't open config file '\(path)': \(refusal.text)")
         }
         let shownPath = path == "-" ? "standard input" : path
+        if bytes.starts(with: [0xFF, 0xFE]) || bytes.starts(with: [0xFE, 0xFF]) {
+            throw ConfigError(place: shownPath, text: "the file is UTF-16; save it as UTF-8")
+        }
         var number = 0
-        for line in bytes.split(separator: 10, omittingEmptySubsequences: false) {
+        for line in ConfigLine.lines(of: bytes) {
             number += 1
             guard let first = line.first(where: { !ConfigLine.isSpace($0) }), first != UInt8(ascii: "#")
             else {
@@ -88,9 +96,11 @@ public struct ConfigLoad {
         let values = Array(words[1...])
         if name == "include" {
             guard values.count == 1 else { throw ConfigError(place: place, text: "\(shown): give one path") }
+            if let folderError, values[0].first != "/" { throw folderError }
             return try include(resolved(values[0]), place: place, depth: depth)
         }
         if name == "user", let user = DefaultUser(values, place: place) { return defaultUser = user }
+        if name == "rename-command" { return try rename(values, place: place, shown: shown) }
         if let standing = Directive.fileOnly[name] {
             guard case .refused(let reason) = standing else { return }
             throw ConfigError(place: place, text: "\(shown): not supported: \(reason)")
@@ -103,11 +113,27 @@ public struct ConfigLoad {
             var text = try directive.read(values, current: store[id], adding: sawSave)
             if case .folder = directive.kind { text = resolved(text) }
             try directive.check(text, files: files)
-            if case .folder = directive.kind { folder = text }
+            if case .folder = directive.kind { (folder, folderError) = (text, nil) }
             if case .savePoints = directive.kind { sawSave = true }
             store.take(id, text, from: place)
         } catch {
-            throw ConfigError(place: place, text: "\(shown): \(error.text)" + ConfigLoad.given(values))
+            let failure = ConfigError(
+                place: place, text: "\(shown): \(error.text)" + ConfigLoad.given(values))
+            guard case .folder = directive.kind, values.count == 1 else { throw failure }
+            folderError = failure
+        }
+    }
+
+    private mutating func rename(_ values: [String], place: String, shown: String) throws(ConfigError) {
+        guard values.count == 2 else {
+            throw ConfigError(
+                place: place, text: "\(shown): give a command and its new name, or \"\" to disable it")
+        }
+        do throws(CommandRenames.Failure) {
+            try store.renames.rename(values[0], to: values[1])
+        } catch {
+            let reason = error == .unknownCommand ? "no such command" : "the new name is already a command"
+            throw ConfigError(place: place, text: "\(shown) \(values[0]): \(reason)")
         }
     }
 

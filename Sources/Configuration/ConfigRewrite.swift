@@ -11,9 +11,8 @@ enum ConfigRewrite {
         var pending: [DirectiveID: [String]] = [:]
         var lines: [[UInt8]] = []
         var hasSignature = false
-        var source = old.split(separator: 10, omittingEmptySubsequences: false).map(Array.init)
-        if source.last == [] { source.removeLast() }
-        for line in source {
+
+        for line in ConfigLine.lines(of: old).map(Array.init) {
             if line == Array(signature.utf8) { hasSignature = true }
             guard let id = directive(of: line) else {
                 if !isDefaultUser(line) { lines.append(line) }

@@ -74,7 +74,7 @@ extension Directive {
             }
             return String(mode, radix: 8)
         case .fileName, .logName:
-            guard !word.isEmpty else { throw Complaint("\(name) can't be empty") }
+            guard !word.isEmpty || name == "dbfilename" else { throw Complaint("\(name) can't be empty") }
             // By its bytes: with an accent behind it the slash is another character, and still a slash to the system.
             guard !word.utf8.contains(UInt8(ascii: "/")) else {
                 throw Complaint("\(name) can't be a path, just a filename")

@@ -1,3 +1,5 @@
+import Keyspace
+
 /// Network, security, cores, memory, clients and logs: what a node needs to serve anybody.
 extension Directive {
     static let networkDirectives: [Directive] = [
@@ -133,7 +135,7 @@ extension Directive {
 
     static let memoryDirectives: [Directive] = [
         .init(
-            "databases", .integer(1...255), "16", .atStart, .honoured, .memory,
+            "databases", .integer(1...Int64(DatabaseIndex.countMax)), "16", .atStart, .honoured, .memory,
             "number of databases for SELECT"),
         .init(
             "maxmemory", .memory(0...UInt64.max), "0", .live, .honoured, .memory,
@@ -249,7 +251,8 @@ extension Directive {
 
     static let logDirectives: [Directive] = [
         .init(
-            "loglevel", .choice(["debug", "verbose", "notice", "warning"]), "notice", .live, .honoured, .logs,
+            "loglevel", .choice(["debug", "verbose", "notice", "warning", "nothing"]), "notice", .live,
+            .honoured, .logs,
             "the least that is worth a line"),
         .init("logfile", .text, "", .atStart, .honoured, .logs, "file to log to; empty: standard output"),
         .init(

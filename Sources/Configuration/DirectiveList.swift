@@ -44,7 +44,6 @@ extension Directive {
         "list-max-ziplist-entries": .accepted("Redis dropped it long ago"),
         "list-max-ziplist-value": .accepted("Redis dropped it long ago"),
         "lua-replicate-commands": .accepted("Redis dropped it long ago"),
-        "rename-command": .refused("commands cannot be renamed or disabled"),
         "user": .refused("there are no users besides the default one yet; requirepass sets its password"),
         "loadmodule": .refused("modules are not supported"),
         "sentinel": .refused("this is a node, not a sentinel"),

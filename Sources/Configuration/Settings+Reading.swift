@@ -80,6 +80,7 @@ extension Settings {
         savingOnTerminate = StopSaving(store["shutdown-on-sigterm"])
         stopsWritesAfterFailedSave = store.flag("stop-writes-on-bgsave-error")
         snapshotFile = store["dbfilename"]
+        if snapshotFile.isEmpty { (savePoints, savingOnInterrupt, savingOnTerminate) = ([], .never, .never) }
         snapshotCompresses = store.flag("rdbcompression")
         snapshotSums = store.flag("rdbchecksum")
         snapshotSyncsOnTheWay = store.flag("rdb-save-incremental-fsync")

@@ -41,6 +41,8 @@ public struct Settings: Sendable, Equatable {
         case notice
         /// What an operator must know.
         case warning
+        /// No log output.
+        case nothing
     }
 
     /// How log lines look.
@@ -196,7 +198,7 @@ public struct Settings: Sendable, Equatable {
     public var savingOnTerminate: StopSaving
     /// Whether writes are refused after a failed snapshot.
     public var stopsWritesAfterFailedSave: Bool
-    /// The snapshot's file.
+    /// The snapshot's file; empty: none is loaded or written.
     public var snapshotFile: String
     /// Whether its strings are compressed.
     public var snapshotCompresses: Bool

@@ -1,3 +1,5 @@
+import Commands
+
 /// Every directive's value, as text. A plain value: copy it, change the copy, throw it away if the change fails.
 ///
 /// One copy lives with whoever answers `CONFIG`; the cores get the typed `Settings` made from it.
@@ -8,6 +10,8 @@ public struct SettingsStore: Sendable {
     private var places: [String?]
     /// The file that `CONFIG REWRITE` writes; nil when the node was started without one.
     public var file: String?
+    /// The `rename-command` lines. CONFIG neither shows nor changes them.
+    package var renames = CommandRenames()
 
     /// Every directive at its default.
     public init() {
@@ -84,6 +88,12 @@ public struct SettingsStore: Sendable {
             if names[reason] == nil { reasons.append(reason) }
             names[reason, default: []].append(directive.name)
         }
-        return reasons.map { "accepted without effect (\($0)): " + (names[$0] ?? []).joined(separator: ", ") }
+        var notes = reasons.map {
+            "accepted without effect (\($0)): " + (names[$0] ?? []).joined(separator: ", ")
+        }
+        if self["dbfilename"].isEmpty, !self["save"].isEmpty {
+            notes.append("accepted without effect (dbfilename is empty): save")
+        }
+        return notes
     }
 }

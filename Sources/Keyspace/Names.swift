@@ -26,11 +26,25 @@ public import Memory
 
 /// Which of the shard's databases (SELECT n).
 @frozen public struct DatabaseIndex: Hashable, Sendable {
+    @usableFromInline var storage: UInt16
+
+    /// The most databases that a shard can have.
+    @inlinable public static var countMax: Int { 16384 }
+
     /// Counted from 0.
-    public var rawValue: UInt8
+    @inlinable public var number: Int { Int(storage) }
+
+    /// The number of one of the first 256 databases; traps for any other. `number` works for all.
+    @inlinable public var rawValue: UInt8 {
+        get { UInt8(storage) }
+        set { storage = UInt16(newValue) }
+    }
 
     /// A database by its number, which must be below the shard's count.
-    @inlinable public init(rawValue: UInt8) { self.rawValue = rawValue }
+    @inlinable public init(number: some BinaryInteger) { storage = UInt16(number) }
+
+    /// One of the first 256 databases.
+    @inlinable public init(rawValue: UInt8) { storage = UInt16(rawValue) }
 }
 
 /// An entry found: valid until the next call that stores, resizes or removes *this* entry, or stores any other.

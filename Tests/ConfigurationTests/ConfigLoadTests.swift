@@ -78,8 +78,8 @@ func files(_ contents: [String: String]) -> ConfigFiles {
         ),
         ("dir /nosuchdir", "t.conf:1: dir: No such file or directory (given: /nosuchdir)"),
         (
-            "rename-command FLUSHALL \"\"",
-            "t.conf:1: rename-command: not supported: commands cannot be renamed or disabled"
+            "rename-command FLUSHAL \"\"",
+            "t.conf:1: rename-command FLUSHAL: no such command"
         ),
         (
             "tls-port 6380",

@@ -87,7 +87,10 @@ import Testing
         ("maxmemory-clients", "01%", "argument must be a memory or percent value"),
         ("maxmemory-clients", "-5%", "argument must be a memory or percent value"),
         ("appendonly", "junk", "argument must be 'yes' or 'no'"),
-        ("loglevel", "nothing", "argument(s) must be one of the following: debug, verbose, notice, warning"),
+        (
+            "loglevel", "loud",
+            "argument(s) must be one of the following: debug, verbose, notice, warning, nothing"
+        ),
         (
             "shutdown-on-sigterm", "save nosave",
             "shutdown options SAVE and NOSAVE can't be used simultaneously"

@@ -9,7 +9,7 @@ enum Rules {
         "Keyspace": ["Memory", "Glibc"],
         "Commands": ["Durability", "Keyspace", "Wire", "Glibc"],
         "Durability": ["Keyspace", "Wire", "CShims"],
-        "Configuration": ["Durability", "Keyspace", "Wire", "Glibc"],
+        "Configuration": ["Commands", "Durability", "Keyspace", "Wire", "Glibc"],
         "Service": ["CShims", "Configuration", "Reactor", "Logging", "Glibc", "Synchronization"],
         "Statistics": ["Commands", "Reactor", "BasicContainers"],
         "PersistenceFiles": [

@@ -65,7 +65,7 @@ public struct EffectLog: ~Copyable {
     @inline(__always)
     private mutating func enter(_ database: DatabaseIndex, at now: UnixMillis) {
         if marksTime { markTime(now) }
-        if selected != Int(database.rawValue) { select(database) }
+        if selected != database.number { select(database) }
         if let presupposed { LogAnnotation.appendAfter(presupposed, to: &writer.buffer) }
     }
 
@@ -82,7 +82,7 @@ public struct EffectLog: ~Copyable {
 
     @inline(never)
     private mutating func select(_ database: DatabaseIndex) {
-        selected = Int(database.rawValue)
+        selected = database.number
         writer.array(2)
         writer.bulk(hasSums ? LogSelect.summed : LogSelect.plain)
         writer.bulk(integer: Int64(selected))

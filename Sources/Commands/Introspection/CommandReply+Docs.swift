@@ -2,16 +2,16 @@ import Wire
 
 extension CommandReply {
     /// COMMAND DOCS [name ...]: names that are none are left out.
-    static func docs(_ arguments: borrowing Arguments, reply: inout ReplyWriter) {
+    static func docs(_ arguments: borrowing Arguments, _ renames: CommandRenames, reply: inout ReplyWriter) {
         guard arguments.count > 2 else {
-            reply.map(CommandTable.specs.count)
-            for spec in CommandTable.specs { docs(spec, reply: &reply) }
+            reply.map(renames.enabledSpecs.count)
+            for spec in renames.enabledSpecs { docs(spec, reply: &reply) }
             return
         }
         let place = reply.place()
         var found = 0
-        for index in 2..<arguments.count {
-            guard let spec = spec(named: arguments[index]) else { continue }
+        for index in 2..<arguments.count where !reply.isOverLimit {
+            guard let spec = spec(named: arguments[index], renames) else { continue }
             docs(spec, reply: &reply)
             found += 1
         }

@@ -2,16 +2,16 @@ import Wire
 
 extension CommandReply {
     /// COMMAND, and COMMAND INFO without names.
-    static func infoOfAll(reply: inout ReplyWriter) {
-        reply.array(CommandTable.specs.count)
-        for spec in CommandTable.specs { info(spec, reply: &reply) }
+    static func infoOfAll(_ renames: CommandRenames, reply: inout ReplyWriter) {
+        reply.array(renames.enabledSpecs.count)
+        for spec in renames.enabledSpecs { info(spec, reply: &reply) }
     }
 
     /// COMMAND INFO name ...: a null for a name that is none.
-    static func info(of arguments: borrowing Arguments, reply: inout ReplyWriter) {
+    static func info(of arguments: borrowing Arguments, _ renames: CommandRenames, reply: inout ReplyWriter) {
         reply.array(arguments.count - 2)
-        for index in 2..<arguments.count {
-            if let spec = spec(named: arguments[index]) {
+        for index in 2..<arguments.count where !reply.isOverLimit {
+            if let spec = spec(named: arguments[index], renames) {
                 info(spec, reply: &reply)
             } else {
                 reply.null()

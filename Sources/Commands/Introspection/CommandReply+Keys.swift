@@ -2,9 +2,12 @@ import Wire
 
 extension CommandReply {
     /// COMMAND GETKEYS and GETKEYSANDFLAGS: the keys of the command that stands behind them.
-    static func keys(of arguments: borrowing Arguments, withFlags: Bool, reply: inout ReplyWriter) {
+    static func keys(
+        of arguments: borrowing Arguments, _ renames: CommandRenames, withFlags: Bool,
+        reply: inout ReplyWriter
+    ) {
         let count = arguments.count - 2
-        guard let id = CommandTable.find(arguments[2]) else {
+        guard let id = renames.find(arguments[2]) else {
             return reply.error("ERR Invalid command specified" as StaticString)
         }
         var spec = CommandTable.spec(of: id)

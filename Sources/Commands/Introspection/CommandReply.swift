@@ -6,23 +6,31 @@ public enum CommandReply {
     public static func write(
         _ subcommand: SubcommandID?, _ arguments: borrowing Arguments, reply: inout ReplyWriter
     ) {
+        write(subcommand, arguments, CommandRenames(), reply: &reply)
+    }
+
+    /// The same on a node with renamed commands. Disabled ones are left out, and new names are never shown.
+    package static func write(
+        _ subcommand: SubcommandID?, _ arguments: borrowing Arguments, _ renames: CommandRenames,
+        reply: inout ReplyWriter
+    ) {
         switch subcommand {
-        case .commandCount: reply.integer(CommandTable.specs.count)
-        case .commandList: list(arguments, reply: &reply)
-        case .commandInfo where arguments.count > 2: info(of: arguments, reply: &reply)
-        case .commandDocs: docs(arguments, reply: &reply)
-        case .commandGetKeys: keys(of: arguments, withFlags: false, reply: &reply)
-        case .commandGetKeysAndFlags: keys(of: arguments, withFlags: true, reply: &reply)
+        case .commandCount: reply.integer(renames.enabledSpecs.count)
+        case .commandList: list(arguments, renames, reply: &reply)
+        case .commandInfo where arguments.count > 2: info(of: arguments, renames, reply: &reply)
+        case .commandDocs: docs(arguments, renames, reply: &reply)
+        case .commandGetKeys: keys(of: arguments, renames, withFlags: false, reply: &reply)
+        case .commandGetKeysAndFlags: keys(of: arguments, renames, withFlags: true, reply: &reply)
         case .commandHelp: help(of: .command, reply: &reply)
-        default: infoOfAll(reply: &reply)
+        default: infoOfAll(renames, reply: &reply)
         }
     }
 
     /// The command or subcommand of a name as documentation spells it: `get`, `config|get`.
-    static func spec(named name: RawSpan) -> CommandSpec? {
+    static func spec(named name: RawSpan, _ renames: CommandRenames) -> CommandSpec? {
         var bar = 0
         while bar < name.byteCount, name.byte(at: bar) != UInt8(ascii: "|") { bar += 1 }
-        guard let id = CommandTable.find(name.extracting(0..<bar)) else { return nil }
+        guard let id = renames.find(name.extracting(0..<bar)) else { return nil }
         if bar == name.byteCount { return CommandTable.spec(of: id) }
         let rest = name.from(bar + 1)
         return CommandTable.findSubcommand(of: id, rest).map { CommandTable.spec(of: $0) }

@@ -21,7 +21,7 @@ extension Keys {
         throws(CommandError)
     {
         try checkFlushOptions(call.arguments)
-        for index in 0..<shard.databaseCount { shard.flush(in: DatabaseIndex(rawValue: UInt8(index))) }
+        for index in 0..<shard.databaseCount { shard.flush(in: DatabaseIndex(number: index)) }
         reply.ok()
     }
 
@@ -53,7 +53,7 @@ extension Keys {
         let first = try call.narrowInteger(at: 1, else: .firstDatabase)
         let second = try call.narrowInteger(at: 2, else: .secondDatabase)
         guard 0..<count ~= first, 0..<count ~= second else { throw .databaseOutOfRange }
-        return (DatabaseIndex(rawValue: UInt8(first)), DatabaseIndex(rawValue: UInt8(second)))
+        return (DatabaseIndex(number: first), DatabaseIndex(number: second))
     }
 
     /// SWAPDB index index

@@ -67,7 +67,7 @@ enum Keys {
                 reply.bulk(shard.key(of: id))
                 found += 1
             }
-        } while cursor != 0
+        } while cursor != 0 && !reply.isOverLimit
         reply.makeArray(of: found, from: place)
     }
 }

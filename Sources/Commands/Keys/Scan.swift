@@ -8,8 +8,10 @@ extension Keys {
     {
         let request = try ScanRequest(checking: call.arguments)
         var keys = ReplyWriter(version: reply.version)
+        keys.limit = reply.limit - reply.buffer.count
         var found = 0
         let next = request.step(call, from: request.cursor, on: &shard, keys: &keys, found: &found)
+        if keys.isOverLimit { return reply.exceedLimit() }
         ScanRequest.finish(cursor: next, keys: keys.buffer.bytes, found: found, reply: &reply)
     }
 }
@@ -89,7 +91,7 @@ public struct ScanRequest: BitwiseCopyable {
                 found += 1
             }
             steps -= 1
-        } while next != 0 && looked < count && steps > 0
+        } while next != 0 && looked < count && steps > 0 && !keys.isOverLimit
         return next
     }
 

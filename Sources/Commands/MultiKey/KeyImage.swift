@@ -41,4 +41,6 @@ public struct KeyWrite: Sendable {
     public var frequency: UInt8?
     /// What is stored is the key's own (`Shard.makeOwn`).
     public var makesOwn = false
+    /// The value is this argument of the call, and `change` holds no copy of it.
+    var valueIndex: Int?
 }

@@ -53,13 +53,20 @@ public enum MultiKey {
     public static func combine(
         _ call: borrowing Call, _ images: [KeyImage], reply: inout ReplyWriter
     ) -> [KeyWrite] {
+        combine(call, images, copiesValues: true, reply: &reply)
+    }
+
+    /// The same. Without `copiesValues` a write may refer to an argument of the call, where `apply` finds its value.
+    package static func combine(
+        _ call: borrowing Call, _ images: [KeyImage], copiesValues: Bool, reply: inout ReplyWriter
+    ) -> [KeyWrite] {
         let place = reply.place()
         do throws(CommandError) {
             switch call.command {
             case .bitop: return try bitop(call, images, reply: &reply)
             case .copy: return try copy(call, images, reply: &reply)
             case .lcs: return try lcs(call, images, reply: &reply)
-            case .msetnx: return try msetnx(call, images, reply: &reply)
+            case .msetnx: return try msetnx(call, images, copiesValues: copiesValues, reply: &reply)
             case .rename, .renamenx: return try rename(call, images, reply: &reply)
             default: preconditionFailure("Only commands with the route .multiKey are combined.")
             }
@@ -77,9 +84,16 @@ public enum MultiKey {
         let hash = shard.hash(key)
         switch write.change {
         case .store(let bytes, let encoding, let expiry):
-            let stored = shard.store(
-                key, hash, in: write.database, value: bytes.span.raw, encoding: encoding, expiry: expiry,
-                at: call.now, touching: call.touches)
+            let stored =
+                if let index = write.valueIndex {
+                    shard.store(
+                        key, hash, in: write.database, value: call.arguments[index], encoding: encoding,
+                        expiry: expiry, at: call.now, touching: call.touches)
+                } else {
+                    shard.store(
+                        key, hash, in: write.database, value: bytes.span.raw, encoding: encoding,
+                        expiry: expiry, at: call.now, touching: call.touches)
+                }
             guard let stored else { return false }
             if let frequency = write.frequency { shard.setFrequency(of: stored, frequency, at: call.now) }
             if write.makesOwn { shard.makeOwn(stored) }
@@ -114,7 +128,7 @@ public enum MultiKey {
         }
         let keys = CommandTable.profile(of: call.command).keyIndices(argumentCount: call.arguments.count)
         let images = gather(call, keys: Array(keys), on: &shard).map(\.image)
-        let writes = combine(call, images, reply: &reply)
+        let writes = combine(call, images, copiesValues: false, reply: &reply)
         for (count, write) in writes.enumerated() where !apply(write, of: call, on: &shard) {
             for done in writes[..<count].reversed() { undo(done, of: call, on: &shard) }
             throw .outOfMemory

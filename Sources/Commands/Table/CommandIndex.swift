@@ -12,14 +12,17 @@ public struct CommandIndex: ~Copyable, Sendable {
     private let profiles: [CommandProfile]
 
     /// The index of all commands.
-    public init() {
+    public init() { self.init(hiding: []) }
+
+    /// An index in which `find` does not know some commands.
+    package init(hiding hidden: Set<CommandID>) {
         let specs = CommandTable.specs
         let mask = 1 << Int(Self.slotBits) - 1
         precondition(specs.count * 3 <= mask, "Names stay far apart: grow the slots with the commands.")
         precondition(MemoryLayout<CommandProfile>.size <= 16, "A profile is one sixteen-byte read.")
         let names = specs.map { PackedName(folding: $0.name.utf8) }
         var slots = [CommandID?](repeating: nil, count: mask + 1)
-        for (name, spec) in zip(names, specs) {
+        for (name, spec) in zip(names, specs) where !hidden.contains(spec.id) {
             var slot = Int(truncatingIfNeeded: name.hash >> (64 - Self.slotBits))
             while slots[slot] != nil { slot = (slot + 1) & mask }
             slots[slot] = spec.id

@@ -1,3 +1,5 @@
+import Keyspace
+
 /// Why bytes are no snapshot, or none that can be read here.
 public enum RDBError: Error, Equatable, Sendable {
     /// The bytes end before the item does; it has at least so many bytes.
@@ -57,7 +59,7 @@ public enum RDBError: Error, Equatable, Sendable {
         case .itemNotHeld(let what): "it contains \(what), which this version does not hold"
         case .database(let number):
             "it has keys in database \(number), beyond the configured ones"
-                + (number < UInt64(UInt8.max) ? ": raise 'databases'" : "")
+                + (number < UInt64(DatabaseIndex.countMax) ? ": raise 'databases'" : "")
         case .value(let what): "a value is damaged: \(what)"
         case .duplicateKey: "a key appears a second time"
         case .unreadable(let reason): "it cannot be read: \(reason)"
@@ -85,7 +87,7 @@ public enum RDBError: Error, Equatable, Sendable {
     /// What helps.
     public var remedy: Remedy {
         switch self {
-        case .database(let number) where number < UInt64(UInt8.max): .configuration
+        case .database(let number) where number < UInt64(DatabaseIndex.countMax): .configuration
         case .noRoom: .configuration
         case .forbidden: .permission
         case .typeNotHeld, .itemNotHeld, .database, .version, .noMagic, .unreadable: .none

@@ -15,6 +15,9 @@ public enum RDBItem: Equatable, Sendable {
     case foreign(String)
     /// The end. The checksum is nil in versions without one.
     case end(checksum: UInt64?)
+
+    /// What `foreign` calls the AUX record of a module. It belongs to no key, and loading skips it.
+    package static var moduleData: String { "data of modules" }
 }
 
 /// A key and its value as they lie in a snapshot.
@@ -88,14 +91,11 @@ extension RDBCursor {
                 _ = try string()
                 return .foreign(RDB.functions)
             case .moduleFact:
-                if !passing { throw .itemNotHeld(Self.moduleData) }
                 try skipModule()
-                return .foreign(Self.moduleData)
+                return .foreign(RDBItem.moduleData)
             }
         }
     }
-
-    private static var moduleData: String { "data of modules" }
 
     private mutating func entry(
         _ begun: RDBEntry, version: Int, passing: Bool

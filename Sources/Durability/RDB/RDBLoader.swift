@@ -30,6 +30,8 @@ public struct RDBLoader: ~Copyable {
     public private(set) var keysLoaded = 0
     /// Keys passed over because their time is over.
     public private(set) var keysExpired = 0
+    /// AUX records of modules.
+    package private(set) var moduleRecordsSkipped = 0
     /// Facts about the file, as far as they are known.
     public private(set) var facts: [String: String] = [:]
 
@@ -93,10 +95,11 @@ public struct RDBLoader: ~Copyable {
             }
             try storeWaiting(into: &shard, at: now)
             switch item {
-            case .entry, .foreign: break
+            case .entry: break
+            case .foreign: moduleRecordsSkipped += 1
             case .select(let number):
                 guard number < UInt64(databaseCount) else { throw failure(.database(number)) }
-                database = DatabaseIndex(rawValue: UInt8(number))
+                database = DatabaseIndex(number: number)
             case .resize(let keys, _):
                 // Not more than the file can hold, whatever it says.
                 let most = reader.fileSize / Self.entryBytesMin

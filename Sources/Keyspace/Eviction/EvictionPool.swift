@@ -10,7 +10,7 @@ struct EvictionPool {
         var score: UInt64
         var hash: KeyHash
         var handle: Handle
-        var database: UInt8
+        var database: UInt16
     }
 
     static var capacity: Int { 16 }

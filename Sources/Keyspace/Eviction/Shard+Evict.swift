@@ -35,8 +35,8 @@ extension Shard {
     public mutating func evict(_ victim: Victim) {
         precondition(Table.holds(victim.id, arena.addresses), "a victim was evicted after it moved or went")
         if eviction.clock == .history { leaveGhost(of: victim) }
-        if removals.isKept { noteRemoval(victim.id, Int(victim.database.rawValue)) }
-        discard(victim.id, Int(victim.database.rawValue))
+        if removals.isKept { noteRemoval(victim.id, victim.database.number) }
+        discard(victim.id, victim.database.number)
         evicted &+= 1
     }
 
@@ -49,7 +49,7 @@ extension Shard {
     /// Keys of all databases.
     public var keyCount: Int {
         var sum = 0
-        for index in 0..<databaseCount { sum += databases[index].table.count }
+        for index in 0..<databasesUsed { sum += databases[index].table.count }
         return sum
     }
 
@@ -59,7 +59,7 @@ extension Shard {
         if policy == .noEviction { return 0 }
         if !policy.isVolatile { return keyCount }
         var sum = 0
-        for index in 0..<databaseCount { sum += databases[index].wheel.count }
+        for index in 0..<databasesUsed { sum += databases[index].wheel.count }
         return sum
     }
 
@@ -78,14 +78,14 @@ extension Shard {
 
     private func victim(_ handle: Handle, _ hash: KeyHash, _ database: Int) -> Victim? {
         guard let id = databases[database].table.locate(handle, hash, arena.addresses) else { return nil }
-        return Victim(id: id, database: DatabaseIndex(rawValue: UInt8(database)))
+        return Victim(id: id, database: DatabaseIndex(number: database))
     }
 
     // MARK: By time left and by chance
 
     private func soonestVictim() -> Victim? {
         var (found, database) = (Handle.none, 0)
-        for index in 0..<databaseCount {
+        for index in 0..<databasesUsed {
             guard let handle = databases[index].wheel.soonest(arena.addresses) else { continue }
             if found == .none
                 || Entry(handle, arena.addresses).expiry < Entry(found, arena.addresses).expiry
@@ -111,7 +111,7 @@ extension Shard {
         let total = evictableCount
         if total == 0 { return nil }
         var rank = Int(truncatingIfNeeded: (UInt64(total) &* (eviction.random() >> 32)) >> 32)
-        for index in 0..<databaseCount {
+        for index in 0..<databasesUsed {
             let here = evictableCount(in: index)
             if rank < here { return index }
             rank -= here
@@ -128,7 +128,7 @@ extension Shard {
     private mutating func sampledVictim(at now: UnixMillis) -> Victim? {
         // Twice where all that the pool held is gone and the sample was in vain.
         for _ in 0..<3 {
-            for database in 0..<databaseCount where evictableCount(in: database) > 0 {
+            for database in 0..<databasesUsed where evictableCount(in: database) > 0 {
                 fillPool(from: database, at: now)
             }
             if let victim = bestOfPool(at: now) { return victim }
@@ -150,7 +150,7 @@ extension Shard {
             guard eviction.pool.admits(score) else { continue }
             eviction.pool.insert(
                 EvictionPool.Candidate(
-                    score: score, hash: hash(of: entry), handle: sample[index], database: UInt8(database)))
+                    score: score, hash: hash(of: entry), handle: sample[index], database: UInt16(database)))
         }
     }
 

@@ -43,8 +43,8 @@ struct Database {
 
     subscript(index: DatabaseIndex) -> Database {
         @inline(__always) unsafeAddress {
-            precondition(Int(index.rawValue) < count, "a database beyond the shard's count")
-            return unsafe UnsafePointer(base + Int(index.rawValue))
+            precondition(index.number < count, "a database beyond the shard's count")
+            return unsafe UnsafePointer(base + index.number)
         }
     }
 }

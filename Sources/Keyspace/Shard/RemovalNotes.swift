@@ -5,11 +5,11 @@
 struct RemovalNotes {
     var isKept = false
     private(set) var bytes: [UInt8] = []
-    private(set) var notes: [(database: UInt8, end: Int)] = []
+    private(set) var notes: [(database: Int, end: Int)] = []
 
     mutating func note(_ key: UnsafeRawBufferPointer, in database: Int) {
         unsafe bytes.append(contentsOf: key)
-        notes.append((UInt8(truncatingIfNeeded: database), bytes.count))
+        notes.append((database, bytes.count))
     }
 
     mutating func removeAll() {
@@ -39,7 +39,7 @@ extension Shard {
             // Unsafe: a view of the array's own bytes, for this call of `body` only.
             unsafe removals.bytes.withUnsafeBytes { bytes in
                 let key = unsafe UnsafeRawBufferPointer(rebasing: bytes[start..<end])
-                unsafe body(DatabaseIndex(rawValue: database), RawSpan(_unsafeBytes: key))
+                unsafe body(DatabaseIndex(number: database), RawSpan(_unsafeBytes: key))
             }
             start = end
         }

@@ -44,13 +44,13 @@ extension Shard {
         (latest, expiryLooked) = (now, now)
         var budget = entries
         var removed = 0
-        for turn in 0..<databaseCount where budget > 0 {
-            let database = (expiryTurn + turn) % databaseCount
+        for turn in 0..<databasesUsed where budget > 0 {
+            let database = (expiryTurn + turn) % databasesUsed
             if databases[database].wheel.count > 0 {
                 removed += expire(database, at: now, &budget)
             }
         }
-        expiryTurn = (expiryTurn + 1) % databaseCount
+        expiryTurn = (expiryTurn + 1) % databasesUsed
         workDue = nextWork
         let soon = UnixMillis(rawValue: now.rawValue + 1)
         if tidy() { workDue = min(workDue ?? soon, soon) }
@@ -104,7 +104,7 @@ extension Shard {
 
     private var nextWork: UnixMillis? {
         var next: UInt64?
-        for index in 0..<databaseCount {
+        for index in 0..<databasesUsed {
             guard let tick = databases[index].wheel.nextWork(arena.addresses) else { continue }
             next = min(next ?? tick, tick)
         }
@@ -117,7 +117,7 @@ extension Shard {
 
     /// The mean time left of the database's expiring keys in milliseconds; 0 when there are none.
     public func averageTTL(in index: DatabaseIndex, at now: UnixMillis) -> Int64 {
-        let database = Int(index.rawValue)
+        let database = index.number
         let count = Int128(databases[database].wheel.count)
         if count == 0 { return 0 }
         return Int64(clamping: max(0, databases[database].expirySum / count - Int128(now.rawValue)))

@@ -16,7 +16,7 @@ extension Shard {
         let entry = Entry(id.handle, arena.addresses)
         let header = entry.header
         if header.isExpiring && entry.expiry < now && !isReplaying {
-            if mode != .peek && !keepsExpired { expire(id, Int(index.rawValue)) }
+            if mode != .peek && !keepsExpired { expire(id, index.number) }
             if mode.counts { misses &+= 1 }
             return nil
         }

@@ -5,7 +5,7 @@ extension Shard {
     /// the kernel in the slices that follow (`expire`).
     public mutating func flush(in index: DatabaseIndex) {
         changes &+= UInt64(databases[index].table.count)
-        clear(Int(index.rawValue))
+        clear(index.number)
     }
 
     /// Removes every key of every database, to load them anew: that is no change of the data.
@@ -22,7 +22,8 @@ extension Shard {
     public mutating func swap(_ a: DatabaseIndex, _ b: DatabaseIndex, at now: UnixMillis) {
         changes &+= 1
         if a == b { return }
-        let (first, second) = (Int(a.rawValue), Int(b.rawValue))
+        let (first, second) = (a.number, b.number)
+        databasesUsed = max(databasesUsed, first + 1, second + 1)
         let held = databases[first]
         databases[first] = databases[second]
         databases[second] = held

@@ -13,7 +13,7 @@ public enum LoadOutcome: Sendable {
 extension Shard {
     /// About so many keys are to be loaded into a database.
     public mutating func prepare(for keys: Int, in index: DatabaseIndex) {
-        let database = Int(index.rawValue)
+        let database = index.number
         databases[database].table.prepare(for: keys, &arena, heap: databases[database].heap)
     }
 
@@ -29,7 +29,7 @@ extension Shard {
         latest = now
         arena.exceedsLimit = true
         defer { arena.exceedsLimit = isReplaying }
-        let database = Int(index.rawValue)
+        let database = index.number
         if locate(key, hash, in: index) != nil { return .duplicate }
         if expiry != nil && !openWheel(database, now: now) { return .noRoom }
         let stored = insert(key, hash, database, value, encoding, expiry, at: now)

@@ -15,7 +15,7 @@ extension Shard {
         // The shard may be full: what is there stays, and needs another place at most.
         arena.exceedsLimit = true
         defer { arena.exceedsLimit = isReplaying }
-        let (origin, database) = (Int(source.rawValue), Int(target.rawValue))
+        let (origin, database) = (source.number, target.number)
         preserve(id, in: origin)
         let old = entry(id)
         let isExpiring = old.header.isExpiring
@@ -62,7 +62,7 @@ extension Shard {
 
     /// A slot for the key, without an entry: that of the entry which is there and goes, or a new one.
     private mutating func clearPlace(for key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex) -> EntryID? {
-        let database = Int(index.rawValue)
+        let database = index.number
         guard let there = locate(key, hash, in: index) else { return enter(.none, hash, database) }
         preserve(there, in: database)
         if entry(there).header.isExpiring { unschedule(there.handle, database) }

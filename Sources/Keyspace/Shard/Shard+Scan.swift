@@ -15,7 +15,7 @@ extension Shard {
     /// in a row it gives up.
     public mutating func randomEntry(in index: DatabaseIndex, at now: UnixMillis, random: UInt64) -> EntryID?
     {
-        let database = Int(index.rawValue)
+        let database = index.number
         var random = random
         for _ in 0..<100 {
             guard let id = databases[database].table.randomEntry(random, arena.addresses) else { return nil }

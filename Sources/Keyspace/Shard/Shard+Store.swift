@@ -10,7 +10,7 @@ extension Shard {
         expiry change: ExpiryChange, at now: UnixMillis, touching: Bool = true
     ) -> EntryID? {
         latest = now
-        let database = Int(index.rawValue)
+        let database = index.number
         let old = locateToReplace(key, hash, in: index, at: now)
         var expiry: UnixMillis?
         switch change {
@@ -34,7 +34,7 @@ extension Shard {
     ) -> EntryID? {
         guard let old = locate(key, hash, in: index) else { return nil }
         guard isExpired(old, at: now) else { return old }
-        expire(old, Int(index.rawValue))
+        expire(old, index.number)
         return nil
     }
 
@@ -72,6 +72,7 @@ extension Shard {
         guard let id = databases[database].table.insert(block, hash, hasher, &arena, heap: heap) else {
             return nil
         }
+        databasesUsed = max(databasesUsed, database &+ 1)
         leaveOut(id, in: database)
         if !absences.isEmpty { absences.noteCreation(hash, database, version: takeVersion()) }
         return id
@@ -212,7 +213,7 @@ extension Shard {
     /// Removes the entry.
     public mutating func remove(_ id: EntryID, in index: DatabaseIndex) {
         precondition(Table.holds(id, arena.addresses), "an entry was removed after it moved or was removed")
-        discard(id, Int(index.rawValue))
+        discard(id, index.number)
         changes &+= 1
     }
 

@@ -22,7 +22,7 @@ extension Shard {
         at now: UnixMillis, touching: Bool = true
     ) -> Replaced? {
         latest = now
-        let database = Int(index.rawValue)
+        let database = index.number
         let found = locateToReplace(key, hash, in: index, at: now)
         arena.exceedsLimit =
             isReplaying || hasRoomForNow(key.byteCount + value.byteCount, insteadOf: found)
@@ -71,7 +71,7 @@ extension Shard {
     ) {
         // Evicted since: then so is what was there before.
         guard let id = locate(key, hash, in: index) else { return settle(replaced) }
-        let database = Int(index.rawValue)
+        let database = index.number
         changes &+= 1
         guard replaced.entry != .none else { return discard(id, database) }
         preserve(id, in: database)

@@ -17,7 +17,7 @@ extension Shard {
         _ key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex, at now: UnixMillis
     ) -> WatchedState {
         guard let found = find(key, hash, in: index, at: now, .peek) else {
-            return WatchedState(version: absences.watch(hash, Int(index.rawValue), version: takeVersion()))
+            return WatchedState(version: absences.watch(hash, index.number, version: takeVersion()))
         }
         // Giving it a version may move the entry.
         let expiry = expiry(of: found)
@@ -45,10 +45,10 @@ extension Shard {
             else { return true }
             // The very same value may be back: its database has been elsewhere.
             return Self.keepsWatch(since: state)
-                ? absences.stateBeforeCreation(hash, Int(index.rawValue)) != state.version
+                ? absences.stateBeforeCreation(hash, index.number) != state.version
                 : databases[index].exchange != state.exchange
         }
-        return !Self.keepsWatch(since: state) || absences.state(hash, Int(index.rawValue)) != state.version
+        return !Self.keepsWatch(since: state) || absences.state(hash, index.number) != state.version
     }
 
     /// A string has got zeros at its end and nothing else, because what was to be written there did not fit. That is a change, and gives
@@ -67,7 +67,7 @@ extension Shard {
         of id: EntryID, _ hash: KeyHash, in index: DatabaseIndex
     ) -> EntryID {
         guard !absences.isEmpty,
-            let state = absences.stateBeforeCreation(hash, Int(index.rawValue)),
+            let state = absences.stateBeforeCreation(hash, index.number),
             let (moved, version) = version(of: id)
         else { return id }
         equate(version, with: state)
@@ -87,7 +87,7 @@ extension Shard {
     /// Nobody will ask `hasChanged`.
     public mutating func endWatch(_ hash: KeyHash, in index: DatabaseIndex, since state: WatchedState) {
         guard Self.keepsWatch(since: state) else { return }
-        absences.endWatch(hash, Int(index.rawValue), since: state.version)
+        absences.endWatch(hash, index.number, since: state.version)
     }
 
     /// Whether the shard remembers the watch until it ends: that of a key that was not there.

@@ -13,6 +13,8 @@ import Memory
     /// How many databases there are.
     public let databaseCount: Int
     let databases: Databases
+    /// No database from this number on has ever held a key, so expiry and eviction skip them.
+    var databasesUsed = 1
 
     /// Free memory beyond this goes back to the kernel.
     var spareBytesMax = Int.max
@@ -64,7 +66,7 @@ import Memory
     /// An empty shard; nil where the kernel refuses the address space.
     public init?(_ configuration: ShardConfiguration) {
         let count = configuration.databaseCount
-        precondition(count >= 1 && count <= 255, "a shard has 1 to 255 databases")
+        precondition(count >= 1 && count <= DatabaseIndex.countMax, "a shard has 1 to 16384 databases")
         guard
             let arena = Arena(
                 byteCount: configuration.arenaBytes, limit: configuration.limitBytes,
@@ -84,8 +86,8 @@ import Memory
 
     deinit { databases.free() }
 
-    /// A heap for each database and a spare one for each that is flushed during a snapshot, as far as they reach.
-    private static func heapCount(databases: Int) -> Int { min(255, 2 * databases) }
+    /// A heap for each database and a spare one for each that is flushed during a snapshot.
+    private static func heapCount(databases: Int) -> Int { 2 * databases }
 
     /// Bytes of all blocks: entries, segments, directories, wheels; and what is remembered of evicted keys. What
     /// maxmemory is compared with. What is flushed counts no more, although a snapshot may need it for a while: else nobody

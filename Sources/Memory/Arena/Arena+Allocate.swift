@@ -46,7 +46,7 @@ extension Arena {
             return nil
         }
         unsafe spans[Int(index)].role = .run
-        unsafe spans[Int(index)].heap = UInt8(truncatingIfNeeded: heap)
+        unsafe spans[Int(index)].heap = UInt16(truncatingIfNeeded: heap)
         link(index, into: runList(heap))
         heldPages += Int(pages)
         count(size, blocks: 1)
@@ -61,7 +61,7 @@ extension Arena {
         unsafe span.pointee.role = .slab
         unsafe span.pointee.sizeClass = UInt8(truncatingIfNeeded: sizeClass)
         unsafe span.pointee.isLeaving = false
-        unsafe span.pointee.heap = UInt8(truncatingIfNeeded: heap)
+        unsafe span.pointee.heap = UInt16(truncatingIfNeeded: heap)
         unsafe span.pointee.freeHead = 0
         unsafe span.pointee.blocksUsed = 0
         unsafe span.pointee.blocksFresh = UInt16(slabCapacity(sizeClass))

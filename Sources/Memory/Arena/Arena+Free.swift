@@ -69,7 +69,7 @@ extension Arena {
         let span = unsafe spans + Int(index)
         precondition(unsafe span.pointee.role == .run, "giving away a block that shares its pages")
         unlink(index, from: runList(unsafe Int(span.pointee.heap)))
-        unsafe span.pointee.heap = UInt8(truncatingIfNeeded: heap)
+        unsafe span.pointee.heap = UInt16(truncatingIfNeeded: heap)
         link(index, into: runList(heap))
     }
 

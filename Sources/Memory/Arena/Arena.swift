@@ -66,7 +66,7 @@ import Synchronization
         byteCount: Int, limit: Int? = nil, heaps: Int = 1, numaNode: Int? = nil, hugePages: Bool = true
     ) {
         precondition(byteCount >= 1 << 20, "an arena needs at least 1 MiB")
-        precondition(heaps >= 1 && heaps <= 255, "an arena has 1 to 255 heaps")
+        precondition(heaps >= 1 && heaps <= 32768, "an arena has 1 to 32768 heaps")
         let bytes = (byteCount + Arena.pageBytes - 1) & ~(Arena.pageBytes - 1)
         let pages = bytes / Arena.pageBytes
         var shift = 3

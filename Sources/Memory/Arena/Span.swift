@@ -2,7 +2,7 @@
 ///
 /// ```
 ///  0         4         8         12        16        20        24    26    28   29   30   31   32
-///  | first   | pages   | next    | previous| freeHead| dirty   | used|fresh|role|clas|heap|leav|
+///  | first   | pages   | next    | previous| freeHead| dirty   | used|fresh|role|clas|heap,leav|
 /// ```
 /// `next` and `previous` thread a span into one list: of free runs of its length, or of its heap and class, or of the
 /// slabs of its heap that are leaving.
@@ -24,9 +24,19 @@ struct Span {
     var blocksFresh: UInt16 = 0
     var role: Role = .unused
     var sizeClass: UInt8 = 0
-    var heap: UInt8 = 0
+    /// `heap` in the upper 15 bits, `isLeaving` in the lowest.
+    var heapAndLeaving: UInt16 = 0
+
+    var heap: UInt16 {
+        get { heapAndLeaving >> 1 }
+        set { heapAndLeaving = newValue << 1 | heapAndLeaving & 1 }
+    }
+
     /// To be emptied: in the list of those, whatever its class.
-    var isLeaving = false
+    var isLeaving: Bool {
+        get { heapAndLeaving & 1 != 0 }
+        set { heapAndLeaving = heapAndLeaving & ~1 | (newValue ? 1 : 0) }
+    }
 
     /// Of a slab or a run: its blocks in use, and their bytes.
     var usedBlocks: Int { role == .run ? 1 : Int(blocksUsed) }

@@ -212,11 +212,11 @@ struct LogReplay: ~Copyable {
             }
             kept = Set(
                 kept.map { key in
-                    switch Int64(key.database.rawValue) {
+                    switch Int64(key.database.number) {
                     case one:
-                        KeptKey(database: DatabaseIndex(rawValue: UInt8(clamping: other)), name: key.name)
+                        KeptKey(database: DatabaseIndex(number: UInt16(clamping: other)), name: key.name)
                     case other:
-                        KeptKey(database: DatabaseIndex(rawValue: UInt8(clamping: one)), name: key.name)
+                        KeptKey(database: DatabaseIndex(number: UInt16(clamping: one)), name: key.name)
                     default: key
                     }
                 })
@@ -229,7 +229,7 @@ struct LogReplay: ~Copyable {
         else {
             throw failure("SELECT of a database beyond the \(count) there are; raise 'databases'")
         }
-        database = DatabaseIndex(rawValue: UInt8(number))
+        database = DatabaseIndex(number: number)
     }
 
     /// Which argument is the first key, if there is one.

@@ -158,7 +158,7 @@ extension CoreState {
         let letters = flagLetters(slot)
         line.add("flags", letters)
         let flagsAt = line.count - letters.utf8.count
-        line.add("db", Int(connections[slot].database.rawValue))
+        line.add("db", connections[slot].database.number)
         for field: StaticString in ["sub", "psub", "ssub"] { line.add(field, 0) }
         let isInTransaction = connections[slot].flags.contains(anyOf: [.inTransaction, .executing])
         line.add("multi", isInTransaction ? connections[slot].transaction?.count ?? 0 : -1)

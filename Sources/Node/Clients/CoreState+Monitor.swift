@@ -51,7 +51,7 @@ extension CoreState {
         let secrets = Secrets(of: command, arguments)
         let line = MonitorLine.text(
             micros: monitorFeeds.clock.micros(now, instant),
-            database: Int(connections[slot].database.rawValue),
+            database: connections[slot].database.number,
             address: monitorAddress(slot), arguments, isRedacted: secrets.contains)
         show(line.bytes)
         monitorFeeds.add(line.bytes)

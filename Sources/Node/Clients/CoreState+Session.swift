@@ -26,7 +26,7 @@ extension CoreState {
         guard 0..<Int32(tuning.databases) ~= index else {
             return connections[slot].reply.error("ERR DB index is out of range")
         }
-        connections[slot].database = DatabaseIndex(rawValue: UInt8(index))
+        connections[slot].database = DatabaseIndex(number: index)
         connections[slot].reply.ok()
     }
 

@@ -24,7 +24,7 @@ struct Carry: ~Copyable {
         self.buffer = buffer
         self.start = start
         if start >= self.buffer.count - start {
-            self.buffer.removePrefix(start)
+            self.buffer.releasePrefix(start)
             self.start = 0
         }
     }
@@ -46,4 +46,13 @@ struct Carry: ~Copyable {
 
     /// Forgets everything, the memory too.
     mutating func removeAll() { self = Carry() }
+}
+
+extension ByteBuffer {
+    /// Removes the first `length` bytes and, if they are many, frees their memory.
+    mutating func releasePrefix(_ length: Int) {
+        guard length >= Self.mappedMin else { return removePrefix(length) }
+        let rest = ByteBuffer(bytes.from(length))
+        self = rest
+    }
 }

@@ -116,8 +116,14 @@ extension Core where Ring: ~Copyable {
             switch outcome {
             case .request(let length):
                 base += length
-                guard batch.isFull || state.mustParseSingly(slot: slot) else { continue }
+                let isLarge = length >= max(ByteBuffer.mappedMin, carried.count - base)
+                guard batch.isFull || isLarge || state.mustParseSingly(slot: slot) else { continue }
                 isComplete = executeCarriedBatch(slot: slot, carried, parsedTo: &base)
+                if isComplete, isLarge {
+                    // Before the next request, which may be the EXEC that makes another copy.
+                    carried.releasePrefix(base)
+                    base = 0
+                }
             case .inlineRequest(let length):
                 isComplete = executeCarriedBatch(slot: slot, carried, parsedTo: &base)
                 guard isComplete else { continue }

@@ -19,7 +19,7 @@ struct CoreState: ~Copyable {
     /// What this core shows the others.
     let panel: CorePanel
 
-    let commands = CommandIndex()
+    let commands: CommandIndex
     var shard: Shard
     /// Indexed by the socket's slot.
     var connections = UniqueArray<Connection>()
@@ -115,6 +115,7 @@ struct CoreState: ~Copyable {
         self.id = id
         self.node = node
         panel = node.panel(of: id)
+        commands = CommandIndex(hiding: node.renames.hidden)
         coreCount = node.coreCount
         self.shard = shard
         self.tuning = tuning

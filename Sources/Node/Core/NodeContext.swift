@@ -1,3 +1,4 @@
+import Commands
 import Durability
 import Journal
 import PersistenceFiles
@@ -16,6 +17,7 @@ final class NodeContext: Sendable {
     let coreCount: Int
     let identity: NodeIdentity
     let mail: MailGrid
+    let renames: CommandRenames
     let multiWrites = MultiWrites()
     let journal = Journal()
     let disk: any Disk
@@ -69,6 +71,7 @@ final class NodeContext: Sendable {
         logFolder = LogFolder(name: log.folderName, names: LogNames(stem: log.fileName), disk: disk)
         logger = sink.logger()
         configuration = Mutex(store)
+        renames = store.renames
         mail = MailGrid(coreCount: coreCount)
         cores = (0..<coreCount).map { _ in CorePanel() }
     }

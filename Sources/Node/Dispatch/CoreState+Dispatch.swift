@@ -8,6 +8,7 @@ extension CoreState {
     /// Executes one request of a connection, or sends it where it belongs.
     mutating func execute(_ request: PendingRequest, _ arguments: Arguments) -> Progress {
         let slot = Int(request.slot)
+        if request.command == nil, let progress = executeRenamed(request, arguments) { return progress }
         if connections[slot].flags.contains(anyOf: .hindering),
             let progress = hinder(slot, request, arguments)
         {

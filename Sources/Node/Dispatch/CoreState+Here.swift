@@ -59,7 +59,7 @@ extension CoreState {
         case .watch: return watch(slot, call)
         case .unwatch: unwatch(slot)
         case .echo: connections[slot].reply.bulk(call.arguments[1])
-        case .command: CommandReply.write(nil, call.arguments, reply: &connections[slot].reply)
+        case .command: CommandReply.write(nil, call.arguments, node.renames, reply: &connections[slot].reply)
         case .debug: return debug(slot, call)
         case .info: return info(slot, call)
         case .bgsave: return bgsave(slot, call)
@@ -79,7 +79,7 @@ extension CoreState {
         switch command {
         case .commandCount, .commandDocs, .commandGetKeys, .commandGetKeysAndFlags, .commandHelp,
             .commandInfo, .commandList:
-            CommandReply.write(command, call.arguments, reply: &connections[slot].reply)
+            CommandReply.write(command, call.arguments, node.renames, reply: &connections[slot].reply)
         case .configHelp, .memoryHelp, .latencyHelp, .slowlogHelp, .functionHelp:
             CommandReply.help(of: command.container, reply: &connections[slot].reply)
         case .configGet: configGet(slot, call)

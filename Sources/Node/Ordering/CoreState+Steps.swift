@@ -18,7 +18,8 @@ extension CoreState {
         let images = call.parts.flatMap(\.images).sorted { $0.index < $1.index }.map(\.image)
         var reply = ReplyWriter(version: call.version)
         let request = call.request
-        let writes = MultiKey.combine(self.call(of: call, request.arguments), images, reply: &reply)
+        let writes = MultiKey.combine(
+            self.call(of: call, request.arguments), images, copiesValues: false, reply: &reply)
         call.reply = reply.buffer.bytes.copied()
         for write in writes {
             let owner = owner(of: request.arguments[write.keyIndex])

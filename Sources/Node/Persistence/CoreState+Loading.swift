@@ -77,6 +77,12 @@ extension CoreState {
     ) {
         loading = nil
         noteProgress(of: share)
+        let skipped = share.loader.moduleRecordsSkipped
+        if id == Self.director, failure == nil, skipped > 0 {
+            node.logger.warning(
+                "\(share.job.path): skipped \(skipped) module AUX record(s); modules are not supported, and new snapshots omit them"
+            )
+        }
         let outcome = share.job.end(of: share.loader, checksum: checksum, end: end, failure: failure)
         guard let outcome else { return }
         let job = share.job

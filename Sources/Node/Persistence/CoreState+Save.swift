@@ -8,6 +8,7 @@ import Wire
 extension CoreState {
     /// SAVE. Others are served meanwhile; only this client waits.
     mutating func save(_ slot: Int) -> Progress {
+        if refusesWithoutFile(slot) { return .goOn }
         if node.persistence.startedSeconds.load(ordering: .relaxed) >= 0,
             node.persistence.isInBackground.load(ordering: .relaxed)
         {
@@ -40,10 +41,18 @@ extension CoreState {
             connections[slot].reply.error("ERR syntax error" as StaticString)
             return .goOn
         }
+        if refusesWithoutFile(slot) { return .goOn }
         let waiter = awaitDirector(slot, .begin)
         let schedules = count == 2
         tell(Self.director) { $0.requestBackgroundSave(waiter, schedules: schedules) }
         return .stopAfter
+    }
+
+    /// Replies with an error if `dbfilename` is empty.
+    private mutating func refusesWithoutFile(_ index: Int) -> Bool {
+        guard node.settings.snapshotFile.isEmpty else { return false }
+        connections[index].reply.error("ERR RDB snapshots are disabled: dbfilename is empty" as StaticString)
+        return true
     }
 
     /// LASTSAVE

@@ -59,7 +59,7 @@ extension CoreState {
         snapshots.chunks = []
         shard.beginSnapshot(into: encoder)
         for number in 0..<tuning.databases {
-            let index = DatabaseIndex(rawValue: UInt8(number))
+            let index = DatabaseIndex(number: number)
             let keys = shard.count(in: index)
             if keys > 0 {
                 job.add(database: number, keys: keys, expiring: shard.expiringCount(in: index))

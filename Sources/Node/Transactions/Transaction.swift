@@ -24,7 +24,7 @@ final class Transaction: @unchecked Sendable {
         /// As the shard names it.
         let state: WatchedState
 
-        fileprivate var name: [UInt8] { [UInt8(truncatingIfNeeded: database.rawValue)] + key }
+        fileprivate var name: [UInt8] { [UInt8(database.number >> 8), UInt8(database.number & 255)] + key }
     }
 
     /// The commands, as they came.

@@ -22,7 +22,9 @@ public struct SnapshotCheck: FileCheck {
     public var obstacle: String? {
         if let stranger { return "no node of this version starts with it: \(stranger.sentence)" }
         let types = report.types.keys.filter { $0 != RDB.typeString }.sorted()
-        let held = types.map { "values of the type \(Self.name(ofType: $0))" } + report.foreign.keys.sorted()
+        let held =
+            types.map { "values of the type \(Self.name(ofType: $0))" }
+            + report.foreign.keys.filter { $0 != RDBItem.moduleData }.sorted()
         if held.isEmpty { return nil }
         return "no node of this version starts with it: it holds \(held.joined(separator: ", "))"
     }

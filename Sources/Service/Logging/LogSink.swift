@@ -140,3 +140,12 @@ public final class LogSink: Sendable {
         return bytes
     }
 }
+
+extension LogSink {
+    /// Bypasses the log. A failure to write has nowhere to be reported.
+    static func writeToStandardError(_ text: String) {
+        let bytes = Array(text.utf8)
+        // The call reads `bytes.count` bytes and does not keep the address.
+        _ = unsafe Glibc.write(STDERR_FILENO, bytes, bytes.count)
+    }
+}

@@ -32,11 +32,16 @@ public struct NodeLogHandler: LogHandler {
         case .verbose: .info
         case .notice: .notice
         case .warning: .warning
+        case .nothing: .critical
         }
     }
 
     /// Formats the line and queues it.
     public func log(event: LogEvent) {
+        guard sink.level != .nothing else {
+            // Only the reason for a failed start or stop gets here. Without it the operator would have just an exit code.
+            return LogSink.writeToStandardError("coronet: \(event.message)\n")
+        }
         var metadata = metadata
         if let given = event.metadata { metadata.merge(given) { _, given in given } }
         sink.append(

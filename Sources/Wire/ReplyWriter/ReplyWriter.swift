@@ -15,6 +15,15 @@ public struct ReplyWriter: ~Copyable {
     public var buffer: ByteBuffer
     /// The dialect to write in.
     public var version: RESPVersion
+    /// A bulk string that would grow `buffer` beyond this many bytes is left out, and so is every later one. Whoever sets a
+    /// limit must check `isOverLimit` and discard the incomplete reply.
+    package var limit = Int.max
+
+    /// Whether something was left out since `limit` was set.
+    package var isOverLimit: Bool { limit < 0 }
+
+    /// Marks the reply as too large for `limit`.
+    package mutating func exceedLimit() { limit = -1 }
 
     /// A writer into an empty buffer.
     public init(version: RESPVersion = .v2) {
@@ -125,6 +134,7 @@ public struct ReplyWriter: ~Copyable {
     /// A string of any bytes: one reservation, one copy.
     public mutating func bulk(_ bytes: RawSpan) {
         let length = bytes.byteCount
+        guard buffer.count &+ length <= limit else { return exceedLimit() }
         if length < 100_000 {
             let (word, size) = headerWord(UInt8(ascii: "$"), UInt64(truncatingIfNeeded: length))
             buffer.append(word: word, length: size, lineBody: bytes)

@@ -111,7 +111,7 @@ extension CoreState {
     /// The sum of the keys of each database on this core; nil for one without keys.
     private func digestsOfDatabases() -> [DataDigest?] {
         (0..<tuning.databases).map { number in
-            let index = DatabaseIndex(rawValue: UInt8(number))
+            let index = DatabaseIndex(number: number)
             guard shard.count(in: index) > 0 else { return nil }
             var sum = DataDigest()
             var ids: [EntryID] = []

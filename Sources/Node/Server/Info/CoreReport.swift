@@ -121,7 +121,7 @@ extension CoreState {
         addCompaction(to: &report)
         report.bookkeepingBytes = shard.bookkeepingBytes
         for number in 0..<tuning.databases {
-            let index = DatabaseIndex(rawValue: UInt8(number))
+            let index = DatabaseIndex(number: number)
             let expiring = shard.expiringCount(in: index)
             report.databases.append(
                 CoreReport.Database(

@@ -26,12 +26,12 @@ extension CoreState {
         noteLatency(cycles, request.command)
         guard belongsInSlowLog(cycles, request.command), !request.asker.isInSlowLog else { return }
         body.requests[index].asker.isInSlowLog = true
-        let (copy, asker, command) = (
-            RequestCopy(body.arguments(of: request)), request.asker, request.command
-        )
+        let arguments = body.arguments(of: request)
+        let words = SlowLog.trimmed(arguments, secrets: Secrets(of: request.command, arguments))
+        let asker = request.asker
         tell(origin) { state in
             if case .gathering(let id, _, _) = asker { return state.logSlowGathering(id, cycles) }
-            state.logSlow(cycles, command, copy.arguments, of: state.socket(of: asker))
+            state.logSlow(cycles, words, of: state.socket(of: asker))
         }
     }
 
@@ -64,11 +64,15 @@ extension CoreState {
     mutating func logSlow(
         _ cycles: UInt64, _ command: CommandID, _ arguments: Arguments, of socket: SocketID?
     ) {
+        logSlow(cycles, SlowLog.trimmed(arguments, secrets: Secrets(of: command, arguments)), of: socket)
+    }
+
+    private mutating func logSlow(_ cycles: UInt64, _ words: [[UInt8]], of socket: SocketID?) {
         let client = socket.flatMap { isCurrent($0) ? Int($0.slot) : nil }
         diagnostics.slowLog.add(
             SlowLogEntry(
                 id: node.takeSlowLogID(), seconds: now.rawValue / 1000, micros: Int64(Cycles.micros(cycles)),
-                arguments: SlowLog.trimmed(arguments, secrets: Secrets(of: command, arguments)),
+                arguments: words,
                 address: client.map { peerAddress($0) } ?? "",
                 clientName: client.flatMap { connections[$0].identity?.name } ?? []),
             keeping: tuning.slowLogEntriesMax)
