@@ -18,11 +18,11 @@ def measure(scenario, cells, servers, run):
     for cell in cells:
         for server in servers:
             with server:
-                metrics = _measure(server, cell)
+                metrics = per_key(server, cell)
             yield Measurement(scenario.name, cell.name, server.name, run.repetition, metrics, {})
 
 
-def _measure(server, cell) -> dict:
+def per_key(server, cell) -> dict:
     count, size = cell.options["keys"], int(cell.load.value_size)
     used, resident = server.used_memory(), server.rss()
     began = time.monotonic()
