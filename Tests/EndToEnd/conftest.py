@@ -8,6 +8,7 @@ import pytest
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 from support import settings  # noqa: E402
+from support.cluster import Cluster  # noqa: E402
 from support.server import Server, directories  # noqa: E402
 
 
@@ -110,6 +111,13 @@ def start(request):
     yield begin
     for server in servers:
         server.stop()
+
+
+@pytest.fixture
+def cluster():
+    """An empty cluster of the test's own: `cluster.start(6)`, then `cluster.form(primaries=3)`."""
+    with Cluster() as cluster:
+        yield cluster
 
 
 @pytest.fixture
