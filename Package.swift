@@ -140,6 +140,8 @@ let package = Package(
             ],
             swiftSettings: house),
         .testTarget(name: "ConfigurationTests", dependencies: ["Configuration"], swiftSettings: house),
+        .testTarget(
+            name: "JournalTests", dependencies: ["Journal", "TestSupport", "Wire"], swiftSettings: house),
         .testTarget(name: "ServiceTests", dependencies: ["Service"], swiftSettings: house),
         .testTarget(name: "StatisticsTests", dependencies: ["Statistics"], swiftSettings: house),
         .testTarget(name: "PersistenceFilesTests", dependencies: ["PersistenceFiles"], swiftSettings: house),

@@ -22,6 +22,12 @@ public enum Executor {
     public static func execute(
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, effects: inout EffectLog
     ) {
+        // Whoever repeats a write sees expired keys, so each one that it finds is removed, even during a pause.
+        let keepsExpired = shard.keepsExpired
+        if keepsExpired, CommandTable.profile(of: call.command).flags.contains(.write) {
+            shard.keepsExpired = false
+        }
+        defer { shard.keepsExpired = keepsExpired }
         let changes = shard.changes
         let place = reply.place()
         do throws(CommandError) {

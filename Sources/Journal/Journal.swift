@@ -38,11 +38,15 @@ package final class Journal: Sendable {
     private let store = Mutex(JournalStore())
     private let endPosition = Atomic<Int64>(0)
     private let endOffset = Atomic<Int64>(0)
+    private let endOfAOFBytes = Atomic<Int64>(0)
 
     package init() {}
 
     /// The position after the last byte. Takes no lock.
     package var end: Int64 { endPosition.load(ordering: .acquiring) }
+
+    /// The position after the last byte that is meant for the AOF. Takes no lock.
+    package var endForAOF: Int64 { endOfAOFBytes.load(ordering: .acquiring) }
 
     /// The replication offset after the last byte. Takes no lock.
     package var offset: Int64 { endOffset.load(ordering: .acquiring) }
@@ -61,6 +65,7 @@ package final class Journal: Sendable {
             store.append(bytes, for: audience)
             endOffset.store(store.offset, ordering: .releasing)
             endPosition.store(store.end, ordering: .releasing)
+            if audience.contains(.aof) { endOfAOFBytes.store(store.end, ordering: .releasing) }
             return store.end
         }
     }

@@ -30,14 +30,12 @@ struct JournalStore: ~Copyable, Sendable {
     mutating func select(_ first: Int, thenEndIn last: Int, for audience: Journal.Audience) {
         defer { selected = (last, audience) }
         if let selected, selected.database == first, selected.audience.isSuperset(of: audience) { return }
-        var command = ReplyWriter(version: .v2)
-        swap(&command.buffer, &selectBuffer)
-        command.array(2)
-        command.bulk("SELECT" as StaticString)
-        command.bulk(integer: Int64(first))
-        append(command.buffer.bytes, for: audience)
-        command.buffer.removeAll()
-        swap(&command.buffer, &selectBuffer)
+        var command = ByteBuffer()
+        swap(&command, &selectBuffer)
+        command.appendSelect(first)
+        append(command.bytes, for: audience)
+        command.removeAll()
+        swap(&command, &selectBuffer)
     }
 
     mutating func append(_ new: RawSpan, for audience: Journal.Audience) {

@@ -78,7 +78,7 @@ def test_a_stop_waits_for_a_slow_disk(disk):
     assert b"#SYNCED:" in last_increment(disk.back).read_bytes()
 
 
-@pytest.mark.parametrize("words", ["BGREWRITEAOF", "FLUSHDB", "CONFIG SET appendonly yes"])
+@pytest.mark.parametrize("words", ["BGREWRITEAOF", "CONFIG SET appendonly yes"])
 def test_a_file_that_cannot_be_opened_is_tried_again(disk, words):
     """The log goes on in another file, which is there: writes are refused until it can be opened."""
     begins = "CONFIG" in words
@@ -94,7 +94,7 @@ def test_a_file_that_cannot_be_opened_is_tried_again(disk, words):
         assert connection.execute_command("WAITAOF", 1, 0, 0)[0] == 1
     kill(server)
     server = start_in(disk.path, cores=2)
-    assert client(server).mget("before", "after") == [None if words == "FLUSHDB" else b"1", b"1"]
+    assert client(server).mget("before", "after") == [b"1", b"1"]
     server.stop()
 
 
@@ -180,7 +180,7 @@ def test_a_transaction_is_acknowledged_when_its_own_sync_is_over(disk):
 
 
 def test_nobody_waits_for_a_log_that_has_ended(disk):
-    """One core's log has ended while another one's still syncs: whoever waits for both hears that there is none."""
+    """It has been switched off and still syncs: WAITAOF hears that there is none."""
     keys = keys_on_each_core(2, 1)
     server = start_in(disk.path, cores=2, appendfsync="always")
     with server.connect() as writer:

@@ -1,5 +1,4 @@
-"""Whatever jobs go on meanwhile, a restart brings back what was acknowledged: rewrites, snapshots and flushes each begin files of
-their own, in an order that must be that of the writes."""
+"""Whatever jobs go on meanwhile, a restart brings back what was acknowledged: rewrites, snapshots and flushes in any order."""
 
 import random
 import threading

@@ -165,14 +165,21 @@ def test_no_second_node_begins_a_log_in_a_folder(folder):
     second.stop()
 
 
-def _lose_from(folder, text: bytes):
-    """Cuts a core's file before the batch with this text, as if a killed node had not come to write it."""
-    for path in (folder / "appendonlydir").glob("*.incr.aof"):
-        data = path.read_bytes()
-        if text in data:
-            path.write_bytes(data[: data.index(b"\n", data.rindex(b"#CHECK:", 0, data.index(text))) + 1])
-            return
-    raise AssertionError(f"no file holds {text}")
+def _write_per_core_log(folder, old, new, later):
+    """An AOF as earlier versions wrote it, with a file per core. Core 1's has lost the SET of a RENAME; core 0's has the DEL."""
+    kept = encode("SELECT", 0) + encode("SET", new, 7)
+    after = b"#AFTER:%016x%016x\r\n" % (1, len(kept + encode("SET", new, 100)))
+    files = [
+        (" core 0 cores 2", encode("SELECT", 0) + encode("SET", old, 100) + after + encode("DEL", old)),
+        (" core 1 cores 2", kept),
+        *(("", encode("SELECT", database) + encode(*command)) for database, *command in later),
+    ]
+    log = folder / "appendonlydir"
+    log.mkdir()
+    with open(log / "appendonly.aof.manifest", "w") as manifest:
+        for number, (writer, records) in enumerate(files, 1):
+            (log / f"appendonly.aof.{number}.incr.aof").write_bytes(records)
+            manifest.write(f"file appendonly.aof.{number}.incr.aof seq {number} type i{writer}\n")
 
 
 LATER = {
@@ -189,13 +196,7 @@ def test_half_of_a_rename_over_two_cores(folder, later):
     acknowledged behind it saw no such key."""
     names = dict(zip(["old", "new"], keys_on_each_core(2, 1)))
     commands, expected = LATER[later]
-    server = start_in(folder)
-    with server.connect() as connection:
-        for command in [(0, "SET", "old", 100), (0, "SET", "new", 7), (0, "RENAME", "old", "new"), *commands]:
-            connection.ask("SELECT", command[0])
-            connection.ask(*(names.get(word, word) for word in command[1:]))
-    kill(server)
-    _lose_from(folder, encode("SET", names["new"], 100))
+    _write_per_core_log(folder, names["old"], names["new"], [[names.get(word, word) for word in command] for command in commands])
     expected = {(database, names[name]): value for (database, name), value in expected.items()}
     for start in [start_in, start_in, start_redis_in, start_in]:
         server = start(folder)

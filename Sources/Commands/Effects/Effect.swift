@@ -1,39 +1,32 @@
 import Keyspace
 import Wire
 
-/// How a command that has changed the shard is told to whoever repeats it.
-enum Effect {
+/// How a write command appears in the journal. Every write command's spec names one.
+enum Propagation: BitwiseCopyable, Sendable {
     /// As it came: on the same state it does the same.
     case verbatim
     /// SET key value, with PXAT where the key expires; DEL where it is gone. For what depends on the time, on a
     /// version, or on a condition that only we know.
     case value
-    /// The same, but the expiry is left as it was.
+    /// SET: `verbatim` without options, else `value`.
+    case valueIfOptions
+    /// SET key value KEEPTTL: another machine's floating-point unit may compute another text.
     case valueOnly
     /// PEXPIREAT key time, or PERSIST, or DEL where it is gone.
     case expiry
-
-    /// Of each command that writes.
-    init(_ call: borrowing Call) {
-        switch call.command {
-        // With options the outcome may hang on the clock (EX), on what another version of us may not know (IFEQ) or
-        // on what the key was; the outcome itself does not.
-        case .set: self = call.arguments.count > 3 ? .value : .verbatim
-        case .setex, .psetex, .cas, .getdel, .restore, .restoreAsking: self = .value
-        // The same sum on another machine's floating-point unit need not be the same text.
-        case .incrbyfloat: self = .valueOnly
-        case .expire, .expireat, .pexpire, .pexpireat, .getex: self = .expiry
-        default: self = .verbatim
-        }
-    }
+    /// It changes no key itself.
+    case never
 }
 
 extension EffectLog {
     /// A call has changed the shard.
     public mutating func note(_ call: borrowing Call, on shard: inout Shard) {
-        switch Effect(call) {
+        switch CommandTable.profile(of: call.command).propagation {
+        case .never: break
         case .verbatim: repeatCall(call)
-        case .value: noteValue(call.key, call.hash, in: call.database, at: call.now, on: &shard)
+        case .valueIfOptions where call.arguments.count <= 3: repeatCall(call)
+        case .value, .valueIfOptions:
+            noteValue(call.key, call.hash, in: call.database, at: call.now, on: &shard)
         case .valueOnly: noteValueOnly(call, on: &shard)
         case .expiry: noteExpiry(call, on: &shard)
         }
@@ -60,7 +53,8 @@ extension EffectLog {
         shard.takeRemovals { database, key in remove(key, in: database, at: now) }
     }
 
-    private mutating func repeatCall(_ call: borrowing Call) {
+    /// Writes a call as it came.
+    package mutating func repeatCall(_ call: borrowing Call) {
         if let length = OwnForm.length(of: call.arguments) {
             return repeatBytes(
                 call.arguments.bytes.extracting(0..<length), in: call.database, at: call.now)

@@ -24,6 +24,13 @@ public struct EffectLog: ~Copyable {
     /// The database that the stream has selected; none at the start of a file.
     private var selected = -1
     private var markedSecond: Int64 = 0
+    /// A batch for the journal does not begin with SELECT: `databases` says where it starts.
+    private var isBatch = false
+    private var firstDatabase = 0
+    /// Commands in the batch, SELECT aside.
+    package private(set) var commandCount = 0
+    /// The open transaction: `commandCount` before it, and the offset of its first command.
+    private var transaction: (commandsBefore: Int, start: Int?)?
 
     /// A stream that nobody reads yet.
     public init() {}
@@ -48,6 +55,42 @@ public struct EffectLog: ~Copyable {
         return bytes
     }
 
+    // MARK: Batches for the journal
+
+    /// An empty batch.
+    package static func batch(isOn: Bool) -> EffectLog {
+        var batch = EffectLog()
+        batch.isBatch = true
+        batch.isOn = isOn
+        return batch
+    }
+
+    /// The database of the batch's first command, and of its last.
+    package var databases: (first: Int, last: Int) { (firstDatabase, selected) }
+
+    /// Empties the batch. Keeps up to 1 MiB of memory.
+    package mutating func removeAll() {
+        writer.buffer.removeAll(keepingCapacity: writer.buffer.capacity <= 1 << 20)
+        selected = -1
+        commandCount = 0
+    }
+
+    package var isInTransaction: Bool { transaction != nil }
+
+    /// The commands until `endTransaction` are applied together.
+    package mutating func beginTransaction() { transaction = (commandCount, nil) }
+
+    /// Puts MULTI and EXEC around them, if there are several. Lower case, for the reason given in `LogSelect`.
+    package mutating func endTransaction() {
+        guard let open = transaction.take(), let start = open.start, commandCount - open.commandsBefore > 1
+        else { return }
+        let multi = Self.multi
+        writer.buffer.insert(multi.span.raw, at: start)
+        writer.buffer.append("*1\r\n$4\r\nexec\r\n" as StaticString)
+    }
+
+    private static let multi = Array("*1\r\n$5\r\nmulti\r\n".utf8)
+
     // MARK: one request
 
     /// Begins a request of `count` words on a database.
@@ -67,6 +110,8 @@ public struct EffectLog: ~Copyable {
         if marksTime { markTime(now) }
         if selected != database.number { select(database) }
         if let presupposed { LogAnnotation.appendAfter(presupposed, to: &writer.buffer) }
+        if let open = transaction, open.start == nil { transaction = (open.commandsBefore, count) }
+        commandCount &+= 1
     }
 
     mutating func word(_ bytes: RawSpan) { writer.bulk(bytes) }
@@ -74,7 +119,7 @@ public struct EffectLog: ~Copyable {
     mutating func word(_ text: StaticString) { writer.bulk(text) }
 
     /// DEL key
-    mutating func remove(_ key: RawSpan, in database: DatabaseIndex, at now: UnixMillis) {
+    package mutating func remove(_ key: RawSpan, in database: DatabaseIndex, at now: UnixMillis) {
         begin(2, in: database, at: now)
         word("DEL")
         word(key)
@@ -83,6 +128,7 @@ public struct EffectLog: ~Copyable {
     @inline(never)
     private mutating func select(_ database: DatabaseIndex) {
         selected = database.number
+        if isBatch, commandCount == 0 { return firstDatabase = selected }
         writer.array(2)
         writer.bulk(hasSums ? LogSelect.summed : LogSelect.plain)
         writer.bulk(integer: Int64(selected))

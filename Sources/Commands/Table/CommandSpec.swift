@@ -45,11 +45,21 @@ public struct CommandSpec: Sendable {
     public private(set) var isForSystem = false
     /// What a container contains.
     public private(set) var subcommands: [CommandSpec] = []
+    /// How it appears in the journal.
+    let propagation: Propagation
+
+    /// A command that does not write.
+    init(_ id: CommandID, _ name: String, _ arity: Int, _ flags: CommandFlags, _ group: Group, since: String)
+    {
+        precondition(!flags.contains(.write), "\(name) writes: its spec needs `propagates:`")
+        self.init(id, name, arity, flags, group, since: since, propagates: .never)
+    }
 
     init(
         _ id: CommandID, _ name: String, _ arity: Int, _ flags: CommandFlags, _ group: Group, since: String,
-        subcommand: SubcommandID? = nil
+        propagates propagation: Propagation, subcommand: SubcommandID? = nil
     ) {
+        self.propagation = propagation
         self.id = id
         self.subcommand = subcommand
         self.name = name
@@ -129,7 +139,16 @@ func subcommand(
     _ id: SubcommandID, _ name: String, _ arity: Int, _ flags: CommandFlags, _ group: CommandSpec.Group,
     since: String
 ) -> CommandSpec {
-    CommandSpec(id.container, name, arity, flags, group, since: since, subcommand: id)
+    precondition(!flags.contains(.write), "\(name) writes: its spec needs `propagates:`")
+    return subcommand(id, name, arity, flags, group, since: since, propagates: .never)
+}
+
+/// A subcommand that writes.
+func subcommand(
+    _ id: SubcommandID, _ name: String, _ arity: Int, _ flags: CommandFlags, _ group: CommandSpec.Group,
+    since: String, propagates: Propagation
+) -> CommandSpec {
+    CommandSpec(id.container, name, arity, flags, group, since: since, propagates: propagates, subcommand: id)
 }
 
 /// Lets a family be written as a plain sequence of declarations.

@@ -1,6 +1,6 @@
 /// What dispatch needs to know of a command, in one sixteen-byte read.
 ///
-///     | flags 4 | first 2 | last 2 | step 2 | arity 2 | route 2 |
+///     | flags 4 | first 2 | last 2 | step 2 | arity 2 | route 2 | propagation 1 |
 public struct CommandProfile: BitwiseCopyable, Sendable {
     /// What it may do and when it may run.
     public let flags: CommandFlags
@@ -10,11 +10,13 @@ public struct CommandProfile: BitwiseCopyable, Sendable {
     public let arity: Int16
     /// Where it runs.
     public let route: Route
+    let propagation: Propagation
 
     init(_ spec: CommandSpec) {
         flags = spec.flags
         arity = Int16(spec.arity)
         route = spec.route
+        propagation = spec.propagation
         let inside = spec.subcommands.lazy.map(\.keyRange).first { $0 != .none }
         keys = spec.route == .connection ? .none : inside ?? spec.keyRange
     }

@@ -67,14 +67,6 @@ public struct LogManifest: Equatable, Sendable {
     /// The greatest number of a file that is read: behind it there are more than any log comes to.
     static let sequenceMax = Int64.max / 2
 
-    /// Increments with these numbers are not replayed any more, and go with the next rewrite.
-    public mutating func retire(_ sequences: Range<Int64>) {
-        for file in increments where sequences.contains(file.sequence) {
-            history.append(File(name: file.name, sequence: file.sequence, kind: .history))
-        }
-        increments.removeAll { sequences.contains($0.sequence) }
-    }
-
     // MARK: Reading
 
     /// Reads a manifest.

@@ -2,7 +2,7 @@ import Wire
 
 /// How the record is spelled that selects a database: it says whether what follows counts only with its sum.
 ///
-/// Whoever opens a file selects a database first. A node does it in small letters where it writes sums; redis-server, which may
+/// Whoever opens a file selects a database first. A node spells `select` and `multi` in small letters; redis-server, which may
 /// go on with the file of a node that was killed, in capital ones. So what has no sum is told apart:
 ///
 ///     *3 … SET …  #CHECK: …  │ *2 … select 1  *3 … SET …     half of a batch: nobody has been told of it

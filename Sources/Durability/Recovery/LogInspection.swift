@@ -133,8 +133,8 @@ public struct LogInspection: ~Copyable {
         let word = word(of: record)
         if word.spells("multi") {
             isInTransaction = true
-            // Only redis-server's log has transactions.
-            needsSum = false
+            // Upper case is redis-server's (`LogSelect`).
+            if word.byte(at: 0) == UInt8(ascii: "M") { needsSum = false }
         }
         if word.spells("exec") { isInTransaction = false }
     }

@@ -6,16 +6,16 @@ extension Core where Ring: ~Copyable {
     /// What the turn has changed goes to the log: written, synced, or left for later, as the stream decides. Before the
     /// replies are flushed, so that those that may go leave in this turn.
     mutating func writeLog() {
-        state.effects.noteRemovals(of: &state.shard, at: state.now)
+        state.readJournalForAOF()
         if state.log.standing == .open {
             advanceLog()
             beginWriteback()
         }
         state.limitLogBacklog()
         if !state.log.switches.isEmpty { switchFiles() }
+        if state.publishAOFStatus() { wakeCoresAwaitingAOF() }
         guard state.log.standing != .opening || state.log.cannotOpen else { return }
         state.settleLog()
-        state.releaseHeld()
         if state.log.isEnding { closeLog() }
     }
 
@@ -26,15 +26,14 @@ extension Core where Ring: ~Copyable {
         if state.log.stream.hasFailed, state.log.stream.isIdle { state.dropUnwritten() }
         // Where it has ended nobody counts any more.
         state.limitLogBacklog()
-        guard state.log.isSettled, state.effects.count == 0, state.log.heldMail.isEmpty else { return }
+        guard state.log.isSettled, state.log.pending.isEmpty else { return }
         endFile()
         let waiters = state.takeLogWaiters()
-        state.panel.logRefusal.store(0, ordering: .relaxed)
-        state.panel.needsRewrite.store(false, ordering: .relaxed)
-        state.panel.logRoomBytes.store(0, ordering: .relaxed)
-        // Nothing is held back any more.
-        state.releaseAll()
+        state.node.aofStatus.refusal.store(0, ordering: .relaxed)
+        state.node.aofStatus.preallocatedBytes.store(0, ordering: .relaxed)
+        let awaitsFullSync = state.log.awaitsFullSync
         state.log = CoreLog()
+        state.log.awaitsFullSync = awaitsFullSync
         state.log.waiters = waiters
         // Before the next write comes: those that sleep have not looked.
         state.tellAllCores { $0.lookAtLogs() }
@@ -59,8 +58,8 @@ extension Core where Ring: ~Copyable {
         }
     }
 
-    /// Goes on with the next file once the one before it is complete and on the disk: a file of a new generation never
-    /// holds anything while the same core's file before it could still lose its end.
+    /// Goes on with the next file once the one before it is complete and on the disk: a new file never
+    /// holds anything while the file before it could still lose its end.
     private mutating func switchFiles() {
         guard state.log.standing != .gaveUp, state.log.inFlight.isEmpty, state.log.stream.isIdle,
             !state.log.cannotOpen || state.log.stream.mayTry(now: state.instant.nanoseconds)
@@ -168,7 +167,7 @@ extension Core where Ring: ~Copyable {
         let isSecond = !state.log.inFlight.isEmpty
         // What failed, or belongs to the end of a file, goes first and by itself.
         let bytes =
-            unsafe isSecond ? state.log.inFlight.unsafeBytes : state.effects.writer.buffer.unsafeBytes
+            unsafe isSecond ? state.log.inFlight.unsafeBytes : state.log.pending.unsafeBytes
         let event = state.logWriteEvent
         let began = ring.now()
         var done = 0
@@ -207,7 +206,7 @@ extension Core where Ring: ~Copyable {
     /// Has the ring write the next batch, which stays where it is until the event.
     private mutating func writeLogThroughRing(durable: Bool) {
         if state.log.inFlight.isEmpty {
-            swap(&state.log.inFlight, &state.effects.writer.buffer)
+            swap(&state.log.inFlight, &state.log.pending)
             state.log.summed = 0
         }
         state.log.writeBegan = state.instant

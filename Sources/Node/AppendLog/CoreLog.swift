@@ -1,11 +1,12 @@
+import Journal
 import Durability
 import Reactor
 import Wire
 
-/// One core's end of the append-only file: what has been appended and is on its way to the disk, and who waits for it.
-/// Lives on one core.
+/// The writer of the append-only file: what has been read from the journal and is on its way to the disk. Lives on the
+/// first core.
 ///
-///     effects (appended this turn) ─▶ inFlight (only while a write goes through the ring) ─▶ file, at `offset`
+///     journal ─▶ pending ─▶ inFlight (only while a write goes through the ring) ─▶ file, at `offset`
 ///
 /// A batch, and so `offset`, always ends with a whole record: when a write fails the file is cut back to `offset`.
 struct CoreLog: ~Copyable {
@@ -34,7 +35,13 @@ struct CoreLog: ~Copyable {
     var sum = LogChecksum()
     /// `aof-checksums` when the file began: all of its batches have sums, or none.
     var hasChecksums = true
-    /// Bytes of the core's effects that the sum covers.
+    /// Its place in the journal; nil once it takes no more.
+    var cursor: Journal.Cursor?
+    /// The next batch.
+    var pending = ByteBuffer()
+    /// The second of the last `#TS` annotation.
+    var markedSecond: Int64 = 0
+    /// Bytes of `pending` that the sum covers.
     var summed = 0
     /// A batch that goes, or failed to go, through the ring.
     var inFlight = ByteBuffer()
@@ -64,13 +71,10 @@ struct CoreLog: ~Copyable {
     /// The file whose sync has failed last.
     var unsyncedPath = ""
 
-    /// Connections whose replies wait for the disk.
-    var heldConnections: [UInt32] = []
-    /// Messages to other cores that wait for it.
-    var heldMail: [HeldMail] = []
-    /// What had been acknowledged, and whether writes were refused, when they were last looked at.
-    var acknowledgedLast: UInt64 = 0
-    var refusalLast: Int32 = 0
+    /// Where each read of the journal ends in the stream and in the journal, oldest first. Bounded like `pending`.
+    var unacknowledged: [(streamEnd: UInt64, position: Int64)] = []
+    /// It was stopped for a full sync, and begins anew after it.
+    var awaitsFullSync = false
 
     /// Who has said WAITAOF elsewhere: told when this much is synced.
     var waiters: [Waiter] = []
@@ -88,9 +92,6 @@ struct CoreLog: ~Copyable {
     var cannotOpen: Bool { standing == .opening && file == .none && stream.hasFailed }
     /// Whether what changes now is written to it: not where it only ends.
     var takesRecords: Bool { isOn && !isEnding }
-
-    /// Whether replies to reads wait for the log too.
-    var holdsReads: Bool { stream.policy == .always && !stream.hasFailed }
 
     /// A file to come, and what still belongs to the one before it.
     struct Switch {
@@ -114,15 +115,6 @@ struct CoreLog: ~Copyable {
     var isSettled: Bool { inFlight.isEmpty && switches.isEmpty && stream.isIdle }
 }
 
-/// A message that tells another core of what is not on the disk yet.
-struct HeldMail {
-    let end: UInt64
-    /// It reports a change. What only reports reads may go while the disk is full.
-    let isWrite: Bool
-    let message: Message
-    let recipient: CoreID
-}
-
 extension CoreLog {
     /// The file reaches up to there, and holds nothing behind what is written now.
     mutating func gotRoom(upTo end: Int64) {
@@ -140,105 +132,22 @@ extension CoreLog {
 extension CoreState {
     /// The end of everything appended so far.
     var logEnd: UInt64 {
-        let end = log.base &+ UInt64(log.inFlight.count &+ effects.count)
+        let end = log.base &+ UInt64(log.inFlight.count &+ log.pending.count)
         return log.switches.isEmpty ? end : end &+ log.tailBytes
     }
 
     /// The end of what can be written next: a batch that failed or is under way, else what has come since, unless that
     /// belongs into a file to come.
     var logNext: UInt64 {
-        let count = !log.inFlight.isEmpty ? log.inFlight.count : log.switches.isEmpty ? effects.count : 0
+        let count = !log.inFlight.isEmpty ? log.inFlight.count : log.switches.isEmpty ? log.pending.count : 0
         return log.base &+ UInt64(count)
-    }
-
-    /// What `message` reports is in the log up to here: it goes when that is safe.
-    mutating func postLogged(_ message: Message, to recipient: CoreID, isWrite: Bool) {
-        guard mustWaitForLog(isWrite: isWrite) else { return outbox.post(message, to: recipient) }
-        log.heldMail.append(HeldMail(end: logEnd, isWrite: isWrite, message: message, recipient: recipient))
-    }
-
-    /// Whether what has been done up to now is not yet where a reply may tell of it.
-    func mustWaitForLog(isWrite: Bool) -> Bool {
-        guard log.isOn, isWrite || log.holdsReads else { return false }
-        return log.stream.acknowledged < logEnd || !log.heldMail.isEmpty
-    }
-
-    /// Lets go what waited for the disk and need not any more.
-    mutating func releaseHeld() {
-        let acknowledged = log.stream.acknowledged
-        let refusal = log.stream.refusal
-        guard acknowledged != log.acknowledgedLast || refusal != log.refusalLast else { return }
-        (log.acknowledgedLast, log.refusalLast) = (acknowledged, refusal)
-        for index in log.heldConnections.indices {
-            let slot = Int(log.heldConnections[index])
-            connections[slot].flags.remove(.held)
-            addToFlushList(slot: slot)
-        }
-        log.heldConnections.removeAll(keepingCapacity: true)
-        guard !log.heldMail.isEmpty else { return }
-        var mail: [HeldMail] = []
-        swap(&mail, &log.heldMail)
-        for held in mail {
-            if held.end <= acknowledged || (!held.isWrite && !log.holdsReads) {
-                outbox.post(held.message, to: held.recipient)
-            } else {
-                log.heldMail.append(held)
-            }
-        }
     }
 
     /// Nobody wants any more what the disk does not take.
     mutating func dropUnwritten() {
         log.inFlight.removeAll()
-        effects.writer.buffer.removeAll()
+        log.pending.removeAll()
         log.switches = []
-        for held in log.heldMail { outbox.post(held.message, to: held.recipient) }
-        log.heldMail = []
-    }
-
-    /// The log ends: whoever waits goes, and nobody keeps a place in it. The next one counts from 0 again.
-    mutating func releaseAll() {
-        for slot in 0..<connections.count where connections[slot].flags.contains(.open) {
-            connections[slot].flags.remove(.held)
-            (connections[slot].heldCount, connections[slot].heldEnd, connections[slot].logEnd) = (0, 0, 0)
-            addToFlushList(slot: slot)
-        }
-    }
-
-    /// How many bytes of a connection's replies may go now; the rest, if any, has been marked to wait.
-    ///
-    /// Under `always` all replies of a turn wait for the end of the log as it is then, those to reads too: nobody is shown
-    /// what a power cut could take back. Else, and while the disk refuses writes, only those wait that report a write.
-    mutating func releasable(slot: Int) -> Int {
-        let count = connections[slot].reply.buffer.count
-        let acknowledged = log.stream.acknowledged
-        guard log.standing != .gaveUp, connections[slot].logsAwaited == 0 else { return 0 }
-        if acknowledged >= logEnd { return unhold(slot, count) }
-        if !log.holdsReads, connections[slot].logEnd <= acknowledged { return unhold(slot, count) }
-        var released = 0
-        if connections[slot].heldCount > 0 {
-            guard connections[slot].heldEnd <= acknowledged else { return hold(slot, 0) }
-            released = connections[slot].heldCount
-            if released == count { return unhold(slot, count) }
-        }
-        connections[slot].heldCount = count - released
-        connections[slot].heldEnd = logEnd
-        return hold(slot, released)
-    }
-
-    private mutating func unhold(_ slot: Int, _ count: Int) -> Int {
-        connections[slot].heldCount = 0
-        // Of all it has written it hears now: no later read has to wait for that.
-        if connections[slot].order.isEmpty { connections[slot].logEnd = 0 }
-        return count
-    }
-
-    private mutating func hold(_ slot: Int, _ released: Int) -> Int {
-        if !connections[slot].flags.contains(.held) {
-            connections[slot].flags.insert(.held)
-            log.heldConnections.append(UInt32(truncatingIfNeeded: slot))
-        }
-        return released
     }
 
     /// A commit has failed under `always`.
@@ -251,6 +160,7 @@ extension CoreState {
     mutating func giveUpLog(_ reason: String) {
         guard log.standing != .gaveUp else { return }
         log.standing = .gaveUp
+        node.aofStatus.health.store(.gaveUp, ordering: .releasing)
         node.sink.logger(core: id.index).critical(
             "append-only file: \(reason); what was written since the last commit may be lost, so nothing more is acknowledged: stopping"
         )

@@ -44,6 +44,6 @@ extension CoreState {
 extension NodeContext {
     /// Bytes of records in the log's files: what the disk says, without the room behind the last ones.
     var logBytes: Int {
-        max(0, cores.reduce(logFolder.bytes) { $0 - $1.logRoomBytes.load(ordering: .relaxed) })
+        max(0, logFolder.bytes - aofStatus.preallocatedBytes.load(ordering: .relaxed))
     }
 }

@@ -23,9 +23,9 @@ extension CoreState {
     /// A core has put on the disk what a WAITAOF of this one asked for.
     mutating func logIsSynced(_ wait: UInt64) {
         guard var waiting = logWaits[wait] else { return }
-        waiting.coresAwaited -= 1
+        waiting.isSynced = true
         logWaits[wait] = waiting
-        if waiting.coresAwaited == 0, waiting.replicas == 0 { answer(wait) }
+        if waiting.isSynced, waiting.replicas == 0 { answer(wait) }
     }
 
     /// Ends the waits whose time is over or whose client has gone; and, when the node stops, those for what never comes.
@@ -60,7 +60,7 @@ extension CoreState {
     }
 
     /// Whether this core keeps a log, or will: it may begin later than the command that switched it on is answered.
-    private var awaitsLog: Bool { log.takesRecords || tuning.log.isOn }
+    private var awaitsLog: Bool { feedsAOF || tuning.log.isOn }
 
     /// A core has no log any more, and perhaps never wrote what a WAITAOF of this one asked for.
     private mutating func logHasEnded(_ wait: UInt64) {
@@ -74,7 +74,7 @@ extension CoreState {
 
     private mutating func answer(_ wait: UInt64) {
         end(wait) { waiting, reply in
-            Self.writeLogWait(isSynced: waiting.coresAwaited == 0, to: &reply)
+            Self.writeLogWait(isSynced: waiting.isSynced, to: &reply)
         }
     }
 
@@ -120,7 +120,7 @@ extension CoreState {
         guard connections[slot].order.isEmpty else { return stopUntilAnswered(slot) }
         if local == 0, replicas == 0 {
             return askAllCores(slot: slot) {
-                $0.hasSyncedAll
+                $0.id != Self.director || $0.hasSyncedAll()
             } finish: { _, haveSynced, reply in
                 Self.writeLogWait(isSynced: haveSynced.allSatisfy { $0 }, to: &reply)
             }
@@ -130,11 +130,11 @@ extension CoreState {
         logWaits[wait] = LogWait(
             asker: connections[slot].socket, ticket: awaitPlace(slot: slot),
             version: connections[slot].reply.version, local: local, replicas: replicas,
-            coresAwaited: coreCount,
             deadline: millis == 0 ? nil : instant.advanced(byMillis: UInt64(millis)))
         if replicas > 0 { blockOpenEnded(slot: slot) } else { block(slot: slot) }
         let origin = id
-        tellAllCores { state in
+        tell(Self.director) { state in
+            state.readJournalForAOF()
             guard state.awaitsLog else { return state.tell(origin) { $0.logHasEnded(wait) } }
             let end = state.log.isEnding ? nil : state.logEnd
             state.log.waiters.append(CoreLog.Waiter(end: end, origin: origin, wait: wait))
@@ -143,8 +143,11 @@ extension CoreState {
         return .stopAfter
     }
 
-    /// Whether all that this core has executed is in a log on the disk.
-    private var hasSyncedAll: Bool { log.isOn && !log.awaitsBase && log.stream.synced >= logEnd }
+    /// Whether all writes so far are in an AOF on the disk. On the first core.
+    private mutating func hasSyncedAll() -> Bool {
+        readJournalForAOF()
+        return log.isOn && !log.awaitsBase && log.stream.synced >= logEnd
+    }
 }
 
 /// A WAITAOF that has not been answered. Lives on the core of its connection.
@@ -155,6 +158,6 @@ struct LogWait {
     let local: Int64
     /// Copies elsewhere that it waits for: there are none, so it waits for its time to be over.
     let replicas: Int64
-    var coresAwaited: Int
+    var isSynced = false
     let deadline: Instant?
 }

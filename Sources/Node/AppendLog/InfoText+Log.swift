@@ -50,7 +50,7 @@ extension CoreState {
     var logReport: CoreLogReport {
         CoreLogReport(
             isOn: tuning.log.isOn,
-            isAwaited: tuning.log.isOn && !conditions.contains(.loading)
+            isAwaited: id == Self.director && tuning.log.isOn && !conditions.contains(.loading)
                 && (!log.takesRecords || log.awaitsBase),
             refusal: logRefusal != 0 ? logRefusal : log.stream.refusal,
             pendingBytes: Int(logEnd &- log.base),

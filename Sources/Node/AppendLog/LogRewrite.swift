@@ -4,13 +4,14 @@ import Logging
 import Reactor
 import Synchronization
 
-/// A rewrite of the log: a snapshot job whose file becomes the base, and the generation of increments that begins at its
+/// A rewrite of the log: a snapshot job whose file becomes the base, and the increment that begins at its
 /// instant. Shared; written by the first core before any other hears of it.
 ///
 ///     first core            every core, in one ordered step
-///     make a generation
-///                           begin the shard's snapshot; go on in the new increment
-///     the base is whole: it takes the place of the old base and of all increments before the generation
+///     create the increment
+///                           begin the shard's snapshot
+///     while all are held: go on in the new increment
+///     the base is whole: it takes the place of the old base and of all earlier increments
 final class LogRewrite: Sendable {
     let base: String
     let sequence: Int64
@@ -18,10 +19,8 @@ final class LogRewrite: Sendable {
     let writesRecords: Bool
     /// The log was off: it counts only once this base is whole.
     let begins: Bool
-    /// How often it had been switched off at the instant of the rewrite; -1 before.
-    private let switchedOffBefore = Atomic<Int>(-1)
-    /// Nil until the first is made.
-    private let latest = Mutex<Result<LogFolder.Generation, DiskError>?>(nil)
+    /// Nil until it is created.
+    private let created = Mutex<LogFolder.Increment?>(nil)
 
     init(base: String, sequence: Int64, writesRecords: Bool, begins: Bool) {
         self.base = base
@@ -30,44 +29,20 @@ final class LogRewrite: Sendable {
         self.begins = begins
     }
 
-    /// Makes the increments that begin with it. Blocks for some syncs.
-    func makeIncrements(in folder: LogFolder, cores: Int) throws(DiskError) {
-        let generation = try folder.beginGeneration(cores: cores, isProvisional: begins)
-        latest.withLock { $0 = .success(generation) }
+    /// Creates the increment that begins with it. Blocks for some syncs.
+    func makeIncrement(in folder: LogFolder, hasChecksums: Bool) throws(DiskError) {
+        let increment = try folder.beginIncrement(hasChecksums: hasChecksums, isProvisional: begins)
+        created.withLock { $0 = increment }
     }
 
-    /// The increments that begin at the instant of the rewrite, for all cores the same ones. Called in the ordered step.
-    ///
-    /// They were made before it, so that the shards do not stand still for it. If databases have been flushed or swapped since, a
-    /// newer generation has begun behind that: what comes after the step must not stand before it. Then another is made, now.
-    func generation(in folder: LogFolder, cores: Int) throws(DiskError) -> LogFolder.Generation {
-        let outcome = latest.withLock { latest in
-            if case .success(let generation) = latest, !folder.isLatest(generation) {
-                latest = Result { () throws(DiskError) in try folder.beginGeneration(cores: cores) }
-            }
-            return latest
+    /// The increment that begins with it; what is before that is in the new base.
+    var increment: LogFolder.Increment {
+        guard let increment = created.withLock({ $0 }) else {
+            preconditionFailure("a rewrite's increment is created before its snapshot point")
         }
-        return try Self.made(outcome)
+        return increment
     }
 
-    /// How often the log had been switched off at its instant, for all cores the same: what the first to ask has seen.
-    func switchedOffBefore(_ seen: Int) -> Int {
-        let (isFirst, noted) = switchedOffBefore.compareExchange(
-            expected: -1, desired: seen, ordering: .relaxed)
-        return isFirst ? seen : noted
-    }
-
-    /// The increments that have begun with it; what is before them is in the new base.
-    var begun: LogFolder.Generation {
-        get throws(DiskError) { try Self.made(latest.withLock { $0 }) }
-    }
-
-    private static func made(_ outcome: Result<LogFolder.Generation, DiskError>?) throws(DiskError)
-        -> LogFolder.Generation
-    {
-        guard let outcome else { preconditionFailure("a rewrite's increments are made before its instant") }
-        return try outcome.get()
-    }
 }
 
 extension CoreState {
@@ -119,10 +94,10 @@ extension CoreState {
         figures.startedSeconds.store(now.rawValue / 1000, ordering: .relaxed)
         let job = beginJob(isInBackground: true, rewrite: rewrite)
         if begins { return openBase(of: job, for: waiter) }
-        let (folder, cores) = (node.logFolder, coreCount)
+        let (folder, hasChecksums) = (node.logFolder, tuning.log.hasChecksums)
         onDiskThread { () -> DiskError? in
             do throws(DiskError) {
-                try rewrite.makeIncrements(in: folder, cores: cores)
+                try rewrite.makeIncrement(in: folder, hasChecksums: hasChecksums)
                 return nil
             } catch {
                 return error
@@ -149,7 +124,7 @@ extension CoreState {
             try node.logFolder.takeFromDisk()
             node.settleCommitMethod(node.settings.log, logger)
             let rewrite = nextRewrite(begins: true)
-            try rewrite.makeIncrements(in: node.logFolder, cores: coreCount)
+            try rewrite.makeIncrement(in: node.logFolder, hasChecksums: tuning.log.hasChecksums)
             return rewrite
         } catch {
             node.logFigures.failures.add(1, ordering: .relaxed)
@@ -165,26 +140,18 @@ extension CoreState {
         logger.notice("Background append only file rewriting started")
     }
 
-    /// In the ordered step: from here on this core's effects stand in the new generation.
+    /// At the snapshot point: later writes go to the new increment.
     mutating func joinRewrite(_ rewrite: LogRewrite, of job: SnapshotJob) {
         // Its files would go on behind the old base, without what has been changed since.
         guard rewrite.begins || log.isOn && !log.isEnding else {
             return job.fail("the log has been switched off")
         }
-        do throws(DiskError) {
-            let generation = try rewrite.generation(in: node.logFolder, cores: coreCount)
-            switchLog(to: generation.paths[id.index])
-            if rewrite.begins {
-                log.awaitsBase = true
-                log.switchedOffBefore = rewrite.switchedOffBefore(
-                    node.logFigures.timesSwitchedOff.load(ordering: .relaxed))
-                endLogSwitchedOff()
-            }
-            log.stream.isSyncSuspended = tuning.log.suspendsSyncDuringRewrite
-        } catch {
-            job.fail("no new files in \(node.logFolder.path)", error)
-            stopIfManifestIsLost()
+        switchLog(to: rewrite.increment)
+        if rewrite.begins {
+            log.awaitsBase = true
+            log.switchedOffBefore = node.logFigures.timesSwitchedOff.load(ordering: .relaxed)
         }
+        log.stream.isSyncSuspended = tuning.log.suspendsSyncDuringRewrite
     }
 
     /// The base has its name: the manifest follows, and what it does not name any more goes. On the first core.
@@ -196,7 +163,7 @@ extension CoreState {
         let folder = node.logFolder
         onDiskThread {
             Result { () throws(DiskError) in
-                try folder.replaceBase(rewrite.base, rewrite.sequence, before: rewrite.begun.firstSequence)
+                try folder.replaceBase(rewrite.base, rewrite.sequence, before: rewrite.increment.sequence)
             }
         } then: { state, replaced in
             if case .success(let files) = replaced { state.noteNewBase(insteadOf: files) }
@@ -234,7 +201,9 @@ extension CoreState {
         figures.lastBytesHeld.store(job.bytesHeld.load(ordering: .relaxed), ordering: .relaxed)
         let logger = node.sink.logger(core: id.index)
         let hasFailed = job.failure != nil
-        if let failure = job.failure {
+        if let failure = job.failure, job.isGivenUp {
+            logger.notice("Background AOF rewrite cancelled: \(failure)")
+        } else if let failure = job.failure {
             figures.failures.add(1, ordering: .relaxed)
             logger.warning("Background AOF rewrite failed: \(failure)")
         } else {
@@ -247,20 +216,20 @@ extension CoreState {
         if hasFailed, rewrite.begins { node.logFolder.dropProvisional(logger) }
         // Also where BGREWRITEAOF was said while there is to be no log: it makes a base, and no more.
         let endsLog = hasFailed && rewrite.begins || !tuning.log.isOn
-        let cannotBegin = rewrite.begins && job.failure?.errno != nil
-        tellAllCores { state in
+        let cannotBegin = rewrite.begins && hasFailed && !job.isGivenUp
+        tell(Self.director) { state in
             state.log.stream.isSyncSuspended = false
             if cannotBegin { state.endLogWaiters() }
             if endsLog { state.endLog() } else if !hasFailed { state.logIsRewritten() }
             state.answerLogWaits()
             // While a log begins no refusal ends.
-            state.lookAtLogs()
+            state.tellAllCores { $0.lookAtLogs() }
         }
         // Also of a log that was to begin when this job was over.
         if log.takesRecords { figures.awaitsBeginning.store(false, ordering: .relaxed) }
         guard rewrite.begins else { return }
         // What is to be in a log and would be in none must not be acknowledged.
-        if let errno = job.failure?.errno, tuning.log.isOn { refuseWrites(errno: errno) }
+        if cannotBegin, let errno = job.failure?.errno, tuning.log.isOn { refuseWrites(errno: errno) }
         // Clients may have waited for it.
         if !node.isServing.load(ordering: .relaxed) { beginServing() }
     }
@@ -310,11 +279,11 @@ extension CoreState {
         if figures.isScheduled.load(ordering: .relaxed) { return "that had to wait" }
         // A sync has failed: only new files help. If it was one of these, the disk gets a pause.
         if logRefusal != 0, seconds >= RewriteRule.pauseSeconds,
-            node.cores.contains(where: { $0.needsRewrite.load(ordering: .relaxed) })
+            case .syncFailed = log.stream.condition
         {
             return "because its disk has failed"
         }
-        // Each FLUSHDB on several cores makes a generation of files.
+        // Each start, and each rewrite that fails, adds an increment.
         let generations = node.logFolder.manifest.generationCount
         if generations > LogFolder.generationsMax { return "of \(generations) generations of files" }
         let rule = RewriteRule(
@@ -352,16 +321,15 @@ extension CoreState {
 
     /// The settings have changed.
     mutating func tuneLog() {
+        guard id == Self.director else { return lookAtLogs() }
         log.stream.policy = tuning.log.policy
-        effects.marksTime = tuning.log.marksTime
         endLogSwitchedOff()
         guard !tuning.log.isOn else { return }
         node.logFigures.startRefusal.store(0, ordering: .relaxed)
         log.isOn ? endLog() : acceptWrites()
     }
 
-    /// Ends a log that has been switched off since it began, even if it is on again: some cores may have heard of the one before the other,
-    /// and all must have a log or none.
+    /// Ends a log that has been switched off since it began, even if it is on again: `dir` may have changed in between.
     private mutating func endLogSwitchedOff() {
         if log.switchedOffBefore != node.logFigures.timesSwitchedOff.load(ordering: .relaxed) { endLog() }
     }
@@ -369,16 +337,19 @@ extension CoreState {
     /// There is to be no log, and so none that cannot be written.
     private mutating func acceptWrites() {
         endLogWaiters()
-        panel.logRefusal.store(0, ordering: .relaxed)
+        node.aofStatus.refusal.store(0, ordering: .relaxed)
         lookAtLogs()
+        tellAllCores { $0.lookAtLogs() }
     }
 
-    /// No more is logged; what has been appended is still written.
+    /// No more is logged; what is in the journal is still written. On the first core.
     mutating func endLog() {
-        guard log.isOn else { return }
-        if id == Self.director { node.logFigures.isScheduled.store(false, ordering: .relaxed) }
-        effects.isOn = false
-        shard.notesRemovals = false
+        guard log.takesRecords, log.standing != .gaveUp else { return }
+        node.logFigures.isScheduled.store(false, ordering: .relaxed)
+        closeAOFCursor()
         log.isEnding = true
+        // This core is the sequencer too, so these messages arrive before the step that begins another AOF.
+        stopFeedingAOF()
+        for core in 1..<coreCount { tell(CoreID(core)) { $0.stopFeedingAOF() } }
     }
 }

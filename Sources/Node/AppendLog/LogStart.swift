@@ -1,3 +1,4 @@
+import Journal
 import Durability
 import PersistenceFiles
 import Configuration
@@ -10,7 +11,7 @@ import Wire
 enum LogStart: Sendable {
     /// There is no log to keep.
     case off
-    /// Replay these, cut what is behind their records, then begin a generation.
+    /// Replay these, cut what is behind their records, then begin an increment.
     case replay([LogReplayJob.File], base: LogReplayJob.File?, cuts: [Cut])
     /// Load this snapshot, then begin a log with the data as its base.
     case beginWithData(snapshot: String)
@@ -175,7 +176,7 @@ extension CoreState {
                 files: files, baseBytes: base?.end ?? 0, coreCount: coreCount,
                 startedAt: SystemClock.monotonic
             ) { state, failure in
-                state.replayEnded(failure)
+                state.tell(Self.director) { $0.replayEnded(failure) }
             }
             node.logReplay.withLock { $0 = job }
             tellAllCores { $0.beginReplay(job) }
@@ -228,7 +229,7 @@ extension CoreState {
         }
     }
 
-    /// The data is as the log has it: every core goes on with a file of its own, and clients are served.
+    /// The data is as the log has it: it goes on in a new increment, and clients are served.
     private mutating func goOnWithLog() {
         let logger = node.sink.logger(core: id.index)
         do throws(DiskError) {
@@ -246,11 +247,10 @@ extension CoreState {
             logger.notice(
                 "append-only file: removed what is not needed any more: \(removed.joined(separator: ", "))")
         }
-        beginGeneration()
         // What the files had together after the last rewrite nobody knows any more; it was hardly more than the base.
         node.logFigures.baseBytes.store(node.logFolder.baseBytes, ordering: .relaxed)
         node.logFigures.bytes.store(measureLog(), ordering: .relaxed)
-        beginServing()
+        beginIncrementAndServe()
     }
 
     /// Not before everything has been loaded: a start that is refused changes nothing.
@@ -270,22 +270,22 @@ extension CoreState {
         }
     }
 
-    /// Every core goes on with a file of its own.
-    mutating func beginGeneration() {
+    private mutating func beginIncrementAndServe() {
         do throws(DiskError) {
-            let generation = try node.logFolder.beginGeneration(cores: coreCount)
-            for core in 0..<coreCount {
-                let path = generation.paths[core]
-                tell(CoreID(core)) {
-                    $0.switchLog(to: path)
-                    $0.logKept()
-                    // Only now: what expires has to stand in the log, or the next start would see the key as it was before.
-                    $0.shard.isReplaying = false
-                }
+            let increment = try node.logFolder.beginIncrement(hasChecksums: tuning.log.hasChecksums)
+            switchLog(to: increment)
+            beginStepOnAllShards { state in
+                state.setJournals(true, for: .aof)
+                state.logKept()
+                // Only now: what expires has to stand in the log, or the next start would see the key as it was before.
+                state.shard.isReplaying = false
+            } finish: {
+                $0.beginServing()
             }
         } catch {
             node.logFigures.failures.add(1, ordering: .relaxed)
             cannotBegin(error)
+            beginServing()
         }
     }
 

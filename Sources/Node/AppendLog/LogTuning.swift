@@ -10,7 +10,7 @@ struct LogTuning: Sendable {
     var hasChecksums = true
     var rewritePercentage = 100
     var rewriteBytesMin = 64 << 20
-    /// Bytes of a core that the disk has not taken, beyond which writes wait for it.
+    /// Bytes that the disk has not taken, beyond which writes wait for it.
     var backlogBytesMax = 64 << 20
 
     init() {}

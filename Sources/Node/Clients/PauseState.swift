@@ -62,7 +62,7 @@ extension CoreState {
 
     /// Writes wait, or need not wait any longer, for the disk.
     mutating func followCongestion() {
-        let isCongested = node.persistence.coresCongested.load(ordering: .relaxed) > 0
+        let isCongested = node.persistence.coresCongested.load(ordering: .relaxed) > 0 || isAOFWriterBehind
         guard isCongested != pause.isCongested else { return }
         pause.isCongested = isCongested
         if !isCongested { letPausedGo() }

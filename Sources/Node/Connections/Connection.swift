@@ -98,8 +98,6 @@ struct Connection: ~Copyable {
     var flags: Flags = []
     var database = DatabaseIndex(rawValue: 0)
     var lastCommand: StatIndex = .none
-    /// Transactions of it whose records are not yet in all logs: nothing is sent before they are.
-    var logsAwaited: UInt32 = 0
     /// Seconds since 1970.
     var createdAt: UInt32
     /// Milliseconds since 1970.
@@ -115,9 +113,9 @@ struct Connection: ~Copyable {
     var order = ReplyOrder()
     /// The first bytes of `reply` that wait for the log, and for how much of it; 0: none do.
     var heldCount = 0
-    var heldEnd: UInt64 = 0
-    /// The end of the log after the last write that was executed here.
-    var logEnd: UInt64 = 0
+    var heldEnd: Int64 = 0
+    /// A journal position that covers its last write; `.max` until the end of the turn in which that is answered.
+    var writtenEnd: Int64 = 0
     /// Since when the output stands above the soft limit, in seconds since 1970; 0 if it does not.
     var softLimitSince: UInt32 = 0
     /// KiB of unread output that it may have beyond the usual before it is not worked for any more.

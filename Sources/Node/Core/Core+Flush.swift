@@ -5,7 +5,9 @@ extension Core where Ring: ~Copyable {
     /// Hands each connection's replies to the ring, at most one send in flight per connection: everything that
     /// comes meanwhile gathers in the reply buffer and leaves with the next one. Then closes what has to close.
     mutating func flush() {
+        state.publishEffects()
         if state.log.isOn { writeLog() }
+        if state.feedsAOF { state.followAOF() }
         for index in state.flushList.indices { flush(slot: Int(state.flushList[index])) }
         state.flushList.removeAll(keepingCapacity: true)
         closeAsked()
@@ -16,6 +18,7 @@ extension Core where Ring: ~Copyable {
 
     private mutating func flush(slot: Int) {
         state.connections[slot].flags.remove(.inFlushList)
+        if state.feedsAOF { state.settleWrittenEnd(slot: slot) }
         let flags = state.connections[slot].flags
         guard flags.isDisjoint(with: [.sending, .closing]), flags.contains(.open) else { return }
         guard !state.connections[slot].reply.buffer.isEmpty else {
@@ -23,7 +26,9 @@ extension Core where Ring: ~Copyable {
             return
         }
         if state.holdsBack(slot: slot) { return }
-        if state.log.isOn {
+        // No part of EXEC's reply leaves before the transaction is in the journal.
+        if state.effects.isOn, flags.contains(.executing) { return }
+        if state.feedsAOF {
             let count = state.releasable(slot: slot)
             guard count > 0 else { return }
             state.connections[slot].beginSend(count)
@@ -64,6 +69,7 @@ extension Core where Ring: ~Copyable {
     private mutating func wakePeers() {
         guard state.coreCount > 1 else { return }
         if !state.monitors.isEmpty { state.mailMonitorLines() }
+        if state.journaling.mustWakeAOF { wakeAOFWriter() }
         for core in state.takeSleepingDebtors() {
             state.statistics.counters.wakesSent += 1
             ring.wake(state.peers[core.index])

@@ -44,7 +44,7 @@ extension Core where Ring: ~Copyable {
     private mutating func pace() {
         let usedNanos = ring.processorNanos()
         // Replies that wait for the disk leave as soon as it has answered.
-        let waitsForDisk = state.log.isOn && state.log.holdsReads
+        let waitsForDisk = state.holdsReadsForAOF
         state.pacing.choose(
             at: state.instant, usedNanos: usedNanos,
             wakeUps: state.statistics.counters.wakeUps,

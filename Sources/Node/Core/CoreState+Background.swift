@@ -48,7 +48,8 @@ extension CoreState {
         if replay.isBusy { continueReplay() }
         if !logWaits.isEmpty { endLogWaits() }
         if !diskWaits.isEmpty { endDiskWaits() }
-        if log.isOn || logRefusal != 0 { lookAtLogs() }
+        if feedsAOF || logRefusal != 0 { lookAtLogs() }
+        if log.awaitsFullSync { restartAOFIfSynced() }
         if snapshots.isWalking {
             continueShare()
             followCongestion()
@@ -67,11 +68,23 @@ extension CoreState {
     private mutating func lookAfterShard() {
         background.looked = now
         limitSpareMemory()
-        guard expiresActively else { return background.isBehind = false }
+        guard expiresActively, !isExpirySuspended else { return background.isBehind = false }
         let began = Cycles.now()
-        let reclaimed = shard.expire(at: timeToExpire, atMost: BackgroundState.expiriesPerSlice)
+        let reclaimed =
+            effects.isOn && !ordering.locks.isIdle
+            ? expireBesideLocks(at: timeToExpire, atMost: BackgroundState.expiriesPerSlice)
+            : shard.expire(at: timeToExpire, atMost: BackgroundState.expiriesPerSlice)
         if reclaimed > 0 { noteExpiry(cycles: Cycles.now() &- began) }
         background.isBehind = reclaimed >= BackgroundState.expiriesPerSlice
+    }
+
+    /// While a call holds the whole shard, a DEL has no certain place in the journal: before a SWAPDB, or after it.
+    private var isExpirySuspended: Bool { effects.isOn && ordering.locks.isWholeShardHeld }
+
+    /// A slice of expiry at the moment such a call releases the shard.
+    mutating func expireBetweenCalls() {
+        guard expiresActively, shard.isDue(at: timeToExpire) else { return }
+        _ = shard.expire(at: timeToExpire, atMost: BackgroundState.expiriesPerSlice)
     }
 
     /// What a transaction has found must be there for all of it.
@@ -176,9 +189,10 @@ extension CoreState {
         if isSnapshotBusy || loading != nil || replay.isBusy || !resumeList.isEmpty { return .past }
         if coreCount > 1, !office.mayFallAsleep() { return .past }
         if mustEvict { return .past }
+        if feedsAOF, hasAOFNews { return .past }
         var deadline = background.nextRound
         // Whoever holds keys here wakes this core when he lets them go.
-        if expiresActively, ordering.heldSince.isEmpty, let due = shard.nextExpiryDue {
+        if expiresActively, !isExpirySuspended, ordering.heldSince.isEmpty, let due = shard.nextExpiryDue {
             let millis = UInt64(max(0, due.rawValue - now.rawValue))
             deadline = min(deadline, instant.advanced(byMillis: millis))
         }

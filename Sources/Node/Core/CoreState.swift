@@ -90,18 +90,20 @@ struct CoreState: ~Copyable {
     var background = BackgroundState()
     var eviction = EvictionWork()
     var compaction = CompactionWork()
-    /// What the shard has been through and the log has not taken yet.
-    var effects = EffectLog()
+    /// This core's writes that are not in the journal yet.
+    var effects = EffectLog.batch(isOn: false)
+    var journaling = JournalingState()
+    var heldReplies = HeldReplies()
     /// Its place in the log that is being replayed.
     var replay = ReplayState()
-    /// This core's end of the append-only file.
+    /// The writer of the append-only file; off on all cores but the first.
     var log = CoreLog()
     /// Those who wait for it to be on the disk, and how many there were.
     var logWaits: [UInt64: LogWait] = [:]
     var logWaitsBegun: UInt64 = 0
     /// What goes on when the disk thread is done.
     var diskWaits: [DiskWait] = []
-    /// An errno value while some core's log cannot be written: writes are refused. 0: they are not.
+    /// An errno value while the log cannot be written: writes are refused. 0: they are not.
     var logRefusal: Int32 = 0
     var diagnostics = Diagnostics()
     /// What `panel` says of this core's memory.

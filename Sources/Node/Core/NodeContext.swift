@@ -23,6 +23,7 @@ final class NodeContext: Sendable {
     let disk: any Disk
     let logFolder: LogFolder
     let logFigures = LogFigures()
+    let aofStatus = AOFStatus()
     let diskThread = DiskThread()
     /// It is not decided yet what the node starts from: `logStart`, and what `persistence` is to load.
     let isPreparing = Atomic<Bool>(false)
@@ -153,12 +154,8 @@ final class CorePanel: Sendable {
     let changes = Atomic<UInt64>(0)
     /// The node stops, and this core has no client left and nothing to say.
     let isDrained = Atomic<Bool>(false)
-    /// The errno value because of which its log cannot be written; 0 if it can.
-    let logRefusal = Atomic<Int32>(0)
-    /// Bytes of its log's file behind the last record.
-    let logRoomBytes = Atomic<Int>(0)
-    /// A sync of its log has failed, so that only new files help.
-    let needsRewrite = Atomic<Bool>(false)
+    /// It holds replies, and is to be woken when the AOF gets further.
+    let awaitsAOF = Atomic<Bool>(false)
 }
 
 /// Who this node is; made once at start.

@@ -90,9 +90,11 @@ extension CoreState {
 
     /// The same with a log: the connection's replies wait for what this one changes.
     private mutating func executeLogged(_ slot: Int, _ call: borrowing Call) {
+        let holder = call.flags.contains(.holdsKeys) ? beginCollecting(forTransactionOf: call) : nil
         let before = effects.count
         Executor.execute(call, on: &shard, reply: &connections[slot].reply, effects: &effects)
-        if effects.count != before { connections[slot].logEnd = logEnd }
+        if effects.count != before { noteWrite(slot: slot) }
+        if let holder { endCollecting(for: holder) }
     }
 
     /// Asks the owner of the key; the reply takes its place among the connection's replies when it comes.

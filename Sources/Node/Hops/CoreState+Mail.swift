@@ -82,15 +82,11 @@ extension CoreState {
     private mutating func serve(_ batch: HopBatch) {
         statistics.counters.hopBatchesServed += 1
         statistics.counters.hopsServed &+= UInt64(batch.body.requests.count)
-        let before = effects.count
         let realTime = batch.timeOfHolders.map { stopTime(at: $0) }
         serveAll(&batch.body, of: batch.origin)
         servedBytes += batch.body.replies.buffer.count
-        if let realTime {
-            letTimePass(from: realTime)
-            return outbox.post(.replies(batch), to: batch.origin)
-        }
-        postLogged(.replies(batch), to: batch.origin, isWrite: effects.count != before)
+        if let realTime { letTimePass(from: realTime) }
+        outbox.post(.replies(batch), to: batch.origin)
     }
 
     /// Executes all requests of a batch in their order; the replies stand in it then.
@@ -141,7 +137,7 @@ extension CoreState {
         let start = replies.buffer.count
         let call = body.call(of: request, at: now, tuning, random: statistics.chance)
         if effects.isOn {
-            Executor.execute(call, on: &shard, reply: &replies, effects: &effects)
+            executeJournaled(call, reply: &replies)
         } else {
             Executor.execute(call, on: &shard, reply: &replies)
         }
@@ -170,7 +166,11 @@ extension CoreState {
         for index in body.requests.indices {
             switch body.requests[index].asker {
             case .nobody: continue
-            case .connection(let socket, let ticket): fulfil(socket, ticket: ticket, with: body.reply(index))
+            case .connection(let socket, let ticket):
+                if feedsAOF, commands.profile(of: body.requests[index].command).flags.contains(.write) {
+                    noteWrite(of: socket)
+                }
+                fulfil(socket, ticket: ticket, with: body.reply(index))
             case .scanning(let socket, let ticket, let shard, _, _):
                 scanned(socket, ticket: ticket, shard: shard, index, of: body)
             case .drawing(let socket, let ticket, let next, let empty, _):

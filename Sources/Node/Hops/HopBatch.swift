@@ -50,8 +50,7 @@ final class HopBatch: @unchecked Sendable {
 
     let origin: CoreID
     var body = Body()
-    /// Its requests belong to transactions that hold their keys, and for which it is this time until they end. Their replies do not
-    /// wait for this core's log: those who hold the keys must come to an end, and only then wait for all logs.
+    /// Its requests belong to transactions that hold their keys, and for which it is this time until they end.
     var timeOfHolders: UnixMillis?
 
     init(origin: CoreID) {

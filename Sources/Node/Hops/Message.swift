@@ -25,6 +25,5 @@ enum OrderingStep {
     case stored
     case apply
     case done
-    case logged
     case release
 }

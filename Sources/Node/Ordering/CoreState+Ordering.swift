@@ -34,8 +34,7 @@ extension CoreState {
             isWrite: profile.flags.contains(.write), now: call.now,
             storesForNow: call.command == .mset && tuning.ordersMultiShardCalls)
         connections[slot].flags.insert(.ordering)
-        // Where a transaction has the keys already, everybody waits in any case.
-        if mustBeginGeneration(shared), isOrdered(shared) { return launchBehindFiles(shared, slot: slot) }
+        if call.flags.contains(.holdsKeys) { shared.parent = connections[slot].transaction?.call }
         launch(shared)
         return .goOn
     }
@@ -46,15 +45,17 @@ extension CoreState {
     @discardableResult
     mutating func beginStepOnAllShards(
         keepsShards: Bool = false, _ body: @escaping @Sendable (inout CoreState) -> Void,
+        whileHeld: @escaping @Sendable (inout CoreState) -> Void = { _ in },
         finish: @escaping @Sendable (inout CoreState) -> Void
     ) -> MultiCall? {
         // Not in the middle of a transaction.
         if coreCount == 1, ordering.locks.isIdle {
-            body(&self)
+            performStep(body)
+            whileHeld(&self)
             finish(&self)
             return nil
         }
-        let step = WholeNodeStep(body: body, finish: finish, keepsShards: keepsShards)
+        let step = WholeNodeStep(body: body, whileHeld: whileHeld, finish: finish, keepsShards: keepsShards)
         let call =
             MultiCall(
                 origin: id, asker: .none, ticket: 0, command: .bgsave,
@@ -76,12 +77,6 @@ extension CoreState {
         outbox.post(.ordering(.order, call), to: isOrdered(call) ? Self.sequencer : id)
     }
 
-    /// What changes whole databases stands between two generations of the logs.
-    private func mustBeginGeneration(_ call: MultiCall) -> Bool {
-        guard effects.isOn, call.isWrite, case .everyShard = call.route else { return false }
-        return true
-    }
-
     /// Not what belongs to a transaction: that holds the keys already.
     private func isOrdered(_ call: MultiCall) -> Bool {
         tuning.ordersMultiShardCalls && !call.flags.contains(.holdsKeys)
@@ -97,7 +92,6 @@ extension CoreState {
         case .stored: stored(call)
         case .apply: apply(call)
         case .done: done(call)
-        case .logged: logged(call)
         case .release: release(call)
         }
     }
@@ -133,7 +127,8 @@ extension CoreState {
     private mutating func arrive(_ call: MultiCall) {
         let part = call.part(of: id)
         let began = Cycles.now()
-        let before = effects.count
+        joinBlock(of: call, part)
+        beginCollecting(for: part)
         if let transaction = call.transaction {
             followTime(to: began)
             part.looked = now
@@ -148,18 +143,20 @@ extension CoreState {
             executePart(part, of: call)
         }
         part.cycles &+= Cycles.now() &- began
-        report(.arrived, call, isWrite: call.isWrite && effects.count != before)
+        endCollecting(for: call)
+        outbox.post(.ordering(.arrived, call), to: call.origin)
     }
 
     /// Everybody has arrived, and others write too: stores, and keeps the keys until all have found room.
     private mutating func store(_ call: MultiCall) {
         let part = call.part(of: id)
         let before = shard.usedBytes
+        beginCollecting(for: part)
         storeWrites(part, of: call)
+        endCollecting(for: call)
         if call.command.isRename {
             part.bytesMoved = max(0, shard.usedBytes - before)
             noteMove(of: part.bytesMoved)
-            if effects.isOn, part.stores > 0 { part.storedAt = LogPlace(core: id.index, end: Int(batchEnd)) }
         }
         outbox.post(.ordering(.stored, call), to: call.origin)
     }
@@ -168,32 +165,20 @@ extension CoreState {
     private mutating func apply(_ call: MultiCall) {
         let part = call.part(of: id)
         let began = Cycles.now()
-        let before = effects.count
+        beginCollecting(for: part)
         if let transaction = call.transaction {
             executeCommands(part, at: transaction.time)
         } else if case .multiKey = call.route {
             settleWrites(part, of: call)
         } else if call.storesForNow {
             settlePairs(part, of: call)
-        } else if call.isWrite, call.logFailure == 0 {
+        } else if call.isWrite {
             executePart(part, of: call)
-            // Not a log that has ended here, or is about to.
-            if !call.logPaths.isEmpty, effects.isOn { switchLog(to: call.logPaths[id.index]) }
         }
         part.cycles &+= Cycles.now() &- began
-        report(.done, call, isWrite: call.isWrite && (effects.count != before || part.stores > 0))
-        if call.wholeNodeStep?.keepsShards != true { release(call) }
-    }
-
-    /// A step is done here. The call goes on at once, so that nobody waits for its keys longer than he must; only its reply
-    /// waits for this core's log.
-    private mutating func report(_ step: OrderingStep, _ call: MultiCall, isWrite: Bool) {
-        let mustWait =
-            call.wholeNodeStep == nil && !call.flags.contains(.holdsKeys) && !call.isHeldByConnection
-            && mustWaitForLog(isWrite: isWrite)
-        if mustWait { call.part(of: id).unloggedSteps += 1 }
-        outbox.post(.ordering(step, call), to: call.origin)
-        if mustWait { postLogged(.ordering(.logged, call), to: call.origin, isWrite: isWrite) }
+        endCollecting(for: call)
+        outbox.post(.ordering(.done, call), to: call.origin)
+        if call.wholeNodeStep?.keepsShards != true, !call.hasBlock { release(call) }
     }
 
     /// The call's keys are free here.
@@ -202,13 +187,14 @@ extension CoreState {
             ordering.heldSince.remove(at: index)
         }
         if call.storesForNow { settlePairs(call.part(of: id), of: call) }
-        if call.hidesReplies { postLogged(.ordering(.logged, call), to: call.origin, isWrite: call.isWrite) }
         var ended = [call]
         while let call = ended.popLast() {
             guard let place = call.part(of: id).place else { continue }
             // Where a step has kept everybody away, all may have changed.
             let hasWritten = call.isWrite || call.wholeNodeStep?.keepsShards == true
             if hasWritten { ordering.releases.note(place.keys, at: node.multiWrites.tick()) }
+            // Expiry has waited, and the next call may take the whole shard again.
+            if place.keys == nil, effects.isOn { expireBetweenCalls() }
             for grant in ordering.locks.finish(place) {
                 switch grant {
                 case .call(let next):
@@ -226,8 +212,10 @@ extension CoreState {
         call.partsAwaited -= 1
         guard call.partsAwaited == 0 else { return }
         call.isRefused = call.parts.contains(where: \.hasFailed)
+        for part in call.parts { call.audience.formUnion(part.audience) }
+        call.wholeNodeStep?.whileHeld(&self)
         if call.stopsExpiry { settleTime(of: call) }
-        if call.storesForNow, call.isRefused || effects.isOn {
+        if call.storesForNow, call.isRefused {
             call.partsAwaited = call.parts.count
             return tell(call, .apply)
         }
@@ -239,7 +227,6 @@ extension CoreState {
         call.partsAwaited = call.parts.count
         if call.transaction != nil { return tell(call, .apply) }
         if case .multiKey = call.route { combine(call) }
-        if mustBeginGeneration(call) { beginGeneration(of: call) }
         call.isStaged = call.parts.count { !$0.writes.isEmpty } > 1
         tell(call, call.isStaged ? .store : .apply)
     }
@@ -249,7 +236,6 @@ extension CoreState {
         guard call.partsAwaited == 0 else { return }
         call.partsAwaited = call.parts.count
         call.isRefused = call.parts.contains(where: \.hasFailed)
-        call.storedAt = call.parts.lazy.compactMap(\.storedAt).first
         tell(call, .apply)
     }
 
@@ -263,21 +249,18 @@ extension CoreState {
         let moved = call.parts.reduce(0) { $0 + $1.bytesMoved }
         if moved > 0 { node.usedBytesTwice.subtract(moved, ordering: .relaxed) }
         finish(call)
+        if call.hasBlock { tell(call, .release) }
     }
 
     private mutating func finish(_ call: MultiCall) {
-        if call.isWrite { node.multiWrites.end() }
-        call.isFinished = true
-        call.logsAwaited += call.parts.reduce(0) { $0 + $1.unloggedSteps }
-        if call.logsAwaited == 0 { replyToMultiCall(call) }
+        publishBlock(of: call)
+        if call.isWrite {
+            node.multiWrites.end()
+            noteWrite(of: call.asker)
+        }
+        replyToMultiCall(call)
     }
 
-    /// What a core has written for the call is where its reply says it is.
-    private mutating func logged(_ call: MultiCall) {
-        call.logsAwaited -= 1
-        guard call.isFinished, call.logsAwaited == 0 else { return }
-        call.hidesReplies ? showReplies(to: call.asker) : replyToMultiCall(call)
-    }
 }
 
 extension CoreState {
@@ -325,11 +308,10 @@ extension CoreState {
     mutating func serveWaiting(_ batch: HopBatch) {
         statistics.cyclesMark = Cycles.now()
         followTime(to: statistics.cyclesMark)
-        let before = effects.count
         for index in batch.body.requests.indices {
             serveOne(batch.body.requests[index], at: index, &batch.body, of: batch.origin)
             batch.body.replyEnds.append(batch.body.replies.buffer.count)
         }
-        postLogged(.replies(batch), to: batch.origin, isWrite: effects.count != before)
+        outbox.post(.replies(batch), to: batch.origin)
     }
 }

@@ -53,20 +53,18 @@ extension CoreState {
             _ = MultiKey.apply(write, of: self.call(of: call, request.arguments), on: &shard)
             // The other half of a RENAME has been counted where it was stored.
             if call.command.isRename, shard.changes != changes { shard.joinChanges() }
-            noteEffect(write, of: call, after: call.storedAt)
+            noteEffect(write, of: call)
         }
         // Before the origin hears of it: from then on what has moved counts where it is.
         if call.isStaged, tuning.maxMemory > 0 { showMemory() }
     }
 
     /// One write of the call has been applied, or taken back: what has become of its key goes to the log.
-    private mutating func noteEffect(_ write: KeyWrite, of call: MultiCall, after place: LogPlace? = nil) {
+    private mutating func noteEffect(_ write: KeyWrite, of call: MultiCall) {
         guard effects.isOn else { return }
         let request = call.request
         effects.noteRemovals(of: &shard, at: call.now)
-        effects.presupposed = place
         effects.note(write, of: self.call(of: call, request.arguments), on: &shard)
-        effects.presupposed = nil
     }
 
     /// Takes back what was stored: keys that were not there before (`MultiKey.undo`).
@@ -91,9 +89,10 @@ extension CoreState {
         let replaced = MultiKey.storePairsForNow(mine, on: &shard)
         part.hasFailed = replaced == nil
         part.replaced = replaced ?? []
+        part.needsVerbatimRecord = true
     }
 
-    /// Keeps those pairs, of which the log hears only now; or takes them back because another shard is full.
+    /// Keeps those pairs, or takes them back because another shard is full.
     mutating func settlePairs(_ part: MultiPart, of call: MultiCall) {
         guard !part.replaced.isEmpty else { return }
         let request = call.request
@@ -104,19 +103,13 @@ extension CoreState {
             MultiKey.takeBackPairs(part.replaced, of: mine, on: &shard)
         } else {
             for replaced in part.replaced { shard.settle(replaced) }
-            if effects.isOn {
-                effects.noteRemovals(of: &shard, at: call.now)
-                effects.note(mine, on: &shard)
-            }
         }
         part.replaced = []
     }
 
     /// Runs the command on this shard's keys alone, as an ordinary request.
     mutating func executePart(_ part: MultiPart, of call: MultiCall) {
-        if let step = call.wholeNodeStep { return step.body(&self) }
-        // What has expired or was evicted goes to the file before: behind a SWAPDB it would be another database's.
-        if call.isWrite, effects.isOn { effects.noteRemovals(of: &shard, at: now) }
+        if let step = call.wholeNodeStep { return performStep(step.body) }
         let request = call.request
         let ranges = request.ranges(of: part, step: call.step)
         let arguments = Arguments(bytes: request.bytes.span.raw, ranges: ranges.span)
@@ -124,24 +117,29 @@ extension CoreState {
         var reply = ReplyWriter(version: call.version)
         let mine = self.call(of: call, arguments, hash: hash)
         let changes = shard.changes
-        // What changes whole databases stands in a file of its own (`LogFolder`), once for all shards.
-        if effects.isOn, part.keyIndices != nil {
+        if effects.isOn, part.audience.isEmpty {
             Executor.execute(mine, on: &shard, reply: &reply, effects: &effects)
         } else {
             Executor.execute(mine, on: &shard, reply: &reply)
+            part.needsVerbatimRecord = call.isWrite && shard.changes != changes
         }
         // One exchange, however many shards take part.
         if call.command == .swapdb, id != call.origin, shard.changes != changes { shard.joinChanges() }
         part.reply = reply.buffer.bytes.copied()
     }
 
+    /// The body of an all-shard step. The journal has all of this core's writes before it, and after it.
+    mutating func performStep(_ body: (inout CoreState) -> Void) {
+        publishEffects()
+        body(&self)
+        publishEffects()
+    }
+
     /// All parts are done: answers.
     mutating func replyToMultiCall(_ call: MultiCall) {
         if let step = call.wholeNodeStep { return step.finish(&self) }
         var reply = ReplyWriter(version: call.version)
-        if call.logFailure != 0 {
-            reply.error("MISCONF Errors writing to the AOF file: \(errorName(call.logFailure))")
-        } else if let transaction = call.transaction {
+        if let transaction = call.transaction {
             transaction.write(call.parts, to: &reply)
             recycle(transaction, call.parts)
         } else if call.parts.contains(where: \.hasFailed) {

@@ -115,6 +115,17 @@ struct LockTable<Call, Request> {
         return (place, enqueue(place))
     }
 
+    /// Whether one call holds all keys.
+    var isWholeShardHeld: Bool { wholeShardHolder != nil }
+
+    /// The call that holds a key, or the whole shard.
+    func holder(of key: Key?) -> Call? {
+        guard case .call(let call)? = (wholeShardHolder ?? key.flatMap { queues[$0]?.head })?.who else {
+            return nil
+        }
+        return call
+    }
+
     /// Whether a request for `key` must wait.
     func isLocked(_ key: Key) -> Bool { isGateClosed || queues[key] != nil }
 

@@ -1,6 +1,5 @@
+import Journal
 import Commands
-import PersistenceFiles
-import Durability
 import Keyspace
 import Reactor
 import Wire
@@ -22,8 +21,8 @@ import Wire
 ///       │ ◀─────────────────────────────── done ───│
 ///       ▼ reply
 ///
-/// With a log, each shard whose records are not written when a step ends says `logged` when they are: the reply waits for that,
-/// the keys do not.
+/// While the journal has a consumer, shards keep their keys after `apply`: the origin appends the call's block when all are
+/// `done`, and then says `release`.
 ///
 /// Where no shard needs to know what another one has (MSET, DEL, a read), each does its part as soon as the keys are its
 /// own, and keeps them until all have done so:
@@ -32,8 +31,8 @@ import Wire
 ///       ▼ reply
 ///       │ ── release ─────────────────────────────▶│
 ///
-/// MSET does that too, but stores its pairs so that they can be taken back (`storesForNow`). If a shard is full, or there are
-/// logs, which must not hear of what does not stay, `apply` takes the place of `release`, and the reply waits for `done`.
+/// MSET does that too, but stores its pairs so that they can be taken back (`storesForNow`). If a shard is full,
+/// `apply` takes the place of `release`, and the reply waits for `done`.
 final class MultiCall: @unchecked Sendable {
     let origin: CoreID
     let asker: SocketID
@@ -67,28 +66,21 @@ final class MultiCall: @unchecked Sendable {
     /// A transaction that looks at its watched keys before all of its keys are held, and is executed afterwards: nothing expires
     /// in between.
     var stopsExpiry: Bool { transaction != nil && !isIndependent }
-    /// The connection executes the commands itself and holds the keys meanwhile: what it answers waits, all together, for the logs
-    /// as they are when it lets them go (`hidesReplies`).
+    /// The connection executes the commands itself and holds the keys meanwhile.
     var isHeldByConnection: Bool { transaction != nil && parts[0].commands == nil }
     /// Parts that have not reported the current step; touched by the origin only.
     var partsAwaited: Int
-    /// All parts are done. The reply waits for so many logs yet, less those that have reported before that.
-    var isFinished = false
-    var logsAwaited = 0
-    /// The replies of its transaction stay here until all logs have what it has written. Set by the origin before `release`.
-    var hidesReplies = false
+    /// What it has written, on its way to the journal.
+    let block = JournalBlock()
+    /// Who receives the block. Set by the origin when all parts have arrived.
+    var audience: Journal.Audience = []
+    var hasBlock: Bool { !audience.isEmpty }
+    /// The transaction that this call is a command of: it holds the keys, and its block takes the effects. Set before `order`.
+    var parent: MultiCall?
     /// Several shards write: they store before anything is removed. Set by the origin before `store`.
     var isStaged = false
     /// A shard has no room: nothing is written, or what was is taken back. Set by the origin before `apply`.
     var isRefused = false
-    /// What was made for it ahead of its instant. Set by the origin before `order`.
-    var generation: LogFolder.Generation?
-    /// The cores' files from this call on, if it begins a generation of the log. Set by the origin before `apply`.
-    var logPaths: [String] = []
-    /// Why they could not be made: then the call changes nothing. Set by the origin before `apply`.
-    var logFailure: Int32 = 0
-    /// Where the log of another core has what RENAME has stored there. Set by the origin before `apply`.
-    var storedAt: LogPlace?
     /// The reply of `combine`; written and read by the origin only.
     var reply: [UInt8] = []
 
@@ -143,6 +135,8 @@ final class MultiCall: @unchecked Sendable {
 struct WholeNodeStep: Sendable {
     /// On each core.
     let body: @Sendable (inout CoreState) -> Void
+    /// On the core that asked, after every body and before any shard is released: no core can append a write.
+    let whileHeld: @Sendable (inout CoreState) -> Void
     /// On the core that asked, when all have done it.
     let finish: @Sendable (inout CoreState) -> Void
     /// Everybody else waits until the core that asked says `release`.
@@ -175,12 +169,12 @@ final class MultiPart: @unchecked Sendable {
     var stores = 0
     /// Of an MSET: what its keys held before, until that is settled.
     var replaced: [Replaced] = []
-    /// Where the log has what was stored here.
-    var storedAt: LogPlace?
     /// Bytes that came here from another shard, which removes them in the next step.
     var bytesMoved = 0
-    /// In so many steps it has written, or read, what was not yet where a reply may tell of it.
-    var unloggedSteps = 0
+    /// Who receives this core's writes, as of the call's arrival; empty if they go into no block.
+    var audience: Journal.Audience = []
+    /// It has changed its shard and left it to the origin to record the whole command, once.
+    var needsVerbatimRecord = false
     /// A write found no memory: what it should have stored is not there.
     var hasFailed = false
 

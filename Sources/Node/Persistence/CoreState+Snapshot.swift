@@ -1,3 +1,4 @@
+import Journal
 import Durability
 import Keyspace
 import Reactor
@@ -68,7 +69,7 @@ extension CoreState {
         job.changes.add(shard.changes, ordering: .relaxed)
         snapshots.share = SnapshotShare(job: job, encoder: encoder)
         snapshots.isWalking = true
-        if let rewrite = job.rewrite { joinRewrite(rewrite, of: job) }
+        if job.rewrite?.begins == true { setJournals(true, for: .aof) }
     }
 
     /// The shards are free again, and the header has its place.

@@ -183,9 +183,16 @@ extension CoreState {
         snapshots.director.stepBegan = Cycles.now()
         beginStepOnAllShards {
             $0.beginShare(of: job)
+        } whileHeld: {
+            $0.snapshotPointReached(job)
         } finish: {
             $0.placeHeader(of: job)
         }
+    }
+
+    /// All shards are held, and the snapshot contains exactly the writes that are in the journal.
+    mutating func snapshotPointReached(_ job: SnapshotJob) {
+        if let rewrite = job.rewrite { joinRewrite(rewrite, of: job) }
     }
 
     /// All shards have begun: now the header is known, and behind it everybody may write.

@@ -109,7 +109,6 @@ extension CoreState {
         guard isCurrent(call.asker), !connections[slot].flags.contains(.closing) else {
             return letGo(transaction)
         }
-        hideReplies(call, slot)
         let start = beginReply(slot: slot)
         if call.parts.contains(where: \.hasChanged) {
             connections[slot].reply.nullArray()
@@ -144,24 +143,13 @@ extension CoreState {
         }
     }
 
-    /// While the commands are executed, and the keys held, nobody waits for a disk: it is their replies that wait, all together.
-    private mutating func hideReplies(_ call: MultiCall, _ slot: Int) {
-        guard log.isOn, call.isWrite || log.holdsReads else { return }
-        call.hidesReplies = true
-        connections[slot].logsAwaited += 1
-    }
-
-    /// What a transaction has written is in all logs.
-    mutating func showReplies(to client: SocketID) {
-        guard isCurrent(client) else { return }
-        connections[Int(client.slot)].logsAwaited -= 1
-        addToFlushList(slot: Int(client.slot))
-    }
-
     /// The mark behind the last command has been reached.
     mutating func endExecuting(_ slot: Int) -> Progress {
-        // Requests to one core each are executed before it hears that the keys are free.
-        guard connections[slot].order.isEmpty || connections[slot].flags.isDisjoint(with: .spread) else {
+        // Requests to one core each are executed before it hears that the keys are free. But a block needs all effects.
+        let mustWait =
+            connections[slot].flags.contains(anyOf: .spread)
+            || connections[slot].transaction?.call?.hasBlock == true
+        guard connections[slot].order.isEmpty || !mustWait else {
             return stopUntilAnswered(slot)
         }
         guard let transaction = connections[slot].transaction else {
@@ -198,8 +186,11 @@ extension CoreState {
         guard let call = transaction.call else { return }
         transaction.call = nil
         transaction.isOver = true
-        if call.isWrite { node.multiWrites.end() }
-        (call.isFinished, call.logsAwaited) = (true, call.parts.count)
+        publishBlock(of: call)
+        if call.isWrite {
+            node.multiWrites.end()
+            noteWrite(of: call.asker)
+        }
         tell(call, .release)
     }
 }

@@ -72,7 +72,7 @@ extension CoreState {
         followTime(to: Cycles.now())
         parts[0].hasChanged = hasChanged(transaction.watched)
         executeCommands(parts[0], at: now)
-        if effects.count != before { connections[slot].logEnd = logEnd }
+        if effects.count != before { noteWrite(slot: slot) }
         let start = beginReply(slot: slot)
         transaction.write(parts, to: &connections[slot].reply)
         recycle(transaction, parts)
@@ -92,7 +92,13 @@ extension CoreState {
     mutating func executeCommands(_ part: MultiPart, at time: UnixMillis) {
         guard !part.hasChanged, let batch = part.commands else { return }
         let realTime = stopTime(at: time)
+        let isWholeBlock = effects.isOn && !journaling.isCollecting
+        if isWholeBlock {
+            effects.noteRemovals(of: &shard, at: now)
+            effects.beginTransaction()
+        }
         serveAll(&batch.body, of: batch.origin)
+        if isWholeBlock { effects.endTransaction() }
         letTimePass(from: realTime)
     }
 

@@ -7,14 +7,10 @@ import Synchronization
 import Wire
 
 /// The folder of the append-only file and its manifest. Shared by all cores; its steps block, and are rare: the disk thread takes those of a
-/// rewrite and of a call on whole databases, a core itself those with which a log starts and those inside a transaction.
+/// rewrite, the first core those with which a log starts.
 ///
-/// **Generations.** Each core writes an increment of its own; those of all cores, begun together, are a generation.
-/// Files are replayed in the order of the manifest, so the files of one generation must not depend on each other: they
-/// do not, since each key belongs to one core. What touches the keys of all cores (FLUSHALL, FLUSHDB, SWAPDB) stands
-/// between two generations, in a file of its own:
-///
-///     base │ core 0, core 1 │ FLUSHDB │ core 0, core 1 │ ...
+/// Each start and each rewrite begins a new increment. Folders of earlier versions have one per core (a *generation*);
+/// they are read, and no longer written.
 ///
 /// The files are made, empty, before the manifest names them; the manifest is replaced as a whole, and one sync of the
 /// folder puts all names on the disk. So at every moment the manifest on the disk names files that are there.
@@ -91,53 +87,21 @@ package final class LogFolder: Sendable {
     /// Goes by this manifest from now on.
     package func take(_ manifest: LogManifest) { shared.withLock { $0 = manifest } }
 
-    /// A generation that has been made: the cores' files.
-    package struct Generation: Sendable {
-        package let paths: [String]
-        package let firstSequence: Int64
-        /// The numbers of all its files, with that of what stands before it.
-        let sequences: Range<Int64>
+    /// An increment that has been created.
+    package struct Increment: Sendable {
+        package let path: String
+        package let sequence: Int64
+        package let hasChecksums: Bool
     }
 
-    /// The generation that a call on whole databases will begin, made ahead of its instant, so that no shard waits for the disk.
-    /// Until that has come nobody writes to it, and whoever makes another generation takes it out of the manifest again: what is written
-    /// meanwhile would stand behind it.
-    private let prepared = Mutex<Generation?>(nil)
-
-    /// The instant of a call has come for which this generation was made. Returns whether it still counts.
-    package func take(prepared generation: Generation) -> Bool {
-        prepared.withLock { prepared in
-            guard prepared?.sequences == generation.sequences else { return false }
-            prepared = nil
-            return true
-        }
-    }
-
-    /// Whether no other generation has begun since.
-    package func isLatest(_ generation: Generation) -> Bool {
-        manifest.lastSequence == generation.firstSequence + Int64(generation.paths.count) - 1
-    }
-
-    /// Makes the files of a new generation and has the manifest name them.
-    /// - Parameters:
-    ///   - record: what stands between the generations, if something does: whole records.
-    ///   - isProvisional: a log begins, and the manifest is written only with its first base.
-    ///   - isAhead: it begins later (`take(prepared:)`).
-    package func beginGeneration(
-        cores: Int, after record: [UInt8]? = nil, isProvisional: Bool = false, isAhead: Bool = false
-    ) throws(DiskError) -> Generation {
+    /// Creates the next increment and adds it to the manifest.
+    /// - Parameter isProvisional: a log begins, and the manifest is written only with its first base.
+    package func beginIncrement(hasChecksums: Bool, isProvisional: Bool = false) throws(DiskError)
+        -> Increment
+    {
         try change { manifest throws(DiskError) in
             if isProvisional { replacing.withLock { [manifest] in $0 = manifest } }
-            // From here on nobody can take it.
-            let outdated = prepared.withLock { $0.take() }
-            do throws(DiskError) {
-                let generation = try make(&manifest, cores, record, insteadOf: outdated)
-                if isAhead { prepared.withLock { $0 = generation } }
-                return generation
-            } catch {
-                prepared.withLock { $0 = outdated }
-                throw error
-            }
+            return try make(&manifest, hasChecksums: hasChecksums)
         }
     }
 
@@ -158,9 +122,7 @@ package final class LogFolder: Sendable {
         return try outcome.get()
     }
 
-    private func make(
-        _ manifest: inout LogManifest, _ cores: Int, _ record: [UInt8]?, insteadOf outdated: Generation?
-    ) throws(DiskError) -> Generation {
+    private func make(_ manifest: inout LogManifest, hasChecksums: Bool) throws(DiskError) -> Increment {
         try disk.makeFolder(path)
         try claim()
         let onDisk = replacing.withLock { $0 }
@@ -172,30 +134,18 @@ package final class LogFolder: Sendable {
             try disk.syncFolder(path)
         }
         var new = manifest
-        if let outdated { new.retire(outdated.sequences) }
-        let begin = max(manifest.lastSequence, lastNumber.load(ordering: .relaxed)) + 1
-        var next = begin
-        defer { lastNumber.store(next - 1, ordering: .relaxed) }
-        if let record {
-            let name = names.increment(next)
-            try disk.write(path(of: name), record)
-            new.increments.append(LogManifest.File(name: name, sequence: next, kind: .increment))
-            next += 1
-        }
-        let first = next
-        var paths: [String] = []
-        for core in 0..<cores {
-            let name = names.increment(next)
-            try disk.create(path(of: name))
-            paths.append(path(of: name))
-            new.increments.append(
-                LogManifest.File(
-                    name: name, sequence: next, kind: .increment, core: core, cores: cores, boot: disk.boot))
-            next += 1
-        }
+        let sequence = max(manifest.lastSequence, lastNumber.load(ordering: .relaxed)) + 1
+        let name = names.increment(sequence)
+        try disk.create(path(of: name))
+        lastNumber.store(sequence, ordering: .relaxed)
+        // Recovery requires checksums of a file that names a core.
+        new.increments.append(
+            LogManifest.File(
+                name: name, sequence: sequence, kind: .increment, core: hasChecksums ? 0 : nil,
+                cores: hasChecksums ? 1 : nil, boot: disk.boot))
         if !isProvisional { try store(new, insteadOf: manifest) }
         manifest = new
-        return Generation(paths: paths, firstSequence: first, sequences: begin..<next)
+        return Increment(path: path(of: name), sequence: sequence, hasChecksums: hasChecksums)
     }
 
     /// The manifest on the disk becomes `manifest`: whole or not at all.
@@ -258,7 +208,6 @@ package final class LogFolder: Sendable {
     /// The log has been off, and begins in `dir` as it is now: what another time has left in the folder is replaced. A manifest
     /// that cannot be read stays, and so do files whose manifest is lost; then no log begins.
     package func takeFromDisk() throws(DiskError) {
-        prepared.withLock { $0 = nil }
         place.withLock { $0 = "\(workingFolder())/\(name)" }
         try disk.makeFolder(path)
         try claim()
@@ -285,7 +234,6 @@ package final class LogFolder: Sendable {
     /// cores that still log, counts as little.
     package func dropProvisional(_ logger: Logger) {
         guard let old = replacing.withLock({ $0 }), !isLost.load(ordering: .relaxed) else { return }
-        prepared.withLock { $0 = nil }
         take(old)
         // If it were whole, the next start would go by it, whatever is gone by then; empty, it says that they do not count
         // (`undoBeginning`).

@@ -39,7 +39,9 @@ public struct LogReport: Sendable {
         /// different cores, and with that of a call on whole databases, which names no core: it is there before any core goes on
         /// to its next file. Where redis-server has added a file, its manifest names no cores at all.
         package func isIndependent(of earlier: File) -> Bool {
-            earlier.listed.core != nil && listed.core != earlier.listed.core
+            // An increment without checksums names no core either, but it names its boot.
+            let core = listed.core ?? (listed.boot == nil ? nil : 0)
+            return earlier.listed.core != nil && core != earlier.listed.core
         }
     }
 

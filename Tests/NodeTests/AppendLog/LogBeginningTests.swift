@@ -43,9 +43,7 @@ import Testing
         try disk.write("dump.rdb", record)
         let folder = folder()
         try folder.takeFromDisk()
-        for path in try folder.beginGeneration(cores: 2, isProvisional: true).paths {
-            try disk.write(path, record)
-        }
+        try disk.write(folder.beginIncrement(hasChecksums: true, isProvisional: true).path, record)
         // Also where the base has its name already, and the manifest not.
         try disk.write(folder.path(of: names.base(1, isSnapshot: true)), record)
         #expect(beginsWithSnapshot(try start(self.folder())))
@@ -72,10 +70,10 @@ import Testing
     @Test func aLogThatOnlyLacksItsNameGetsIt() throws {
         let folder = folder()
         try folder.takeFromDisk()
-        let generation = try folder.beginGeneration(cores: 1, isProvisional: true)
+        let increment = try folder.beginIncrement(hasChecksums: true, isProvisional: true)
         let base = folder.nextBase(isSnapshot: false)
         try disk.write(folder.path(of: base.name), record)
-        _ = try folder.replaceBase(base.name, base.sequence, before: generation.firstSequence)
+        _ = try folder.replaceBase(base.name, base.sequence, before: increment.sequence)
         let manifest = folder.path(of: names.manifest)
         try disk.rename(manifest, to: folder.path(of: names.temporaryManifest))
         guard case .replay(let files, nil, _) = try start(self.folder()) else {
@@ -89,10 +87,10 @@ import Testing
     /// A log that begins anew over an older one is no sign that the older one is none.
     @Test func anOlderLogIsNotTakenForOneThatWasBeginning() throws {
         let folder = folder()
-        _ = try folder.beginGeneration(cores: 1)
+        _ = try folder.beginIncrement(hasChecksums: true)
         try disk.write(folder.path(of: names.increment(1)), record)
         try folder.takeFromDisk()
-        _ = try folder.beginGeneration(cores: 1, isProvisional: true)
+        _ = try folder.beginIncrement(hasChecksums: true, isProvisional: true)
         try disk.remove(folder.path(of: names.manifest))
         #expect(try start(self.folder()) == nil)
         #expect(try disk.size(folder.path(of: names.increment(1))) == record.count)
@@ -111,59 +109,41 @@ import Testing
         #expect(files.map(\.path) == [folder.path(of: names.stem)])
     }
 
-    /// What was made ahead for a call counts until another generation begins: then it is replayed no more, and the call needs new files.
-    @Test func filesMadeAheadCountUntilOthersAreMade() throws {
-        let folder = folder()
-        _ = try folder.beginGeneration(cores: 1)
-        let first = try folder.beginGeneration(cores: 1, after: record, isAhead: true)
-        #expect(folder.manifest.increments.count == 3)
-        // One that fails changes nothing.
-        disk.faults.failingSyncs = 1
-        #expect(throws: DiskError.self) { try folder.beginGeneration(cores: 1) }
-        let second = try folder.beginGeneration(cores: 1, after: record, isAhead: true)
-        #expect(!folder.take(prepared: first) && folder.take(prepared: second))
-        #expect(Array(folder.manifest.increments.map(\.sequence).dropFirst()) == Array(second.sequences))
-        #expect(folder.manifest.history.map(\.sequence) == Array(first.sequences))
-        // It has begun.
-        _ = try folder.beginGeneration(cores: 1)
-        #expect(!folder.take(prepared: second) && folder.manifest.increments.count == 4)
-    }
-
     /// A log that was to begin and could not leaves nothing that would keep the next start from going on.
     @Test func aLogThatDoesNotBeginLeavesNothing() throws {
         let folder = folder()
-        let generation = try failToBegin(folder)
+        let increment = try failToBegin(folder)
         folder.dropProvisional(try quiet())
         #expect(try disk.list(folder.path) == [])
         // A core that was held up may still write to those.
-        #expect(Set(try folder.beginGeneration(cores: 2).paths).isDisjoint(with: generation.paths))
+        #expect(try folder.beginIncrement(hasChecksums: true).path != increment.path)
     }
 
     /// Killed while those files go, one after the other.
-    @Test(arguments: 0...3)
+    @Test(arguments: 0...2)
     func aLogThatDidNotBeginMayBeHalfGone(removed: Int) throws {
         try disk.write("dump.rdb", record)
         let folder = folder()
         _ = try failToBegin(folder)
         disk.faults.removals = removed
         folder.dropProvisional(try quiet())
-        #expect(try disk.list(folder.path).count == 4 - removed)
+        #expect(try disk.list(folder.path).count == 3 - removed)
         disk.faults.removals = nil
         #expect(beginsWithSnapshot(try start(self.folder())))
         #expect(try disk.list(folder.path) == [])
     }
 
     /// Everything is there, and the folder's last sync fails.
-    private func failToBegin(_ folder: LogFolder) throws -> LogFolder.Generation {
+    private func failToBegin(_ folder: LogFolder) throws -> LogFolder.Increment {
         try folder.takeFromDisk()
-        let generation = try folder.beginGeneration(cores: 2, isProvisional: true)
+        let increment = try folder.beginIncrement(hasChecksums: true, isProvisional: true)
         let base = folder.nextBase(isSnapshot: true)
         try disk.write(folder.path(of: base.name), record)
         disk.faults.failingFolderSyncs = 1
         #expect(throws: DiskError.self) {
-            try folder.replaceBase(base.name, base.sequence, before: generation.firstSequence)
+            try folder.replaceBase(base.name, base.sequence, before: increment.sequence)
         }
         #expect(throws: DiskError.notFound) { try disk.size(folder.path(of: names.manifest)) }
-        return generation
+        return increment
     }
 }

@@ -113,6 +113,17 @@ final class NodeHarness {
         deadlines[core] = .past
     }
 
+    /// Runs `body` on every core, as one all-shard step that begins in the next turn.
+    func beginStep(
+        _ body: @escaping @Sendable (inout CoreState) -> Void,
+        whileHeld: @escaping @Sendable (inout CoreState) -> Void = { _ in }
+    ) {
+        cores[0].state.tell(CoreID(0)) {
+            $0.beginStepOnAllShards(body, whileHeld: whileHeld, finish: { _ in })
+        }
+        deadlines[0] = .past
+    }
+
     /// Sends requests and returns what has been answered when the node has come to rest.
     func ask(_ peer: SimulatedPeer, _ requests: [String]...) -> String {
         for request in requests { peer.send(RequestText.bytes(request)) }

@@ -133,7 +133,7 @@ import Testing
             peer.send(RequestText.bytes(["SET", "k", String(repeating: "v", count: 100)]))
             harness.world.advance(byMillis: 2)
             harness.settle()
-            let backlog = harness.sum { UInt64($0.effects.count + $0.log.inFlight.count) }
+            let backlog = harness.sum { UInt64($0.log.pending.count + $0.log.inFlight.count) }
             backlogMost = max(backlogMost, Int(backlog))
         }
         #expect((10_000..<12_000).contains(backlogMost))
@@ -144,8 +144,7 @@ import Testing
         #expect(harness.node.persistence.coresCongested.load(ordering: .relaxed) == 0)
     }
 
-    /// A value that moves between cores is written by one and removed by the other, and a power cut may take the first and leave
-    /// the second. Then it stays under its old name. Also when the same files are replayed once more.
+    /// A value that moves between cores is written by one and removed by the other. Also when the same files are replayed once more.
     @Test(arguments: 1...100 as ClosedRange<UInt64>, [false, true])
     func aKeyThatIsRenamedSurvivesAPowerCutUnderOneOfItsNames(seed: UInt64, usesNamesAnew: Bool) throws {
         let disk = SimulatedDisk()
@@ -172,13 +171,14 @@ import Testing
             let peer = again.connect(core: 0)
             for token in 0..<4 {
                 let reply = again.ask(peer, ["EXISTS"] + (0...8).map { "token\(token):\($0)" })
-                #expect(reply.hasPrefix(":") && reply != ":0\r\n", "life \(life), token \(token): \(reply)")
+                #expect(
+                    usesNamesAnew ? reply.hasPrefix(":") && reply != ":0\r\n" : reply == ":1\r\n",
+                    "life \(life), token \(token): \(reply)")
             }
             again.wait(millis: 3000)
         }
     }
 
-    /// The file of a call on whole databases is there before the cores have finished theirs.
     @Test(arguments: 1...100 as ClosedRange<UInt64>, [["FLUSHDB"], ["SWAPDB", "4", "5"]])
     func aPowerCutRightAfterACallOnWholeDatabasesKeepsNobodyFromStarting(seed: UInt64, call: [String]) throws
     {
@@ -200,7 +200,7 @@ import Testing
         #expect(again.ask(again.connect(core: 0), ["EXISTS", "a", "b", "c", "d"]) == ":4\r\n")
     }
 
-    /// A rewrite and a flush each begin new files. Whatever order they come in, what was written last is there afterwards.
+    /// Whatever order a rewrite and a flush come in, what was written last is there afterwards.
     @Test(arguments: 1...300 as ClosedRange<UInt64>)
     func aFlushDuringARewriteTakesNothingThatCameAfterIt(seed: UInt64) throws {
         let disk = SimulatedDisk()
@@ -222,15 +222,14 @@ import Testing
                 == "*5\r\n$1\r\n2\r\n$1\r\n2\r\n$-1\r\n$1\r\n2\r\n$1\r\n2\r\n")
     }
 
-    /// The manifest has its new name when the sync of its folder fails: what is refused must not be done by the next start.
-    @Test(arguments: [["FLUSHALL"], ["FLUSHDB"], ["SWAPDB", "0", "1"]])
-    func whatIsRefusedIsNotDoneByTheNextStart(request: [String]) throws {
+    /// The manifest has its new name when the sync of its folder fails: the AOF goes on in the old increment.
+    @Test func aRewriteThatCannotBeginLosesNothing() throws {
         let disk = SimulatedDisk()
         let harness = try node(13, on: disk, .always)
         let peer = harness.connect(core: 0)
         #expect(harness.ask(peer, ["MSET", "a", "1", "b", "1", "c", "1"]) == "+OK\r\n")
         disk.faults.failingFolderSyncs = 1
-        #expect(harness.ask(peer, request).hasPrefix("-MISCONF"))
+        #expect(harness.ask(peer, ["BGREWRITEAOF"]).hasPrefix("-ERR"))
         #expect(harness.ask(peer, ["SET", "d", "1"]) == "+OK\r\n")
 
         let again = try node(13, on: disk, .always)
@@ -244,7 +243,7 @@ import Testing
         let peer = harness.connect(core: 0)
         #expect(harness.ask(peer, ["SET", "a", "1"]) == "+OK\r\n")
         disk.faults.failingFolderSyncs = 2
-        _ = harness.ask(peer, ["FLUSHALL"])
+        _ = harness.ask(peer, ["BGREWRITEAOF"])
         #expect(harness.ask(peer, ["SET", "b", "1"]) == "")
         #expect(harness.node.exitCode.load(ordering: .relaxed) == 1)
     }
@@ -274,7 +273,7 @@ import Testing
         #expect(values.count == 1 && values != ["$-1\r\n"])
     }
 
-    /// SWAPDB begins new files for the logs that there are; one that is ending, behind a slow disk, is none of them.
+    /// It is still ending, behind a slow disk.
     @Test func aLogThatEndsIsNotRevivedBySwappedDatabases() throws {
         let disk = SimulatedDisk()
         let harness = try node(9, on: disk, .everySecond)
@@ -289,7 +288,7 @@ import Testing
         #expect(harness.cores[0].state.log.isEnding && !harness.cores[1].state.log.isEnding)
         #expect(harness.ask(peer, ["SWAPDB", "1", "2"]) == "+OK\r\n")
         harness.wait(millis: 5000)
-        #expect(!harness.cores[0].state.log.isOn && harness.cores[1].state.log.isOn)
+        #expect(harness.sum { $0.log.isOn || $0.feedsAOF ? 1 : 0 } == 0)
     }
 
     @Test func aFullDiskRefusesWritesUntilThereIsRoom() throws {

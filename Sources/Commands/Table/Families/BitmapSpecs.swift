@@ -17,45 +17,47 @@ extension CommandTable {
                     .oneOf("index_unit", .word("BYTE"), .word("BIT")).since("7.0.0").optional
                 ).optional)
 
-        CommandSpec(.bitfield, "bitfield", -2, [.write, .denyOOM], .bitmap, since: "3.2.0")
-            .summary("Reads and changes integers of any width inside a string.", "O(1) for each operation")
-            .keys(
-                .at(
-                    1, [.readWrite, .access, .update, .variable],
-                    notes: "Reads, and writes unless every operation is a GET.")
-            )
-            .arguments(
-                .key(),
-                .oneOf(
-                    "operation",
-                    .block(
-                        "encoding_offset",
-                        .string("encoding"),
-                        .integer("offset")
-                    ).after("GET"),
-                    .block(
-                        "write",
-                        .oneOf(
-                            "wrap_sat_fail",
-                            .word("WRAP"),
-                            .word("SAT"),
-                            .word("FAIL")
-                        ).after("OVERFLOW").optional,
-                        .oneOf(
-                            "write_operation",
-                            .block(
-                                "encoding_offset_value",
-                                .string("encoding"),
-                                .integer("offset"),
-                                .integer("value")
-                            ).after("SET"),
-                            .block(
-                                "encoding_offset_increment",
-                                .string("encoding"),
-                                .integer("offset"),
-                                .integer("increment")
-                            ).after("INCRBY")))
-                ).optional.multiple)
+        CommandSpec(
+            .bitfield, "bitfield", -2, [.write, .denyOOM], .bitmap, since: "3.2.0", propagates: .verbatim
+        )
+        .summary("Reads and changes integers of any width inside a string.", "O(1) for each operation")
+        .keys(
+            .at(
+                1, [.readWrite, .access, .update, .variable],
+                notes: "Reads, and writes unless every operation is a GET.")
+        )
+        .arguments(
+            .key(),
+            .oneOf(
+                "operation",
+                .block(
+                    "encoding_offset",
+                    .string("encoding"),
+                    .integer("offset")
+                ).after("GET"),
+                .block(
+                    "write",
+                    .oneOf(
+                        "wrap_sat_fail",
+                        .word("WRAP"),
+                        .word("SAT"),
+                        .word("FAIL")
+                    ).after("OVERFLOW").optional,
+                    .oneOf(
+                        "write_operation",
+                        .block(
+                            "encoding_offset_value",
+                            .string("encoding"),
+                            .integer("offset"),
+                            .integer("value")
+                        ).after("SET"),
+                        .block(
+                            "encoding_offset_increment",
+                            .string("encoding"),
+                            .integer("offset"),
+                            .integer("increment")
+                        ).after("INCRBY")))
+            ).optional.multiple)
 
         CommandSpec(.bitfieldRO, "bitfield_ro", -2, [.readonly, .fast], .bitmap, since: "6.0.0")
             .summary("Reads integers of any width inside a string.", "O(1) for each operation")
@@ -68,7 +70,7 @@ extension CommandTable {
                     .integer("offset")
                 ).after("GET").optional.multiple.eachWithToken)
 
-        CommandSpec(.bitop, "bitop", -4, [.write, .denyOOM], .bitmap, since: "2.6.0")
+        CommandSpec(.bitop, "bitop", -4, [.write, .denyOOM], .bitmap, since: "2.6.0", propagates: .verbatim)
             .summary(
                 "Combines the bits of strings and stores the outcome.",
                 "O(N) in the length of the longest string"
@@ -99,7 +101,7 @@ extension CommandTable {
             .keys(.at(1, [.readOnly, .access]))
             .arguments(.key(), .integer("offset"))
 
-        CommandSpec(.setbit, "setbit", 4, [.write, .denyOOM], .bitmap, since: "2.2.0")
+        CommandSpec(.setbit, "setbit", 4, [.write, .denyOOM], .bitmap, since: "2.2.0", propagates: .verbatim)
             .summary("Writes one bit of a string and returns the one it replaced.", "O(1)")
             .keys(.at(1, [.readWrite, .access, .update]))
             .arguments(.key(), .integer("offset"), .integer("value"))

@@ -41,7 +41,8 @@ extension CommandTable {
             .categories([])
             .subcommands {
                 subcommand(
-                    .functionFlush, "function|flush", -2, [.write, .noScript], .scripting, since: "7.0.0"
+                    .functionFlush, "function|flush", -2, [.write, .noScript], .scripting, since: "7.0.0",
+                    propagates: .never
                 )
                 .summary("Removes every function.", "O(N) in the number of functions")
                 .tips("request_policy:all_shards", "response_policy:all_succeeded")

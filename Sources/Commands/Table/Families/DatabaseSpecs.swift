@@ -7,7 +7,7 @@ extension CommandTable {
             .route(.everyShard(.sum))
             .tips("request_policy:all_shards", "response_policy:agg_sum")
 
-        CommandSpec(.flushall, "flushall", -1, [.write], .server, since: "1.0.0")
+        CommandSpec(.flushall, "flushall", -1, [.write], .server, since: "1.0.0", propagates: .verbatim)
             .summary("Removes every key of every database.", "O(N) in the number of keys")
             .also([.dangerous, .keyspace])
             .route(.everyShard(.ok))
@@ -20,7 +20,7 @@ extension CommandTable {
                     .word("SYNC").since("6.2.0")
                 ).optional)
 
-        CommandSpec(.flushdb, "flushdb", -1, [.write], .server, since: "1.0.0")
+        CommandSpec(.flushdb, "flushdb", -1, [.write], .server, since: "1.0.0", propagates: .verbatim)
             .summary(
                 "Removes every key of the selected database.",
                 "O(N) in the number of keys of the database"
@@ -36,7 +36,7 @@ extension CommandTable {
                     .word("SYNC").since("6.2.0")
                 ).optional)
 
-        CommandSpec(.swapdb, "swapdb", 3, [.write, .fast], .server, since: "4.0.0")
+        CommandSpec(.swapdb, "swapdb", 3, [.write, .fast], .server, since: "4.0.0", propagates: .verbatim)
             .summary(
                 "Lets two databases trade places.",
                 "O(N) in the number of clients that wait on keys of either"

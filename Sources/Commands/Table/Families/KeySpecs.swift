@@ -1,7 +1,7 @@
 extension CommandTable {
     /// Keys whatever their values.
     @CommandFamily static var keys: [CommandSpec] {
-        CommandSpec(.copy, "copy", -3, [.write, .denyOOM], .generic, since: "6.2.0")
+        CommandSpec(.copy, "copy", -3, [.write, .denyOOM], .generic, since: "6.2.0", propagates: .verbatim)
             .summary("Stores a key's value under a second key.", "O(N) in the size of the value")
             .keys(.at(1, [.readOnly, .access]), .at(2, [.overwrite, .update]))
             .route(.multiKey)
@@ -11,7 +11,7 @@ extension CommandTable {
                 .integer("destination-db").after("DB").optional,
                 .word("REPLACE").optional)
 
-        CommandSpec(.del, "del", -2, [.write], .generic, since: "1.0.0")
+        CommandSpec(.del, "del", -2, [.write], .generic, since: "1.0.0", propagates: .verbatim)
             .summary("Removes keys.", "O(N) in the number of keys, and of elements in their values")
             .keys(.from(1, [.remove, .delete]))
             .route(.eachKey(.sum))
@@ -42,7 +42,7 @@ extension CommandTable {
             .tips("request_policy:all_shards", "nondeterministic_output_order")
             .arguments(.pattern("pattern"))
 
-        CommandSpec(.move, "move", 3, [.write, .fast], .generic, since: "1.0.0")
+        CommandSpec(.move, "move", 3, [.write, .fast], .generic, since: "1.0.0", propagates: .verbatim)
             .summary("Moves a key to another database.", "O(1)")
             .keys(.at(1, [.readWrite, .access, .update]))
             .arguments(.key(), .integer("db"))
@@ -81,25 +81,31 @@ extension CommandTable {
             .route(.everyShard(.draw))
             .tips("request_policy:all_shards", "nondeterministic_output")
 
-        CommandSpec(.rename, "rename", 3, [.write], .generic, since: "1.0.0")
+        CommandSpec(.rename, "rename", 3, [.write], .generic, since: "1.0.0", propagates: .verbatim)
             .summary("Gives a key another name, replacing what has that name.", "O(1)")
             .keys(.at(1, [.readWrite, .access, .delete]), .at(2, [.overwrite, .update]))
             .route(.multiKey)
             .arguments(.key(), .key("newkey", spec: 1))
 
-        CommandSpec(.renamenx, "renamenx", 3, [.write, .fast], .generic, since: "1.0.0")
-            .summary("Gives a key another name unless that name is taken.", "O(1)")
-            .keys(.at(1, [.readWrite, .access, .delete]), .at(2, [.overwrite, .insert]))
-            .route(.multiKey)
-            .history(("3.2.0", "Equal names are no error any more."))
-            .arguments(.key(), .key("newkey", spec: 1))
-
-        restoring(CommandSpec(.restore, "restore", -4, [.write, .denyOOM], .generic, since: "2.6.0"))
-            .summary("Makes a key from what DUMP packed up.", "O(N) in the size of the value")
+        CommandSpec(
+            .renamenx, "renamenx", 3, [.write, .fast], .generic, since: "1.0.0", propagates: .verbatim
+        )
+        .summary("Gives a key another name unless that name is taken.", "O(1)")
+        .keys(.at(1, [.readWrite, .access, .delete]), .at(2, [.overwrite, .insert]))
+        .route(.multiKey)
+        .history(("3.2.0", "Equal names are no error any more."))
+        .arguments(.key(), .key("newkey", spec: 1))
 
         restoring(
             CommandSpec(
-                .restoreAsking, "restore-asking", -4, [.write, .denyOOM, .asking], .server, since: "3.0.0")
+                .restore, "restore", -4, [.write, .denyOOM], .generic, since: "2.6.0", propagates: .value)
+        )
+        .summary("Makes a key from what DUMP packed up.", "O(N) in the size of the value")
+
+        restoring(
+            CommandSpec(
+                .restoreAsking, "restore-asking", -4, [.write, .denyOOM, .asking], .server, since: "3.0.0",
+                propagates: .value)
         )
         .summary("RESTORE as the node of a cluster sends it.", "O(N) in the size of the value")
         .forSystem
@@ -130,7 +136,7 @@ extension CommandTable {
             .keys(.at(1, .readOnly))
             .arguments(.key())
 
-        CommandSpec(.unlink, "unlink", -2, [.write, .fast], .generic, since: "4.0.0")
+        CommandSpec(.unlink, "unlink", -2, [.write, .fast], .generic, since: "4.0.0", propagates: .verbatim)
             .summary(
                 "Removes keys, freeing large values off the command's path.",
                 "O(1) a key, whatever its value"

@@ -139,7 +139,7 @@ extension CoreState {
         }
     }
 
-    /// The logs of all cores end at one instant: a write over several of them is in all, or in none.
+    /// The AOF ends after the writes that are under way.
     private mutating func applySettingsAsOneStep(
         _ slot: Int, _ words: [String], _ change: SettingsChange
     ) -> Progress {

@@ -48,7 +48,7 @@ extension CoreState {
             facts.persistence.load = log
         }
         facts.log = LogFacts(node.logFigures, nowSeconds: facts.nowMicros / 1_000_000)
-        if log.isOn { facts.log.bytes = node.logBytes }
+        if feedsAOF { facts.log.bytes = node.logBytes }
         return NodeReport(cores: cores, settings: Settings(store), facts: facts)
     }
 

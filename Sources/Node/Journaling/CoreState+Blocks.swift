@@ -1,0 +1,104 @@
+import Commands
+import Journal
+import Keyspace
+import Wire
+
+// A write that holds locks reaches the journal as one block. Each key's commands stay in order because:
+//
+// 1. A participant publishes its earlier writes before its `arrived` message leaves, so they precede the block.
+// 2. Whatever happens to a key while the call holds it, expiry included, goes into the block. Eviction skips such keys.
+// 3. The origin appends the block before it releases any lock, so later writes follow it.
+extension CoreState {
+    // MARK: Participants
+
+    /// Decides, on arrival, whether this core's part of a call goes into a block.
+    func joinBlock(of call: MultiCall, _ part: MultiPart) {
+        let holder = call.parent ?? call
+        if holder.isWrite, !holder.endsOnArrival { part.audience = journaling.audience }
+    }
+
+    /// Until `endCollecting`, effects are collected apart from the core's batch, if the part has joined a block.
+    mutating func beginCollecting(for part: MultiPart) {
+        guard effects.isOn, !part.audience.isEmpty else { return }
+        effects.noteRemovals(of: &shard, at: now)
+        swap(&effects, &journaling.spare)
+        journaling.isCollecting = true
+    }
+
+    /// Moves what was collected into the call's block.
+    mutating func endCollecting(for call: MultiCall) {
+        guard journaling.isCollecting else { return }
+        effects.noteRemovals(of: &shard, at: now)
+        swap(&effects, &journaling.spare)
+        journaling.isCollecting = false
+        moveSpare(to: call)
+    }
+
+    private mutating func moveSpare(to call: MultiCall) {
+        guard journaling.spare.count > 0 else { return }
+        let holder = call.parent ?? call
+        let databases = journaling.spare.databases
+        let isAdded = holder.block.add(
+            journaling.spare.writer.buffer.bytes, count: journaling.spare.commandCount, databases: databases)
+        if !isAdded {
+            // A key has expired between the block's append and the release of its lock.
+            node.journal.append(
+                journaling.spare.writer.buffer.bytes, for: journaling.audience, databases: databases)
+            if feedsAOF { journaling.mustWakeAOF = true }
+        }
+        journaling.spare.removeAll()
+    }
+
+    /// Runs a command while effects are on.
+    @inline(__always)
+    mutating func executeJournaled(_ call: borrowing Call, reply: inout ReplyWriter) {
+        let holder = call.flags.contains(.holdsKeys) ? beginCollecting(forTransactionOf: call) : nil
+        Executor.execute(call, on: &shard, reply: &reply, effects: &effects)
+        if let holder { endCollecting(for: holder) }
+    }
+
+    /// For a command of a transaction that its connection executes: returns the call that holds the command's keys.
+    mutating func beginCollecting(forTransactionOf call: borrowing Call) -> MultiCall? {
+        guard !journaling.isCollecting, !effects.isInTransaction,
+            let holder = ordering.locks.holder(of: lockKeys(of: call)?.first)
+        else { return nil }
+        beginCollecting(for: holder.part(of: id))
+        return holder
+    }
+
+    /// A slice of active expiry while calls hold keys. The DEL of a held key goes into its holder's block.
+    mutating func expireBesideLocks(at time: UnixMillis, atMost count: Int) -> Int {
+        effects.noteRemovals(of: &shard, at: now)
+        let reclaimed = shard.expire(at: time, atMost: count)
+        var removals: [(database: DatabaseIndex, key: [UInt8])] = []
+        shard.takeRemovals { removals.append(($0, $1.copied())) }
+        for (database, key) in removals {
+            let holder = ordering.locks.holder(of: Locks.Key(hash: shard.hash(key.span.raw).rawValue))
+            if let holder, !holder.part(of: id).audience.isEmpty {
+                journaling.spare.remove(key.span.raw, in: database, at: now)
+                moveSpare(to: holder)
+            } else {
+                effects.remove(key.span.raw, in: database, at: now)
+            }
+        }
+        return reclaimed
+    }
+
+    // MARK: The origin
+
+    /// All participants are done and still hold their locks: appends the block. A call inside a transaction only adds to
+    /// the transaction's block.
+    mutating func publishBlock(of call: MultiCall) {
+        guard call.hasBlock else { return }
+        if !call.isRefused, call.parts.contains(where: \.needsVerbatimRecord) {
+            let request = call.request
+            journaling.spare.repeatCall(
+                Call(call.command, request.arguments, hash: .none, database: call.database, now: call.now))
+            moveSpare(to: call)
+        }
+        guard call.parent == nil else { return }
+        publishEffects()
+        call.block.publish(to: node.journal, for: call.audience)
+        if call.audience.contains(.aof) { journaling.mustWakeAOF = true }
+    }
+}

@@ -1,0 +1,124 @@
+import Journal
+import TestSupport
+import Testing
+import Wire
+
+@Suite struct JournalTests {
+    private let journal = Journal()
+
+    private func select(_ database: Int) -> String { "*2\r\n$6\r\nselect\r\n$1\r\n\(database)\r\n" }
+
+    private func append(_ text: String, for audience: Journal.Audience = .all, in databases: (Int, Int)) {
+        let bytes = Array(text.utf8)
+        journal.append(bytes.span.raw, for: audience, databases: databases)
+    }
+
+    private func add(_ text: String, to block: borrowing JournalBlock, in database: Int) -> Bool {
+        let bytes = Array(text.utf8)
+        return block.add(bytes.span.raw, count: 1, databases: (database, database))
+    }
+
+    private func read(_ cursor: Journal.Cursor, bytesMax: Int = .max) -> [UInt8] {
+        var buffer = ByteBuffer()
+        journal.read(cursor, into: &buffer, bytesMax: bytesMax)
+        return buffer.bytes.copied()
+    }
+
+    private func text(_ cursor: Journal.Cursor) -> String { String(decoding: read(cursor), as: UTF8.self) }
+
+    @Test func selectIsOmittedOnlyIfTheWholeAudienceKnowsTheDatabase() {
+        let (aof, replica) = (journal.openCursor(for: .aof).cursor, journal.openCursor(for: .replicas).cursor)
+        append("a", in: (0, 1))
+        append("b", in: (1, 1))
+        append("c", for: .aof, in: (2, 2))
+        append("d", in: (2, 2))
+        journal.forgetDatabase()
+        append("e", in: (2, 2))
+        #expect(text(aof) == "\(select(0))ab\(select(2))c\(select(2))d\(select(2))e")
+        #expect(text(replica) == "\(select(0))ab\(select(2))d\(select(2))e")
+    }
+
+    @Test(arguments: 0...3)
+    func aBlockIsWrappedOnlyIfItHasSeveralCommands(count: Int) {
+        let cursor = journal.openCursor(for: .aof).cursor
+        let block = JournalBlock()
+        for (command, database) in [("a", 1), ("b", 1), ("c", 2)].prefix(count) {
+            let isAdded = add(command, to: block, in: database)
+            #expect(isAdded)
+        }
+        #expect(journal.end == 0)
+        block.publish(to: journal, for: .all)
+        let (multi, exec) = ("\(select(1))*1\r\n$5\r\nmulti\r\n", "*1\r\n$4\r\nexec\r\n")
+        let expected = ["", "\(select(1))a", "\(multi)ab\(exec)", "\(multi)ab\(select(2))c\(exec)"]
+        #expect(text(cursor) == expected[count])
+        let isAdded = add("late", to: block, in: 0)
+        #expect(!isAdded)
+    }
+
+    @Test func memoryIsFreedWhenTheLastCursorCloses() {
+        let cursor = journal.openCursor(for: .aof).cursor
+        append(String(repeating: "x", count: 1 << 20), in: (0, 0))
+        #expect(journal.memoryBytes > 1 << 20 && journal.lag(of: cursor) > 1 << 20)
+        journal.close(cursor)
+        #expect(journal.memoryBytes <= 64 << 10 && journal.lagMax == nil)
+    }
+
+    /// The model keeps every cursor's unread bytes, and the replicas' whole stream since the last restart.
+    @Test(arguments: 1...20 as ClosedRange<UInt64>)
+    func randomOperationsMatchAModel(seed: UInt64) throws {
+        var dice = Dice(seed: seed)
+        let noise = (0..<997).map { _ in UInt8(dice.below(256)) }
+        var readers: [(cursor: Journal.Cursor, audience: Journal.Audience, unread: [UInt8])] = []
+        var history: [UInt8] = []
+        var (firstOffset, end, endForAOF): (Int64, Int64, Int64) = (0, 0, 0)
+        let backlog = [0, 1000, 200_000][dice.below(3)]
+        let audiences: [Journal.Audience] = seed % 2 == 0 ? [.all, .replicas] : [.all, .replicas, .aof]
+        journal.setBacklog(bytes: backlog)
+        for _ in 0..<400 {
+            switch dice.below(20) {
+            case 0..<9:
+                var bytes: [UInt8] = []
+                for _ in 0...(dice.below(5) == 0 ? dice.below(200) : 0) { bytes += noise[dice.below(997)...] }
+                let audience = audiences[dice.below(audiences.count)]
+                journal.append(bytes.span.raw, for: audience)
+                end += Int64(bytes.count)
+                if audience.contains(.aof) { endForAOF = end }
+                if audience.contains(.replicas) { history += bytes }
+                for index in readers.indices where audience.contains(readers[index].audience) {
+                    readers[index].unread += bytes
+                }
+            case 9..<15 where !readers.isEmpty:
+                let (index, most) = (dice.below(readers.count), 1 + dice.below(150_000))
+                let expected = Array(readers[index].unread.prefix(most))
+                let found = read(readers[index].cursor, bytesMax: most)
+                let isSame = found.span.raw.isEqual(to: expected.span.raw)
+                try #require(isSame)
+                readers[index].unread.removeFirst(found.count)
+            case 15:
+                let audience: Journal.Audience = dice.below(2) == 0 ? .aof : .replicas
+                readers.append((journal.openCursor(for: audience).cursor, audience, []))
+            case 16:
+                let behind = dice.below(min(history.count, 300_000) + 1)
+                let offset = journal.offset - Int64(behind)
+                let cursor = journal.openCursor(atOffset: offset)
+                #expect((cursor != nil) == journal.backlog.contains(offset))
+                if behind <= backlog, !audiences.contains(.aof) { #expect(cursor != nil) }
+                if let cursor {
+                    readers.append((cursor, .replicas, Array(history[(history.count - behind)...])))
+                }
+            case 17...18 where !readers.isEmpty:
+                journal.close(readers.remove(at: dice.below(readers.count)).cursor)
+            case 19 where dice.below(4) == 0:
+                for reader in readers where reader.audience == .replicas { journal.close(reader.cursor) }
+                readers.removeAll { $0.audience == .replicas }
+                (history, firstOffset) = ([], Int64(dice.below(1_000_000)))
+                journal.restart(atOffset: firstOffset)
+            default:
+                #expect(journal.openCursor(atOffset: journal.offset + 1) == nil)
+                #expect(journal.openCursor(atOffset: firstOffset - 1) == nil)
+            }
+            try #require(journal.offset == firstOffset + Int64(history.count))
+            try #require(journal.end == end && journal.endForAOF == endForAOF)
+        }
+    }
+}
