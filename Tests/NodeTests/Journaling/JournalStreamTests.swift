@@ -9,7 +9,8 @@ import Wire
 
 /// What a node publishes. On two cores, keys `a` and `d` belong to one core, `b` and `c` to the other.
 @Suite struct JournalStreamTests {
-    static let seeds: ClosedRange<UInt64> = 1...(unsafe getenv("CORONET_LONG") == nil ? 24 : 600)
+    static let seeds: ClosedRange<UInt64> = 1...(isLong ? 600 : 24)
+    private static let isLong = unsafe getenv("CORONET_LONG").map { unsafe String(cString: $0) } == "1"
 
     private struct Publisher {
         let harness: NodeHarness
