@@ -297,7 +297,8 @@ import Testing
         let peer = harness.connect(core: 0)
         #expect(harness.ask(peer, ["SET", "a", "1"]) == "+OK\r\n")
         disk.faults.bytesFree = 10
-        peer.send(RequestText.bytes(["SET", "b", "2"]))
+        // More than is preallocated.
+        peer.send(RequestText.bytes(["SET", "b", String(repeating: "x", count: 300_000)]))
         harness.settle()
         harness.wait(millis: 100)
         #expect(peer.read().isEmpty, "what is not in the file is not acknowledged")
