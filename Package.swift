@@ -74,9 +74,11 @@ let package = Package(
             name: "Journal",
             dependencies: ["Wire", .product(name: "BasicContainers", package: "swift-collections")],
             swiftSettings: house),
+        .target(name: "Cluster", dependencies: ["Wire"], swiftSettings: house),
         .target(
             name: "Node",
             dependencies: [
+                "Cluster",
                 "Journal",
                 "Configuration", "PersistenceFiles", "Service", "Statistics",
                 "Durability", "Commands", "Keyspace", "Wire", "Reactor", "CShims",

@@ -91,7 +91,8 @@ extension Directive {
 
     private static let laterOfValkey: [Directive] = [
         .init(
-            "availability-zone", .text, "", .live, .accepted(Reason.cluster), .cluster, "zone told to clients"
+            "availability-zone", .text, "", .live, .honoured, .cluster,
+            "zone of this node, for replica placement and CLUSTER SHARDS"
         ),
         .init(
             "active-defrag-cycle-us", .natural, "500", .live, .accepted(Reason.allocator), .memory,
@@ -109,8 +110,8 @@ extension Directive {
             "cluster-announce-client-tls-port", .port, "0", .live, .accepted(Reason.cluster), .cluster,
             "the same for TLS"),
         .init(
-            "cluster-blacklist-ttl", .natural, "60", .live, .accepted(Reason.cluster), .cluster,
-            "seconds a node stays forgotten"),
+            "cluster-blacklist-ttl", .natural, "60", .live, .honoured, .cluster,
+            "seconds for which a forgotten node is ignored in gossip"),
         .init(
             "cluster-config-save-behavior", .choice(["sync", "best-effort"]), "sync", .live,
             .accepted(Reason.cluster),
@@ -119,8 +120,8 @@ extension Directive {
             "cluster-databases", .natural, "1", .atStart, .accepted(Reason.cluster), .cluster,
             "databases in a cluster"),
         .init(
-            "cluster-manual-failover-timeout", .natural, "5000", .live, .accepted(Reason.cluster), .cluster,
-            "milliseconds for a failover by hand"),
+            "cluster-manual-failover-timeout", .natural, "5000", .live, .honoured, .cluster,
+            "milliseconds after which CLUSTER FAILOVER gives up"),
         .init(
             "cluster-slot-migration-log-max-len", .natural, "1000", .live, .accepted(Later.slots), .cluster,
             "migrations remembered"),

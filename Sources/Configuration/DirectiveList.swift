@@ -54,7 +54,7 @@ extension Directive {
 enum Reason {
     static let disk = "it makes no difference to the files that are written here"
     static let replication = "replication is not built yet"
-    static let cluster = "clusters of several nodes are not built yet"
+    static let cluster = "this cluster feature is not implemented"
     static let types = "strings are the only value type so far"
     static let scripts = "scripts are not built yet"
     static let pubsub = "publish/subscribe is not built yet"

@@ -36,7 +36,7 @@ extension Settings {
         ordersMultiShardCalls = !store.flag("unsafe-unordered-multishard")
         shardReserveBytes = store.integer("shard-reserve")
 
-        databases = store.integer("databases")
+        databases = store.flag("cluster-enabled") ? 1 : store.integer("databases")
         maxMemoryBytes = store.integer("maxmemory")
         clientBytesMax = Self.clientBytesMax(store["maxmemory-clients"], maxMemoryBytes: maxMemoryBytes)
         maxMemoryPolicy = EvictionPolicy(rawValue: store["maxmemory-policy"]) ?? .noEviction
@@ -87,6 +87,7 @@ extension Settings {
         snapshotDirectBytesMin = store.integer("rdb-direct-min-size")
         keySaveDelayMicros = store.integer("rdb-key-save-delay")
         announcedAddress = store["cluster-announce-ip"]
+        cluster = Clustering(store)
         shutdownSeconds = store.integer("shutdown-timeout")
     }
 

@@ -215,6 +215,7 @@ public struct Settings: Sendable, Equatable {
 
     /// Address told to cluster clients; empty: the one they came by.
     public var announcedAddress: String
+    package var cluster: Clustering
 
     /// The defaults.
     public init() { self.init(SettingsStore()) }

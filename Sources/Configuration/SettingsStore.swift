@@ -57,6 +57,7 @@ public struct SettingsStore: Sendable {
     /// Why no node can serve anybody with these values together; nil if one can.
     package var problem: String? {
         let settings = Settings(self)
+        if let problem = clusterProblem(settings) { return problem }
         if settings.corePorts, settings.port == 0, integer("core-port-base") == 0 {
             return complaint(about: "core-ports", "without a port there must be a core-port-base")
         }

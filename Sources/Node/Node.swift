@@ -16,7 +16,7 @@
 //   AppendLog/    the append-only file: writing, rewriting, replaying
 //   Eviction/     what a core does when memory is short
 //   Compaction/   and when it is wasted
-//   Cluster/      one node's cores as a cluster (core-ports)
+//   Cluster/      cluster mode's wiring and routing; one node's cores as a cluster (core-ports)
 //   Server/       INFO, CONFIG, DEBUG, SLOWLOG, LATENCY, MEMORY, SHUTDOWN
 //   Statistics/   counting commands and errors for them
 //   Program/      from settings to running threads and back

@@ -18,6 +18,13 @@
     /// Which of so many cores owns it: slots are laid over the cores in equal runs.
     @inlinable public func owner(amongCores count: Int) -> Int { (Int(rawValue) &* count) >> 14 }
 
+    /// The owner in cluster mode: stripes of `stripeWidth` slots, a power of two, are dealt out to the cores in turn. With nil,
+    /// the same as `owner(amongCores:)`.
+    @inlinable package func owner(amongCores count: Int, stripeWidth: Int?) -> Int {
+        guard let stripeWidth else { return owner(amongCores: count) }
+        return Int(UInt32(rawValue &>> stripeWidth.trailingZeroBitCount) % UInt32(truncatingIfNeeded: count))
+    }
+
     /// The slots that core `core` of so many owns: `owner` seen from the other side.
     public static func owned(by core: Int, of count: Int) -> ClosedRange<UInt16> {
         let first = (core * Slot.count + count - 1) / count

@@ -31,6 +31,26 @@ import Testing
         client|trackinginfo 2 noscript,loading,stale 0 0 0 slow,connection -
         client|unpause 2 admin,noscript,loading,stale 0 0 0 admin,slow,dangerous,connection -
         cluster -2 - 0 0 0 slow -
+        cluster|addslots -3 admin,stale,no_async_loading 0 0 0 admin,slow,dangerous -
+        cluster|addslotsrange -4 admin,stale,no_async_loading 0 0 0 admin,slow,dangerous -
+        cluster|delslots -3 admin,stale,no_async_loading 0 0 0 admin,slow,dangerous -
+        cluster|delslotsrange -4 admin,stale,no_async_loading 0 0 0 admin,slow,dangerous -
+        cluster|flushslots 2 admin,stale,no_async_loading 0 0 0 admin,slow,dangerous -
+        cluster|setslot -4 admin,stale,no_async_loading 0 0 0 admin,slow,dangerous -
+        cluster|countkeysinslot 3 stale 0 0 0 slow -
+        cluster|getkeysinslot 4 stale 0 0 0 slow nondeterministic_output
+        cluster|meet -4 admin,stale,no_async_loading 0 0 0 admin,slow,dangerous -
+        cluster|forget 3 admin,stale,no_async_loading 0 0 0 admin,slow,dangerous -
+        cluster|replicate 3 admin,stale,no_async_loading 0 0 0 admin,slow,dangerous -
+        cluster|replicas 3 admin,stale 0 0 0 admin,slow,dangerous nondeterministic_output
+        cluster|slaves 3 admin,stale 0 0 0 admin,slow,dangerous nondeterministic_output
+        cluster|failover -2 admin,stale,no_async_loading 0 0 0 admin,slow,dangerous -
+        cluster|reset -2 admin,noscript,stale 0 0 0 admin,slow,dangerous -
+        cluster|bumpepoch 2 admin,stale,no_async_loading 0 0 0 admin,slow,dangerous nondeterministic_output
+        cluster|set-config-epoch 3 admin,stale,no_async_loading 0 0 0 admin,slow,dangerous -
+        cluster|saveconfig 2 admin,stale,no_async_loading 0 0 0 admin,slow,dangerous -
+        cluster|count-failure-reports 3 admin,stale 0 0 0 admin,slow,dangerous nondeterministic_output
+        cluster|links 2 stale 0 0 0 slow nondeterministic_output
         cluster|help 2 loading,stale 0 0 0 slow -
         cluster|info 2 stale 0 0 0 slow nondeterministic_output
         cluster|keyslot 3 stale 0 0 0 slow -

@@ -75,7 +75,11 @@ import Testing
         // A value other than the default must change the typed settings: else nothing reads the directive.
         let others: [Directive.Group: [String: String]] = [
             .network: ["bind": "10.0.0.1", "unixsocket": "/x"], .process: ["dir": "/elsewhere"],
-            .cores: ["cpus": "3"], .cluster: ["cluster-announce-ip": "10.0.0.1"],
+            .cores: ["cpus": "3"],
+            .cluster: [
+                "cluster-announce-ip": "10.0.0.1", "cluster-config-file": "x",
+                "cluster-announce-hostname": "x", "availability-zone": "x",
+            ],
             .clients: ["client-output-buffer-limit": "normal 1 1 1"], .security: ["requirepass": "x"],
             .persistence: [
                 "save": "1 1", "dbfilename": "x.rdb", "appendfilename": "x", "appenddirname": "x",

@@ -17,7 +17,9 @@ enum Rules {
             "Glibc", "Synchronization",
         ],
         "Journal": ["Wire", "BasicContainers", "Synchronization"],
+        "Cluster": ["Wire"],
         "Node": [
+            "Cluster",
             "Journal",
             "Configuration", "PersistenceFiles", "Service", "Statistics",
             "Durability", "Commands", "Keyspace", "Wire", "Reactor", "CShims", "Logging", "Glibc",
@@ -69,6 +71,7 @@ enum Rules {
         "Service/Process/ServiceManager.swift": "getenv(3), and a datagram from arrays",
         "Node/Program/Semaphore.swift": "a semaphore of the C library must not move",
         "Service/Process/ProcessReport.swift": "getrusage(2), getrlimit(2) and their like fill structs",
+        "Node/Cluster/ClusterContext.swift": "open(2) of the lock file",
         "Node/Program/Doors.swift": "unlink(2) of the Unix socket",
         "Node/Core/Core+Flush.swift": "a reply buffer is lent to the ring until its send is over",
         "Node/AppendLog/Core+WriteLog.swift": "a batch is lent to the ring until it is written",

@@ -13,6 +13,10 @@ public enum SubcommandID: UInt16, CaseIterable, BitwiseCopyable, Sendable {
     case slowlogGet, slowlogLen, slowlogReset, slowlogHelp
     case clusterSlots, clusterShards, clusterNodes, clusterInfo, clusterKeySlot, clusterMyID, clusterHelp
     case functionFlush, functionHelp
+    case clusterAddSlots, clusterAddSlotsRange, clusterDelSlots, clusterDelSlotsRange, clusterFlushSlots,
+        clusterSetSlot, clusterCountKeysInSlot, clusterGetKeysInSlot, clusterMeet, clusterForget,
+        clusterReplicate, clusterReplicas, clusterSlaves, clusterFailover, clusterReset, clusterBumpEpoch,
+        clusterSetConfigEpoch, clusterSaveConfig, clusterCountFailureReports, clusterLinks
 
     /// The command it belongs to.
     public var container: CommandID {
@@ -36,7 +40,11 @@ public enum SubcommandID: UInt16, CaseIterable, BitwiseCopyable, Sendable {
         case .slowlogGet, .slowlogLen, .slowlogReset, .slowlogHelp:
             .slowlog
         case .clusterSlots, .clusterShards, .clusterNodes, .clusterInfo, .clusterKeySlot, .clusterMyID,
-            .clusterHelp:
+            .clusterHelp, .clusterAddSlots, .clusterAddSlotsRange, .clusterDelSlots, .clusterDelSlotsRange,
+            .clusterFlushSlots, .clusterSetSlot, .clusterCountKeysInSlot, .clusterGetKeysInSlot, .clusterMeet,
+            .clusterForget, .clusterReplicate, .clusterReplicas, .clusterSlaves, .clusterFailover,
+            .clusterReset, .clusterBumpEpoch, .clusterSetConfigEpoch, .clusterSaveConfig,
+            .clusterCountFailureReports, .clusterLinks:
             .cluster
         case .functionFlush, .functionHelp:
             .function

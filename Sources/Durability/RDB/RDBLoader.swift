@@ -19,6 +19,8 @@ public struct RDBLoader: ~Copyable {
     private var reader: RDBReader
     private let core: Int
     private let coreCount: Int
+    /// Set in cluster mode, where slots are striped over the cores.
+    package var stripeWidth: Int?
     private let databaseCount: Int
     private var database = DatabaseIndex(rawValue: 0)
     private var sums: BlockSums
@@ -164,7 +166,7 @@ public struct RDBLoader: ~Copyable {
 
     /// Whether a key belongs to this core.
     private func isOurs(_ string: RDBString) -> Bool {
-        Slot.of(key: keyText(string)).owner(amongCores: coreCount) == core
+        Slot.of(key: keyText(string)).owner(amongCores: coreCount, stripeWidth: stripeWidth) == core
     }
 
     /// A string that does not lie in the file as it is, is unpacked into `buffer`. False where it does not unpack.

@@ -12,6 +12,7 @@ extension Shard {
     public mutating func empty() { for database in 0..<databases.count { clear(database) } }
 
     mutating func clear(_ database: Int) {
+        if database == 0 { groups.reset() }
         if preserveDatabase(database) { return }
         let heap = databases[database].heap
         arena.reset(heap: heap)

@@ -30,6 +30,8 @@ extension Shard {
         guard let left = databases[origin].table.locate(id.handle, oldHash, arena.addresses) else {
             preconditionFailure("an entry that is moved is not in its table")
         }
+        countRemovalInGroup(left, origin)
+        countInGroup(key: key, 1, database)
         databases[origin].table.remove(left, arena.addresses)
         let expiry = isExpiring ? old.expiry : nil
         if isExpiring { unschedule(id.handle, origin) }
@@ -65,6 +67,7 @@ extension Shard {
         let database = index.number
         guard let there = locate(key, hash, in: index) else { return enter(.none, hash, database) }
         preserve(there, in: database)
+        countRemovalInGroup(there, database)
         if entry(there).header.isExpiring { unschedule(there.handle, database) }
         arena.free(there.handle)
         return there

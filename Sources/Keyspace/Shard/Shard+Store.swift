@@ -59,6 +59,7 @@ extension Shard {
             arena.free(block)
             return nil
         }
+        countInGroup(key: key, 1, database)
         if let expiry { schedule(block, expiry, database) }
         changes &+= 1
         eviction.newest = block
@@ -222,6 +223,7 @@ extension Shard {
         preserve(id, in: database)
         let entry = Entry(id.handle, arena.addresses)
         if entry.header.isExpiring { unschedule(id.handle, database) }
+        countRemovalInGroup(id, database)
         databases[database].table.remove(id, arena.addresses)
         arena.free(id.handle)
         startOverIfEmpty(database)

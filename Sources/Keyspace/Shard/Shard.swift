@@ -43,6 +43,7 @@ import Memory
     /// Keys removed by the shard itself that somebody still has to hear of.
     var removals = RemovalNotes()
     var absences = Absences()
+    var groups = KeyGroupCounts()
     /// Versions that `noteGrowth` and `noteZeros` have given, and those before.
     var growths: [UInt64: UInt64] = [:]
     /// When `expire` was called last.

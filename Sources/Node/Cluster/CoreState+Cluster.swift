@@ -4,8 +4,8 @@ import Wire
 // A cluster of one node, in which every core is an endpoint: any cluster client then sends each key to its very
 // core. The node's own port serves all keys, and no core ever answers MOVED.
 extension CoreState {
-    /// Whether cores have ports of their own.
-    var hasCluster: Bool { !node.corePorts.isEmpty }
+    /// Whether clients see a cluster: of nodes, or of the cores of this one.
+    var hasCluster: Bool { cluster.isOn || !node.corePorts.isEmpty }
 
     /// CLUSTER
     mutating func performCluster(_ slot: Int, _ command: SubcommandID, _ call: borrowing Call) {
@@ -18,11 +18,12 @@ extension CoreState {
         case .clusterShards: clusterView(slot).writeShards(into: &connections[slot].reply)
         case .clusterNodes: connections[slot].reply.verbatim(clusterView(slot).nodesText)
         case .clusterInfo: connections[slot].reply.verbatim(clusterView(slot).infoText)
-        default: CommandReply.help(of: .cluster, reply: &connections[slot].reply)
+        case .clusterHelp: CommandReply.help(of: .cluster, reply: &connections[slot].reply)
+        default: connections[slot].reply.error("ERR This subcommand requires cluster-enabled yes")
         }
     }
 
-    /// READONLY, READWRITE: there are no replicas; the wish is noted.
+    /// READONLY, READWRITE
     mutating func setReadOnly(_ slot: Int, _ isReadOnly: Bool) {
         guard hasCluster else { return refuseCluster(slot) }
         if isReadOnly {
@@ -33,9 +34,10 @@ extension CoreState {
         connections[slot].reply.ok()
     }
 
-    /// ASKING: every slot is served anyway.
+    /// ASKING
     mutating func asking(_ slot: Int) {
         guard hasCluster else { return refuseCluster(slot) }
+        if cluster.isOn { connections[slot].flags.insert(.asking) }
         connections[slot].reply.ok()
     }
 
@@ -53,7 +55,7 @@ extension CoreState {
     }
 
     /// `cluster-announce-ip`, or the address by which the client came: that one it can reach for certain.
-    private func clusterAddress(_ slot: Int) -> String {
+    func clusterAddress(_ slot: Int) -> String {
         let announced = node.settings.announcedAddress
         if !announced.isEmpty { return announced }
         guard !connections[slot].flags.contains(.unixSocket) else { return "127.0.0.1" }

@@ -42,6 +42,8 @@ struct Connection: ~Copyable {
         static let paused = Flags(rawValue: 1 << 14)
         /// READONLY was said (cluster clients).
         static let readOnly = Flags(rawValue: 1 << 15)
+        /// The previous command was ASKING.
+        static let asking = Flags(rawValue: 1 << 31)
         /// The peer has closed its side; what it asked is still answered.
         static let peerClosed = Flags(rawValue: 1 << 16)
         /// Came to the port of this very core, not to the node's.

@@ -10,6 +10,7 @@ extension Core where Ring: ~Copyable {
     mutating func accepted(_ event: Event) {
         let origin = ListenerIndex(listener: Int(event.count))
         let descriptor = ring.descriptor(of: event.socket)
+        if origin == .bus { return state.acceptBusLink(event.socket, descriptor: descriptor) }
         state.open(event.socket, descriptor: descriptor, through: origin)
         if state.node.connections > state.tuning.maxClients { makeRoom() }
         if let refusal = state.refusal(descriptor: descriptor, through: origin) {

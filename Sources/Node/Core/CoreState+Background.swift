@@ -48,6 +48,7 @@ extension CoreState {
         if replay.isBusy { continueReplay() }
         if !logWaits.isEmpty { endLogWaits() }
         if !diskWaits.isEmpty { endDiskWaits() }
+        if cluster.isOn { runCluster() }
         if feedsAOF || logRefusal != 0 { lookAtLogs() }
         if log.awaitsFullSync { restartAOFIfSynced() }
         if snapshots.isWalking {
@@ -191,6 +192,7 @@ extension CoreState {
         if mustEvict { return .past }
         if feedsAOF, hasAOFNews { return .past }
         var deadline = background.nextRound
+        if cluster.isOn { deadline = min(deadline, clusterDeadline) }
         // Whoever holds keys here wakes this core when he lets them go.
         if expiresActively, !isExpirySuspended, ordering.heldSince.isEmpty, let due = shard.nextExpiryDue {
             let millis = UInt64(max(0, due.rawValue - now.rawValue))

@@ -26,6 +26,7 @@ struct CoreState: ~Copyable {
     var connectionCount = 0
     /// Connections to other servers.
     var links = Links()
+    var cluster: ClusterState
 
     /// Set once per turn, right after the wait, and followed where something took milliseconds (`followTime`).
     var now = UnixMillis(rawValue: 0)
@@ -121,6 +122,7 @@ struct CoreState: ~Copyable {
         coreCount = node.coreCount
         self.shard = shard
         self.tuning = tuning
+        cluster = ClusterState(core: id, node: node)
         slice = TurnSlice(length: tuning.sliceCycles)
         statistics = CoreStatistics()
         outbox = Outbox(id: id, coreCount: node.coreCount)
@@ -129,12 +131,15 @@ struct CoreState: ~Copyable {
         flushList.reserveCapacity(1024)
         self.shard.setEvictionRules(tuning.eviction)
         self.shard.sharesNumbers = tuning.sharesNumbers
+        if cluster.isOn { prepareCluster() }
     }
 
     /// The core that owns `slot`.
     @inline(__always)
     func owner(of slot: Slot) -> CoreID {
-        CoreID(rawValue: UInt16(truncatingIfNeeded: slot.owner(amongCores: coreCount)))
+        CoreID(
+            rawValue: UInt16(
+                truncatingIfNeeded: slot.owner(amongCores: coreCount, stripeWidth: cluster.stripeWidth)))
     }
 
     /// The core that owns `key`. A node of one core does not compute the slot.

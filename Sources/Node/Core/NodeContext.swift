@@ -38,6 +38,8 @@ final class NodeContext: Sendable {
     let configuration: Mutex<SettingsStore>
     /// The port of each core; empty without `core-ports`.
     let corePorts: [UInt16]
+    /// Nil outside cluster mode.
+    let cluster: ClusterContext?
     /// The listening TCP sockets of all cores.
     let listeners: [Int32]
     /// What each core shows the others.
@@ -58,7 +60,7 @@ final class NodeContext: Sendable {
 
     init(
         coreCount: Int, identity: NodeIdentity, store: SettingsStore, sink: LogSink, corePorts: [UInt16],
-        listeners: [Int32] = [], disk: any Disk = SystemDisk()
+        listeners: [Int32] = [], disk: any Disk = SystemDisk(), cluster: ClusterContext? = nil
     ) {
         precondition(coreCount > 0 && coreCount <= Self.coresMax, "a node has 1 to 1024 cores")
         self.coreCount = coreCount
@@ -66,6 +68,7 @@ final class NodeContext: Sendable {
         persistence = Persistence(startedSeconds: identity.startedAt.rawValue / 1000)
         self.sink = sink
         self.corePorts = corePorts
+        self.cluster = cluster
         self.listeners = listeners
         self.disk = disk
         let log = Settings(store).log

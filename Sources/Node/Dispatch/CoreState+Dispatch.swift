@@ -21,6 +21,7 @@ extension CoreState {
         guard profile.accepts(argumentCount: arguments.count) else {
             return rejectCount(slot, command)
         }
+        if cluster.isOn, let progress = checkSlot(slot, command, profile, arguments) { return progress }
         if mustRefuse(slot, command, profile, arguments) {
             return refuse(slot, command, profile, arguments)
         }
@@ -41,10 +42,14 @@ extension CoreState {
             stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
             random: statistics.chance)
         let progress =
-            switch profile.route {
-            case .connection: performHere(slot, call, profile)
-            case .firstKey: routeByKey(slot, call, profile)
-            default: routeMany(slot, call, profile)
+            if cluster.isOn, let routed = routeInCluster(slot, call, profile) {
+                routed
+            } else {
+                switch profile.route {
+                case .connection: performHere(slot, call, profile)
+                case .firstKey: routeByKey(slot, call, profile)
+                default: routeMany(slot, call, profile)
+                }
             }
         // Afterwards, as Redis: SELECT shows the database it has selected; and what has to wait is not shown twice.
         if !monitors.isEmpty, progress != .stopBefore { showMonitors(slot, command, arguments) }

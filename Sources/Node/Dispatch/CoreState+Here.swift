@@ -100,6 +100,7 @@ extension CoreState {
         default:
             if command.container == .client { return performClient(slot, command, call) }
             precondition(command.container == .cluster, "a subcommand has no code: \(command)")
+            if cluster.isOn { return performClusterMode(slot, command, call) }
             performCluster(slot, command, call)
         }
         return .goOn

@@ -136,7 +136,9 @@ extension CoreState {
         replies.version = request.version
         let start = replies.buffer.count
         let call = body.call(of: request, at: now, tuning, random: statistics.chance)
-        if effects.isOn {
+        if request.flags.contains(.checksKeys), let error = redirection(of: call) {
+            replies.error(error)
+        } else if effects.isOn {
             executeJournaled(call, reply: &replies)
         } else {
             Executor.execute(call, on: &shard, reply: &replies)

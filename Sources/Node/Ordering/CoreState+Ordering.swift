@@ -133,7 +133,7 @@ extension CoreState {
             followTime(to: began)
             part.looked = now
             if call.stopsExpiry { ordering.heldSince.append(now) }
-            part.hasChanged = hasChanged(transaction.watched)
+            part.hasChanged = hasChanged(transaction.watched) || isRedirected(transaction)
             if call.isIndependent { executeCommands(part, at: now) }
         } else if case .multiKey = call.route {
             gather(part, of: call)

@@ -15,6 +15,7 @@ extension CoreState {
     mutating func beginLoading(_ job: LoadJob) {
         conditions.insert(.loading)
         loading = LoadShare(job, core: id, coreCount: coreCount, databases: tuning.databases)
+        loading?.loader.stripeWidth = cluster.stripeWidth
     }
 
     /// A slice of loading. Reading blocks: there is nothing else to do.

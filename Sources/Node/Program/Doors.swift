@@ -34,6 +34,10 @@ struct Doors {
             if settings.port != 0 { try doors.openMain(settings) }
             directive = settings.corePortBase == settings.port &+ 1 ? "core-ports" : "core-port-base"
             if settings.corePorts { try doors.openCorePorts(settings) }
+            directive = "cluster-port"
+            if settings.cluster.isOn, let port = settings.cluster.busPort {
+                try doors.openBus(port, settings)
+            }
             directive = "unixsocket"
             if !settings.unixSocket.isEmpty { try doors.openUnix(settings) }
             return doors
@@ -50,9 +54,10 @@ struct Doors {
 
     func listeners(of core: CoreID) -> [Opened] { byCore[core.index] }
 
-    /// All listening TCP sockets.
+    /// All listening TCP sockets for clients.
     var tcpListeners: [Int32] {
-        byCore.joined().filter { ListenerIndex(listener: $0.number) != .unix }.map(\.descriptor)
+        byCore.joined().filter { [.main, .corePort].contains(ListenerIndex(listener: $0.number)) }.map(
+            \.descriptor)
     }
 
     /// Nobody comes in any more.
@@ -136,6 +141,18 @@ struct Doors {
         }
     }
 
+    /// The cluster bus is served by the first core.
+    private mutating func openBus(_ port: UInt16, _ settings: Settings) throws(Listener.Failure) {
+        for address in settings.bind {
+            do throws(Listener.Failure) {
+                try requireFree(address.host, port)
+                try add(.bus, try listener(address.host, port, settings), to: 0)
+            } catch {
+                guard mayGoWithout(address, error) else { throw error }
+            }
+        }
+    }
+
     /// The Unix socket is served by the first core: its queue cannot be shared.
     private mutating func openUnix(_ settings: Settings) throws(Listener.Failure) {
         let descriptor = try Listener.unix(
@@ -186,7 +203,10 @@ struct ListenerIndex: Hashable, Sendable {
     private init(rawValue: Int) { self.rawValue = rawValue }
 
     /// The door of a listener by the number it was given: a door has a listener for each address.
-    init(listener: Int) { rawValue = listener % Self.doors }
+    init(listener: Int) {
+        let door = listener % Self.doors
+        rawValue = door == Self.unix.rawValue && listener != door ? Self.bus.rawValue : door
+    }
 
     /// How many doors there are.
     static let doors = 3
@@ -200,4 +220,6 @@ struct ListenerIndex: Hashable, Sendable {
     static let corePort = ListenerIndex(rawValue: 1)
     /// The Unix socket.
     static let unix = ListenerIndex(rawValue: 2)
+    /// The cluster bus. It has the numbers that the Unix socket, with its single address, leaves unused.
+    static let bus = ListenerIndex(rawValue: 5)
 }

@@ -57,9 +57,17 @@ public enum NodeProgram {
             return 1
         }
         for address in doors.missing.sorted() { logger.warning("\(address)") }
+        let cluster: ClusterContext?
+        do {
+            cluster = try ClusterContext.open(settings)
+        } catch {
+            logger.critical("\(error.message)")
+            doors.close()
+            return 1
+        }
         let node = NodeContext(
             coreCount: cpus.count, identity: .new(coreCount: cpus.count), store: store,
-            sink: sink, corePorts: doors.corePorts, listeners: doors.tcpListeners)
+            sink: sink, corePorts: doors.corePorts, listeners: doors.tcpListeners, cluster: cluster)
         let gate = StartGate(coreCount: cpus.count)
         let preparation = StartPreparation(node, settings, gate)
         do throws(PinnedThread.Failure) {

@@ -11,6 +11,7 @@ extension CoreState {
         let cores = coresToExecute(transaction)
         let mayGoNow = cores.map { mayExecute(on: $0, slot) } ?? connections[slot].order.isEmpty
         guard mayGoNow else { return stopUntilAnswered(slot) }
+        if cluster.isOn, let progress = checkSlot(slot, of: transaction) { return progress }
         if let progress = waitToExecute(slot, transaction) { return progress }
         return cores.map { execDivided(slot, transaction, on: $0) }
     }
@@ -111,7 +112,7 @@ extension CoreState {
         }
         let start = beginReply(slot: slot)
         if call.parts.contains(where: \.hasChanged) {
-            connections[slot].reply.nullArray()
+            transaction.writeAbort(to: &connections[slot].reply)
             connections[slot].transaction = nil
             letGo(transaction)
             showExec(slot)

@@ -70,7 +70,7 @@ extension CoreState {
     private mutating func executeHere(_ transaction: Transaction, _ parts: [MultiPart], _ slot: Int) {
         let before = effects.count
         followTime(to: Cycles.now())
-        parts[0].hasChanged = hasChanged(transaction.watched)
+        parts[0].hasChanged = hasChanged(transaction.watched) || isRedirected(transaction)
         executeCommands(parts[0], at: now)
         if effects.count != before { noteWrite(slot: slot) }
         let start = beginReply(slot: slot)

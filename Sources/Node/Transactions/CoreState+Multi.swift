@@ -97,6 +97,7 @@ extension CoreState {
     ) -> Progress? {
         guard profile.accepts(argumentCount: arguments.count) else { return rejectCount(slot, command) }
         if [.discard, .exec, .quit, .reset].contains(command) { return nil }
+        if cluster.isOn, let progress = checkSlot(slot, command, profile, arguments) { return progress }
         if mustRefuse(slot, command, profile, arguments) {
             return refuse(slot, command, profile, arguments)
         }

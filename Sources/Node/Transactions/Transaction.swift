@@ -33,6 +33,9 @@ final class Transaction: @unchecked Sendable {
     private(set) var owners: [CoreID] = []
     /// One was refused: EXEC runs none.
     var hasErrors = false
+    var routing = TransactionRouting()
+    /// The error that EXEC gives because its keys are not on this node. Written by the core of their slot.
+    var redirect: String?
     /// One of them may change something.
     private(set) var writes = false
     /// One of them may need memory.
@@ -98,9 +101,14 @@ final class Transaction: @unchecked Sendable {
         commands.body.append(call, from: .connection(client, ticket: 0), version: version)
     }
 
+    /// What EXEC answers when nothing was executed.
+    func writeAbort(to reply: inout ReplyWriter) {
+        if let redirect { reply.error(redirect) } else { reply.nullArray() }
+    }
+
     /// What EXEC answers when its commands were executed by the cores of `parts`.
     func write(_ parts: [MultiPart], to reply: inout ReplyWriter) {
-        guard !parts.contains(where: \.hasChanged) else { return reply.nullArray() }
+        guard !parts.contains(where: \.hasChanged) else { return writeAbort(to: &reply) }
         reply.array(count)
         if parts.count == 1 {
             parts[0].commands?.body.writeReplies(to: &reply)

@@ -133,8 +133,7 @@ public struct SimulatedRing: RingDriver, ~Copyable {
     public mutating func recycle(_ buffer: BufferID) {
         precondition(onLoan.remove(buffer.rawValue) != nil, "a receive buffer is given back once")
         let start = unsafe memory + Int(buffer.rawValue) * world.configuration.bufferSize
-        unsafe start.initializeMemory(
-            as: UInt8.self, repeating: Self.poison, count: world.configuration.bufferSize)
+        _ = unsafe memset(start, Int32(Self.poison), world.configuration.bufferSize)
         freeBuffers.append(buffer.rawValue)
         world.cores[core].buffersFree = freeBuffers.count
     }
@@ -244,7 +243,8 @@ public struct SimulatedRing: RingDriver, ~Copyable {
         socket.sentCount += count
         guard socket.sentCount == socket.sending.count else { return }
         precondition(
-            unsafe socket.borrowed.elementsEqual(socket.sending),
+            unsafe socket.borrowed.baseAddress.map { unsafe memcmp($0, socket.sending, socket.sending.count) }
+                == 0,
             "the bytes of a send changed while it was in flight")
         (socket.sendSubmitted, socket.sendPending) = (false, false)
         add(Event(.sent, socket.id), to: &events)
@@ -271,8 +271,8 @@ public struct SimulatedRing: RingDriver, ~Copyable {
         let buffer = freeBuffers.removeFirst()
         onLoan.insert(buffer)
         let start = unsafe memory + Int(buffer) * world.configuration.bufferSize
-        for (offset, byte) in socket.peer.outgoing.prefix(count).enumerated() {
-            unsafe start.storeBytes(of: byte, toByteOffset: offset, as: UInt8.self)
+        unsafe socket.peer.outgoing.prefix(count).withUnsafeBytes { bytes in
+            unsafe UnsafeMutableRawBufferPointer(start: start, count: count).copyMemory(from: bytes)
         }
         socket.peer.outgoing.removeFirst(count)
         add(Event(.received, socket.id, buffer: BufferID(rawValue: buffer), count: Int32(count)), to: &events)

@@ -105,7 +105,18 @@ public final class SimulatedWorld {
 
     func record(_ core: Int, sent bytes: ArraySlice<UInt8>) {
         fold(UInt64(core))
-        for byte in bytes { trace = (trace ^ UInt64(byte)) &* 0x100_0000_01B3 }
+        // A word at a time: a debug build spends most of a cluster simulation here otherwise.
+        unsafe bytes.withUnsafeBytes { raw in
+            var (offset, hash) = (0, trace)
+            while offset + 8 <= raw.count {
+                hash =
+                    (hash ^ (unsafe raw.loadUnaligned(fromByteOffset: offset, as: UInt64.self)))
+                    &* 0x100_0000_01B3
+                offset += 8
+            }
+            trace = hash
+        }
+        for byte in bytes.suffix(bytes.count % 8) { trace = (trace ^ UInt64(byte)) &* 0x100_0000_01B3 }
     }
 
     private func fold(_ word: UInt64) {

@@ -18,10 +18,12 @@ final class NodeHarness {
 
     /// - Parameters:
     ///   - arenaBytes: what each core's shard can hold.
+    ///   - store: directives; with them the cores are tuned as in a real node, except that work takes no time.
     ///   - tune: changes the settings of every core before it starts.
     init(
         seed: UInt64, cores count: Int, corePorts: Bool = false, bufferSize: Int = 256,
         cutsStreams: Bool = true, arenaBytes: Int = 1 << 30, disk: SimulatedDisk = SimulatedDisk(),
+        store: SettingsStore? = nil,
         tune: (inout CoreTuning) -> Void = { _ in }
     ) throws {
         var configuration = SimulatedWorld.Configuration()
@@ -30,11 +32,17 @@ final class NodeHarness {
         configuration.cutsStreams = cutsStreams
         world = SimulatedWorld(seed: seed, configuration, disk: disk)
         deadlines = Array(repeating: .past, count: count)
+        let settings = store.map { Settings($0) }
+        let cluster = try settings.flatMap {
+            $0.cluster.isOn ? try ClusterContext($0, disk: disk, seed: seed) : nil
+        }
         node = NodeContext(
-            coreCount: count, identity: .new(coreCount: count), store: SettingsStore(),
+            coreCount: count, identity: .new(coreCount: count), store: store ?? SettingsStore(),
             sink: try Self.sink.get(),
-            corePorts: corePorts ? (0..<count).map { UInt16(7001 + $0) } : [], disk: disk)
-        var tuning = CoreTuning()
+            corePorts: corePorts ? (0..<count).map { UInt16(7001 + $0) } : [], disk: disk, cluster: cluster)
+        var tuning = settings.map { CoreTuning($0) } ?? CoreTuning()
+        (tuning.sliceCycles, tuning.milliCycles, tuning.evictionCycles) = (.max, .max, .max)
+        (tuning.noteworthyCycles, tuning.realtime) = (.max, .no)
         tuning.isProtected = false
         tune(&tuning)
         for index in 0..<count { cores.append(try core(CoreID(index), tuning, arenaBytes)) }
@@ -52,7 +60,7 @@ final class NodeHarness {
         let state = CoreState(id: id, node: node, shard: shard, tuning: tuning)
         var core = Core(ring: SimulatedRing(world, core: id.index), state: state)
         core.state.peers = (0..<node.coreCount).map { WakeHandle(rawValue: Int32($0)) }
-        for door in [ListenerIndex.main, .corePort] {
+        for door in [ListenerIndex.main, .corePort, .bus] {
             core.ring.listen(on: -1, index: door.listener(address: 0))
         }
         return core
@@ -70,6 +78,11 @@ final class NodeHarness {
             preconditionFailure("the log is refused: \(report.findings) \(report.problems)")
         }
         node.logStart.withLock { $0 = start }
+        self.start()
+    }
+
+    /// Takes the cores through the start of a node, after which it counts as serving.
+    func start() {
         for index in 0..<cores.count { cores[index].state.beginStart() }
     }
 
@@ -97,6 +110,12 @@ final class NodeHarness {
     func settle(turns limit: Int = 20_000) -> Bool {
         for _ in 0..<limit where !step() { return true }
         return false
+    }
+
+    /// Milliseconds until a core wakes by itself.
+    var idleMillis: Int {
+        if (0..<cores.count).contains(where: { world.isRunnable(core: $0) }) { return 0 }
+        return Int(((deadlines.min() ?? .past).nanoseconds(since: world.now) + 999_999) / 1_000_000)
     }
 
     /// Lets time pass, in steps, with all the work that it brings.

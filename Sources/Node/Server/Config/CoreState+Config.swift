@@ -183,6 +183,7 @@ extension CoreState {
         shard.sharesNumbers = new.sharesNumbers
         if new.maxMemory != old.maxMemory { eviction.forgetParts() }
         reconsiderCompaction()
+        cluster.bus?.configure(from: node)
         updateConditions()
         diagnostics.slowLog.trim(to: new.slowLogEntriesMax)
         guard new.passwordIsEmpty, !old.passwordIsEmpty else { return }

@@ -6,7 +6,9 @@ extension InfoText {
         field("redis_git_sha1", "00000000")
         field("redis_git_dirty", 0)
         field("redis_build_id", "0000000000000000")
-        field("redis_mode", report.settings.corePorts ? "cluster" : "standalone")
+        field(
+            "redis_mode", report.settings.corePorts || report.settings.cluster.isOn ? "cluster" : "standalone"
+        )
         field("os", facts.system)
         field("arch_bits", Int.bitWidth)
         field("monotonic_clock", "POSIX clock_gettime")

@@ -30,7 +30,8 @@ struct InfoText {
         case .commandstats: writeCommands()
         case .errorstats: writeErrors()
         case .latencystats: writeLatencies()
-        case .cluster: field("cluster_enabled", report.settings.corePorts ? 1 : 0)
+        case .cluster:
+            field("cluster_enabled", report.settings.corePorts || report.settings.cluster.isOn ? 1 : 0)
         case .keyspace: writeKeyspace()
         case .coronet: writeCoronet()
         case .cores: writeCores()

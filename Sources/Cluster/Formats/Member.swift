@@ -1,0 +1,137 @@
+/// A cluster member's name: 40 lower-case letters and digits.
+package struct NodeID: Hashable, Comparable, Sendable, CustomStringConvertible {
+    static let length = 40
+    package let description: String
+
+    package init?(_ text: String) {
+        guard text.utf8.count == Self.length,
+            text.utf8.allSatisfy({ $0 &- 0x30 < 10 || $0 &- 0x61 < 26 })
+        else { return nil }
+        description = text
+    }
+
+    package init(using random: inout some RandomNumberGenerator) {
+        description = (0..<Self.length).map { _ in String(random.next() & 15, radix: 16) }.joined()
+    }
+
+    /// The name under which a core of `member` appears in the core-port view.
+    init(core: Int, of member: NodeID) {
+        let head = Int(member.description.prefix(4), radix: 16) ?? 0
+        let digits = String(0x10000 | (head + core + 1), radix: 16)
+        description = String(digits.suffix(4)) + String(member.description.dropFirst(4))
+    }
+
+    package static func < (left: NodeID, right: NodeID) -> Bool { left.description < right.description }
+}
+
+/// A member's role and health, with the bit values of the bus.
+struct MemberFlags: OptionSet, Sendable {
+    let rawValue: UInt16
+    static let primary = MemberFlags(rawValue: 1)
+    static let replica = MemberFlags(rawValue: 2)
+    /// PFAIL: this node cannot reach it.
+    static let suspected = MemberFlags(rawValue: 4)
+    /// FAIL: a majority of the primaries cannot.
+    static let failed = MemberFlags(rawValue: 8)
+    static let myself = MemberFlags(rawValue: 16)
+    /// Known by address only; its ID is made up.
+    static let handshake = MemberFlags(rawValue: 32)
+    static let noAddress = MemberFlags(rawValue: 64)
+    /// To be greeted with MEET instead of PING.
+    static let meet = MemberFlags(rawValue: 128)
+    /// Its group has had a replica, so spare replicas may migrate to it.
+    static let wantsReplica = MemberFlags(rawValue: 256)
+    static let noFailover = MemberFlags(rawValue: 512)
+
+    static let names: [(flag: MemberFlags, name: String)] = [
+        (.myself, "myself"), (.primary, "master"), (.replica, "slave"), (.suspected, "fail?"),
+        (.failed, "fail"), (.handshake, "handshake"), (.noAddress, "noaddr"), (.noFailover, "nofailover"),
+    ]
+
+    func has(_ any: MemberFlags) -> Bool { rawValue & any.rawValue != 0 }
+    var isUnreachable: Bool { has(.suspected) || has(.failed) }
+}
+
+/// Where a member listens. The IP address is empty while it is unknown.
+package struct MemberAddress: Equatable, Sendable {
+    static let ipFieldBytes = 46
+
+    package var ip = ""
+    package var port: UInt16 = 0
+    package var busPort: UInt16 = 0
+
+    /// Whether an address fits the bus's field and can stand in nodes.conf.
+    package static func isValid(ip: String) -> Bool { ip.utf8.count < ipFieldBytes && isValid(hostname: ip) }
+
+    static func isValid(hostname: String) -> Bool {
+        hostname.utf8.count <= 256
+            && hostname.utf8.allSatisfy {
+                $0 &- 0x30 < 10 || ($0 | 0x20) &- 0x61 < 26 || ".:-_%".utf8.contains($0)
+            }
+    }
+}
+
+/// What a Coronet member tells other Coronet members about itself.
+package struct MemberLayout: Equatable, Sendable {
+    package var coreCount = 1
+    /// The port of core 0; 0 without core ports.
+    package var corePortBase: UInt16 = 0
+    package var stripeWidth = 16
+    package var weight: UInt32 = 1
+    package var zone = ""
+
+    func core(of slot: Int) -> Int { slot / stripeWidth % coreCount }
+}
+
+/// Names one bus connection for as long as the process runs.
+package struct LinkID: Hashable, Comparable, Sendable {
+    let rawValue: Int
+    package static func < (left: LinkID, right: LinkID) -> Bool { left.rawValue < right.rawValue }
+}
+
+/// What this node knows of one member. Times are milliseconds on the machine's clock.
+final class Member {
+    var id: NodeID
+    var flags: MemberFlags
+    var address: MemberAddress
+    var hostname = ""
+    var primaryID: NodeID?
+    var configEpoch: UInt64 = 0
+    var slots = SlotSet.empty
+
+    // The rest is not restored from nodes.conf.
+    /// Slots of `slots` that it has stopped claiming: any other claim wins them.
+    var disowned = SlotSet.empty
+    var layout: MemberLayout?
+    var isCoronet = false
+    var offset: Int64 = 0
+    /// A primary that restarted without any data and waits for a replica to take over.
+    var hasLostData = false
+    var outbound: LinkID?
+    var inbound: LinkID?
+    var isConnected = false
+    var createdAt: Int64 = 0
+    /// When the oldest unanswered PING or connection attempt was made.
+    var pingSentAt: Int64?
+    var pongReceivedAt: Int64?
+    var heardAt: Int64?
+    var failedAt: Int64?
+    var promotedAt: Int64?
+    /// When this node last voted for one of its replicas.
+    var votedAt: Int64?
+    var orphanedAt: Int64?
+    /// When each primary last reported it unreachable.
+    var failureReports: [NodeID: Int64] = [:]
+
+    init(id: NodeID, flags: MemberFlags, address: MemberAddress = MemberAddress()) {
+        self.id = id
+        self.flags = flags
+        self.address = address
+    }
+
+    var isPrimary: Bool { flags.has(.primary) }
+    var isReplica: Bool { flags.has(.replica) }
+    var hasFailed: Bool { flags.has(.failed) }
+    /// Only primaries with slots count towards a majority.
+    var isVoter: Bool { isPrimary && !slots.isEmpty }
+}

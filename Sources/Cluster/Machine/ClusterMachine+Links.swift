@@ -1,0 +1,142 @@
+/// One bus connection. Two members have two: each sends on the one it opened, and answers PINGs on the other.
+struct BusLink {
+    let isInbound: Bool
+    let createdAt: Int64
+    /// Nil on an inbound link until a known member has spoken on it.
+    var member: Member?
+    var peerIP = ""
+    var localIP = ""
+}
+
+extension ClusterMachine {
+    package func accepted(peerIP: String, localIP: String) -> LinkID {
+        register(BusLink(isInbound: true, createdAt: now, peerIP: peerIP, localIP: localIP))
+    }
+
+    package func connected(_ link: LinkID) {
+        guard let member = links[link]?.member else { return }
+        member.isConnected = true
+        ping(member)
+    }
+
+    package func disconnected(_ link: LinkID) {
+        guard let member = links.removeValue(forKey: link)?.member else { return }
+        if member.inbound == link { member.inbound = nil }
+        if member.outbound == link { (member.outbound, member.isConnected) = (nil, false) }
+    }
+
+    func close(_ link: LinkID?) {
+        guard let link else { return }
+        disconnected(link)
+        actions.append(.close(link))
+    }
+
+    private func register(_ link: BusLink) -> LinkID {
+        linksMade += 1
+        let id = LinkID(rawValue: linksMade)
+        links[id] = link
+        return id
+    }
+
+    /// Connects, pings, and replaces connections that have gone silent.
+    func maintainLinks() {
+        let half = options.nodeTimeout / 2
+        let handshakeTimeout = max(options.nodeTimeout, 5000)
+        for member in members.dropFirst() {
+            if member.flags.has(.handshake), age(member.createdAt) > handshakeTimeout {
+                warn("no answer from \(member.address.ip):\(member.address.busPort): handshake abandoned")
+                remove(member)
+            } else if let link = member.outbound {
+                if member.pingSentAt == nil {
+                    if age(member.pongReceivedAt) >= half - Self.tickMillis { ping(member) }
+                } else if age(member.pingSentAt) > half / 2, age(links[link]?.createdAt) > max(half, 1000) {
+                    close(link)
+                }
+            } else {
+                connect(member)
+            }
+        }
+        guard ticks % 10 == 0 else { return }
+        // One more PING a second keeps gossip moving when the timeout is long.
+        let idle = peers.filter { $0.isConnected && $0.pingSentAt == nil }
+        if let stalest = idle.max(by: { age($0.pongReceivedAt) < age($1.pongReceivedAt) }) { ping(stalest) }
+        let strangers = links.filter {
+            $0.value.member == nil && age($0.value.createdAt) > 2 * handshakeTimeout
+        }
+        for link in strangers.keys.sorted() { close(link) }
+    }
+
+    private func connect(_ member: Member) {
+        // A member that cannot even be dialled must time out too.
+        if member.pingSentAt == nil { member.pingSentAt = now }
+        guard !member.flags.has(.noAddress), !member.address.ip.isEmpty else { return }
+        let link = register(BusLink(isInbound: false, createdAt: now, member: member))
+        member.outbound = link
+        actions.append(.connect(link, host: member.address.ip, port: member.address.busPort))
+    }
+
+    // MARK: Sending
+
+    func message(_ kind: BusMessage.Kind, _ body: BusMessage.Body = .empty) -> BusMessage {
+        let head = primary(of: myself) ?? myself
+        var message = BusMessage(
+            kind: kind, sender: myself.id, currentEpoch: config.currentEpoch, configEpoch: head.configEpoch,
+            slots: head.slots, offset: advertisedOffset, primaryID: myself.primaryID,
+            address: options.address,
+            flags: myself.flags, isClusterDown: !isUp, hasLostData: recovery?.isEmpty ?? false, body: body)
+        if let handover, let offset = handover.finalOffset, now < handover.offerEnd {
+            (message.isPaused, message.offset) = (true, offset)
+        }
+        return message
+    }
+
+    func send(_ message: BusMessage, on link: LinkID) {
+        sentCounts[message.kind, default: 0] += 1
+        actions.append(.send(link, frame: message.encoded(), version: durableVersion))
+    }
+
+    func send(_ message: BusMessage, to recipients: [Member]) {
+        let frame = message.encoded()
+        for link in recipients.compactMap({ $0.outbound }) {
+            sentCounts[message.kind, default: 0] += 1
+            actions.append(.send(link, frame: frame, version: durableVersion))
+        }
+    }
+
+    func ping(_ member: Member) {
+        guard member.isConnected, let link = member.outbound else { return }
+        if member.pingSentAt == nil { member.pingSentAt = now }
+        send(heartbeat(member.flags.has(.meet) ? .meet : .ping, forCoronet: member.isCoronet), on: link)
+    }
+
+    /// Tells members (all by default) this node's state now, without waiting for their next PING.
+    func announce(to recipients: [Member]? = nil) {
+        if recipients == nil { hasNews = false }
+        for isCoronet in [true, false] {
+            let some = (recipients ?? peers).filter { $0.isConnected && $0.isCoronet == isCoronet }
+            if !some.isEmpty { send(heartbeat(.pong, forCoronet: isCoronet), to: some) }
+        }
+    }
+
+    /// Gossips about a random tenth of the members, at least five, and about all that are suspected.
+    func heartbeat(_ kind: BusMessage.Kind, forCoronet: Bool) -> BusMessage {
+        let known = peers
+        var chosen = known.filter { $0.flags.has(.suspected) }
+        var others = known.filter { !$0.flags.has(.suspected) }
+        for _ in 0..<min(others.count, max(5, known.count / 10)) {
+            others.swapAt(randomNumber(below: others.count), others.count - 1)
+            chosen.append(others.removeLast())
+        }
+        func seconds(_ time: Int64?) -> UInt32 {
+            time.map { UInt32(clamping: ($0 + wallOffset) / 1000) } ?? 0
+        }
+        let gossip = chosen.map {
+            BusMessage.Gossip(
+                id: $0.id, pingSentSeconds: seconds($0.pingSentAt),
+                pongReceivedSeconds: seconds($0.pongReceivedAt),
+                address: $0.address, flags: $0.flags)
+        }
+        let layout = forCoronet ? options.layout : nil
+        return message(kind, .heartbeat(.init(gossip: gossip, hostname: options.hostname, layout: layout)))
+    }
+}
