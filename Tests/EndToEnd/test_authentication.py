@@ -72,6 +72,7 @@ def test_nothing_is_said_behind_the_answer_to_quit(ours):
 def test_password_set_at_run_time(start):
     server = start()
     with server.connect() as first, server.connect() as second:
+        second.command("PING")  # accepted before the password is set
         assert first.command("CONFIG", "SET", "requirepass", PASSWORD) == b"+OK\r\n"
         assert second.command("PING") in (b"+PONG\r\n",), "connections of before stay logged in"
         with server.connect() as third:

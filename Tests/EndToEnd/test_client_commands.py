@@ -183,6 +183,7 @@ def test_kill_by_type_and_user(start, cores):
         victims = [server.connect() for _ in range(5)]
         for victim in victims:
             victim.command("PING")
+        wait_for(lambda: len(killer.ask("CLIENT", "LIST").splitlines()) == 6, "the start-up probe is still connected")
         assert killer.ask("CLIENT", "KILL", "TYPE", "normal", "USER", "default") == 5
         for victim in victims:
             with pytest.raises(ConnectionClosed):

@@ -9,7 +9,7 @@ from support import settings
 from support.server import Server
 from support.streams import Stream
 
-COUNT = settings.scaled(settings.by_tier(60_000, 500_000), 5_000_000)  # for each number of cores
+COUNT = settings.scaled(settings.by_tier(30_000, 500_000), 5_000_000)  # for each number of cores
 
 # The same streams in every ordinary run, so that a change is judged by what it changed: these have found differences
 # before. A long run, and anyone who sets CORONET_SEED, looks where nobody has looked yet.

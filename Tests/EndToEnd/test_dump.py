@@ -1,6 +1,7 @@
 """DUMP and RESTORE: the bytes are redis-server's, and each takes the other's."""
 
 import random
+import time
 
 import pytest
 
@@ -72,7 +73,12 @@ def test_options_and_mistakes(node, redis):
         ]
         for client in (ours, theirs):
             client.command("DEL", "k", "new")
+        began = time.monotonic()
         for line in lines:
+            if line[:2] == ("OBJECT", "IDLETIME"):
+                # A second may end between the RESTORE and this.
+                assert all(1000 <= client.ask(*line) <= 1001 + time.monotonic() - began for client in (ours, theirs))
+                continue
             assert ours.command(*line) == theirs.command(*line), line[:2] + line[4:]
 
 

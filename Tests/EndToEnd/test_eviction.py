@@ -45,10 +45,9 @@ def test_writes_go_on_at_the_limit(start, cores, policy):
         for first in range(0, 60_000, 6_000):
             assert not _write(connection, range(first, first + 6_000))
             assert int(server.info("memory")["used_memory"]) <= limit
-        time.sleep(0.3)  # what the last writes still owe is evicted
+        # Eviction may go on between the two reads.
+        wait_for(lambda: int(server.info("stats")["evicted_keys"]) + connection.ask("DBSIZE") == 60_000, "evicted_keys is wrong")
         info = server.info("everything")
-        kept = connection.ask("DBSIZE")
-        assert int(info["evicted_keys"]) == 60_000 - kept
         assert int(info["used_memory"]) > limit * 0.9 - 16 * MIB * 0.1
         assert info["maxmemory_policy"] == policy
         connection.command("CONFIG", "RESETSTAT")
@@ -290,6 +289,7 @@ def test_one_hot_shard(start):
             assert most > 8_500, f"{most} keys of a kilobyte in 16 MiB: a core's half would be 7,900"
 
 
+@pytest.mark.long
 def test_one_client_fills_every_core(start):
     """New keys, one at a time: no core gives up more than its part, whichever has the connection."""
     server = start(cores=2)
@@ -377,6 +377,7 @@ def test_a_lower_limit_takes_no_more_than_it_must(start, cores):
             assert int(server.info("memory")["used_memory"]) > limit * 0.75
 
 
+@pytest.mark.long
 def test_a_shard_that_is_full_evicts_though_the_node_is_not(start, cores):
     server = start({"shard-reserve": "64mb"}, cores=cores)
     with server.connect(timeout=30) as connection:

@@ -6,6 +6,7 @@ import time
 
 import pytest
 
+from support import settings
 from support.hostile import Bystander, Flood
 from support.resp import Connection, encode
 
@@ -70,7 +71,7 @@ def test_resets_with_replies_under_way(server):
         connection.command("SET", "k", "v" * 1_000_000)
     before = _descriptors(server)
     with Bystander(server):
-        for _ in range(200):
+        for _ in range(settings.by_tier(40, 200)):
             Flood(server.address, encode("GET", "k") * 20, receive_buffer=4096).run(0.02).abort()
         _settles(lambda: _descriptors(server), before + 1)
     _settles(lambda: _clients(server), 1)

@@ -102,6 +102,7 @@ def test_a_million_requests_unread(server):
         assert bystander.percentile(0.99) < SLOW_SECONDS
 
 
+@pytest.mark.long
 def test_replies_do_not_pile_up(server):
     """A small request may have a large reply: 100,000 GETs of 10 KB, unread, would be 1 GB."""
     if server.is_redis:

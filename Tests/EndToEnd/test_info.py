@@ -227,8 +227,9 @@ def test_who_does_not_speak_the_protocol_gets_an_error_that_counts(start, binary
 
 @pytest.mark.parametrize("binary", [None, settings.REDIS], ids=["coronet", "redis"])
 def test_who_is_not_let_in_is_no_connection(start, binary):
-    server = start({"maxclients": 1}, binary=binary)
+    server = start(binary=binary)
     with server.connect() as connection:
+        assert connection.ask("CONFIG", "SET", "maxclients", 1) == b"OK"
         before = connection.ask("INFO", "stats").decode()
         with server.connect() as late:
             assert late.read_to_close().startswith(b"-ERR max number of clients")

@@ -51,7 +51,7 @@ def test_a_reload_beside_calls_over_several_shards(is_whole):
     try:
         call(server, "MSET", *pairs)
         call(server, "SAVE")
-        for _ in range(40):
+        for _ in range(settings.by_tier(10, 40)):
             for writer in writers:
                 writer.send(encode("MSET", *pairs) * 20)
             assert call(server, "DEBUG", "RELOAD", "NOSAVE") == b"OK"

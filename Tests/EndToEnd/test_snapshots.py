@@ -167,9 +167,10 @@ def test_a_second_bgsave_is_refused(cores):
 @DIRECT
 def test_the_file_shows_one_instant(cores, direct):
     """Writers keep two keys, usually of different cores, equal by MSET; the file never shows them different."""
+    pairs = settings.by_tier(1000, 5000)
     with Server(cores=cores, directives={"rdb-key-save-delay": 30, "rdb-direct-min-size": direct}) as node:
         with node.connect() as client:
-            for number in range(5000):
+            for number in range(pairs):
                 client.ask("MSET", f"a:{number}", "0", f"b:{number}", "0")
         stop = threading.Event()
 
@@ -177,7 +178,7 @@ def test_the_file_shows_one_instant(cores, direct):
             dice = random.Random(seed)
             with node.connect() as client:
                 while not stop.is_set():
-                    number, value = dice.randrange(5000), dice.randrange(10**9)
+                    number, value = dice.randrange(pairs), dice.randrange(10**9)
                     client.ask("MSET", f"a:{number}", value, f"b:{number}", value)
 
         writers = [threading.Thread(target=write, args=(seed,)) for seed in range(3)]
@@ -199,7 +200,7 @@ def test_the_file_shows_one_instant(cores, direct):
             path = node.directory / f"copy{round}"
             check_rdb(path / "dump.rdb")
             with Server(binary=settings.REDIS, directives={"dir": path}) as redis:
-                assert call(redis, "DBSIZE") == 10000
+                assert call(redis, "DBSIZE") == 2 * pairs
                 with redis.connect() as client:
                     for number in range(5000):
                         left, right = client.ask("MGET", f"a:{number}", f"b:{number}")
@@ -259,6 +260,7 @@ def test_a_start_removes_what_killed_processes_have_left(folder):
         node.wait_for_log(f"removed {orphan}, 9 bytes")
 
 
+@pytest.mark.long
 def test_what_a_process_has_left_that_was_killed_just_now_goes_later(folder):
     remains = folder / "temp-999999999.rdb"
     remains.write_bytes(b"REDIS0010")

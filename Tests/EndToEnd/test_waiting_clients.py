@@ -119,7 +119,7 @@ def test_clients_that_are_killed_while_they_wait(start):
     server = start(cores=2)
     pipeline = encode("GET", "k") * 60_000
     with server.connect() as control:
-        for _ in range(15):
+        for _ in range(settings.by_tier(1, 15)):
             control.ask("CLIENT", "PAUSE", "5000")
             waiting = [server.connect() for _ in range(10)]
             for client in waiting:

@@ -67,6 +67,16 @@ class Directories:
 
 directories = Directories()
 
+# Every server process that was started. A test that fails or times out does not reach its own `stop`.
+_started = []
+
+
+@atexit.register
+def _kill_leftovers():
+    if os.getpid() == directories.owner:
+        for process in _started:
+            process.kill()  # does nothing to one that has ended
+
 
 class Server:
     """One running server. Use as a context manager, or `start` and `stop`."""
@@ -120,6 +130,7 @@ class Server:
                 self.arguments(), stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT,
                 cwd=self.directory, env={**os.environ, **(self.environment or {})},
                 preexec_fn=self._lower_file_limit if self.file_limit else None)
+        _started.append(self.process)
         if wait:
             self._wait_until_it_answers()
         return self

@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from .resp import ErrorReply
+from .resp import ErrorReply, parse
 from .waiting import wait_for
 
 CORES = pytest.mark.parametrize("cores", [1, 2])
@@ -49,19 +49,20 @@ def fill(server, keys=2000, seed=1):
     known = {}
     with server.connect() as client:
         for database in (0, 3):
-            client.ask("SELECT", database)
+            commands = [("SELECT", database)]
             for number in range(keys // 2):
                 key = b"%d" % number if dice.random() < 0.2 else b"key:%d" % number
                 value = dice.choice([
                     b"%d" % dice.randrange(-2**40, 2**40), b"", b"x" * dice.randrange(300),
                     dice.randbytes(dice.randrange(200)), b"%d" % dice.randrange(-300, 300),
                     bytes(dice.choices(b"ab", k=dice.randrange(100)))])
-                client.ask("SET", key, value)
+                commands.append(("SET", key, value))
                 expiry = -1
                 if dice.random() < 0.3:
                     expiry = int(time.time() * 1000) + dice.randrange(10**6, 10**9)
-                    client.ask("PEXPIREAT", key, expiry)
+                    commands.append(("PEXPIREAT", key, expiry))
                 known[database, key] = (value, expiry)
+            client.pipeline(commands)
     return known
 
 
@@ -70,8 +71,10 @@ def contents(server):
     with server.connect() as client:
         for database in (0, 3):
             client.ask("SELECT", database)
-            for key in client.ask("KEYS", "*"):
-                known[database, key] = (client.ask("GET", key), client.ask("PEXPIRETIME", key))
+            keys = client.ask("KEYS", "*")
+            values, expiries = (client.pipeline([(verb, key) for key in keys]) for verb in ("GET", "PEXPIRETIME"))
+            for key, value, expiry in zip(keys, values, expiries):
+                known[database, key] = (parse(value), parse(expiry))
     return known
 
 
