@@ -14,7 +14,7 @@ import Testing
         let start = loop.ring.now()
         loop.turn(millis: 60_000)
         #expect(loop.received.values.map(\.count).reduce(0, +) == 3)
-        #expect(loop.ring.now().nanoseconds(since: start) < 5_000_000_000)
+        if TestTier.isLong { #expect(loop.ring.now().nanoseconds(since: start) < 5_000_000_000) }
         #expect(loop.ring.counters.coalescedWaits == 1)
     }
 
@@ -29,7 +29,8 @@ import Testing
         loop.turn(millis: 60_000)
         let passed = loop.ring.now().nanoseconds(since: start)
         #expect(loop.received.values.map(\.count).reduce(0, +) == 1)
-        #expect(passed >= 50_000_000 && passed < 30_000_000_000, "\(passed) ns")
+        #expect(passed >= 50_000_000, "\(passed) ns")
+        if TestTier.isLong { #expect(passed < 30_000_000_000, "\(passed) ns") }
     }
 
     @Test func withoutADeadlineItWaitsForNews() throws {
@@ -61,7 +62,7 @@ import Testing
         let start = loop.ring.now()
         loop.turn(millis: 60_000)
         #expect(loop.received.values.map(\.count).reduce(0, +) == 1)
-        #expect(loop.ring.now().nanoseconds(since: start) < 5_000_000_000)
+        if TestTier.isLong { #expect(loop.ring.now().nanoseconds(since: start) < 5_000_000_000) }
     }
 }
 

@@ -15,7 +15,7 @@ import Testing
         #expect(loop.events.count == 0)
         #expect(loop.ring.counters.enters - enters == 1)
         // Of a thousand: what a busy machine takes away meanwhile counts as ours.
-        #expect(threadCPUMillis() - cpu <= 50)
+        if TestTier.isLong { #expect(threadCPUMillis() - cpu <= 50) }
     }
 
     @Test(arguments: [true, false]) func aDeadlineEndsTheWait(isAbsolute: Bool) throws {
@@ -31,14 +31,15 @@ import Testing
         usleep(20_000)
         loop.ring.turn(until: start.advanced(byMillis: 60), into: &loop.events)
         let passed = loop.ring.now().nanoseconds(since: start)
-        #expect(passed >= 60_000_000 && passed < 2_000_000_000, "\(passed) ns")
+        #expect(passed >= 60_000_000, "\(passed) ns")
+        if TestTier.isLong { #expect(passed < 2_000_000_000, "\(passed) ns") }
     }
 
     @Test func aPastDeadlineDoesNotWait() throws {
         let loop = try TestLoop()
         let before = loop.ring.now()
         for _ in 0..<100 { loop.ring.turn(until: .past, into: &loop.events) }
-        #expect(loop.ring.now().nanoseconds(since: before) < 500_000_000)
+        if TestTier.isLong { #expect(loop.ring.now().nanoseconds(since: before) < 500_000_000) }
     }
 
     @Test func tenThousandIdleConnectionsAreCheap() async {

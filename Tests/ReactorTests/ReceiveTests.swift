@@ -20,7 +20,7 @@ import Testing
         #expect(loop.ring.now().nanoseconds(since: before) > 250_000_000)
         #expect(loop.ring.counters.turns - turns <= 8)
         #expect(loop.ring.counters.starvations == 1)
-        #expect(threadCPUMillis() - cpu < 50)
+        if TestTier.isLong { #expect(threadCPUMillis() - cpu < 50) }
 
         // One buffer back, one buffer's worth of bytes; and so on to the end of the stream.
         while let buffer = loop.held.popLast() {

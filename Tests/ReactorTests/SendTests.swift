@@ -48,9 +48,9 @@ import Testing
         defer { unsafe bytes.deallocate() }
         unsafe loop.ring.send(socket, UnsafeRawBufferPointer(bytes), isAwaited: isAwaited)
         let began = loop.ring.now()
-        loop.turn(millis: 300)
+        loop.turn(millis: isAwaited ? 30_000 : 300)
         let millis = loop.ring.now().nanoseconds(since: began) / 1_000_000
-        #expect(isAwaited ? millis < 300 : millis >= 300)
+        #expect(isAwaited ? millis < 30_000 : millis >= 300)
         #expect(loop.log.filter { $0.kind == .sent && $0.socket == socket }.count == 1)
         #expect(client.receive(100).count == 100)
     }

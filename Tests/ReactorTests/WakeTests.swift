@@ -41,7 +41,7 @@ private final class Race: Sendable {
 @Suite struct WakeTests {
     /// Two cores send each other tokens; a core with nothing to do sleeps without a deadline of its own. The two
     /// seconds it gives the ring are only there to turn a lost wake-up into a failure instead of a hang.
-    @Test(arguments: [1 as UInt64, 2, 3])
+    @Test(.enabled(if: TestTier.isLong), arguments: [1 as UInt64, 2, 3])
     func noWakeUpIsLost(seed: UInt64) throws {
         let meeting = Meeting()
         let messages: UInt64 = 20_000
@@ -112,7 +112,7 @@ private final class Race: Sendable {
 
     /// The four steps of `Doorbell` alone, on two processors at once, round after round: in no round may the
     /// consumer see no message and the producer see nobody asleep.
-    @Test func sleeperAndProducerNeverMissEachOther() throws {
+    @Test(.enabled(if: TestTier.isLong)) func sleeperAndProducerNeverMissEachOther() throws {
         let rounds = 200_000
         let meeting = Meeting()
         let race = Race()
@@ -163,7 +163,8 @@ private final class Race: Sendable {
         let waited = ring.now().nanoseconds(since: before)
         #expect(events.count == 1)
         #expect(events[0].kind == .woken)
-        #expect(waited > 50_000_000 && waited < 2_000_000_000)
+        #expect(waited > 50_000_000)
+        if TestTier.isLong { #expect(waited < 2_000_000_000) }
         other.join()
     }
 

@@ -257,7 +257,7 @@ struct ShardModelTests {
     func behavesLikeADictionary(keySpace: Int) {
         let seed = freshSeed("shard model with \(keySpace) keys")
         var model = ShardModel(seed: seed, keySpace: keySpace)
-        for round in 1...60_000 {
+        for round in 1...(TestTier.isLong ? 60_000 : 20_000) {
             model.step()
             if round % 10_000 == 0 { model.check() }
         }

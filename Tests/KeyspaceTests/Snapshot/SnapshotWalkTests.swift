@@ -84,7 +84,7 @@ private final class Collector: SnapshotSink {
     }
 
     /// Random writes of every kind while the walk goes on: what comes out is the state at the start.
-    @Test(arguments: 0..<40) func showsTheStateAtTheStart(run: Int) {
+    @Test(arguments: 0..<(TestTier.isLong ? 40 : 5)) func showsTheStateAtTheStart(run: Int) {
         var dice = Dice(seed: UInt64(run + 1))
         // Few databases, so that flushes run out of spare heaps in some runs.
         var shard = makeShard(databases: 3, seed: (UInt64(run), 7))

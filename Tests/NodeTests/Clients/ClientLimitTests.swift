@@ -30,7 +30,7 @@ import Testing
     }
 
     /// Nobody has set a limit: then the client's own requests wait until it reads, and none is lost.
-    @Test(arguments: [1, 2], [1 as UInt64, 2, 3]) func whoDoesNotReadIsMadeToWait(cores: Int, seed: UInt64)
+    @Test(arguments: [1, 2], TestTier.seeds(3)) func whoDoesNotReadIsMadeToWait(cores: Int, seed: UInt64)
         throws
     {
         let harness = try NodeHarness(seed: seed, cores: cores, bufferSize: 4096)

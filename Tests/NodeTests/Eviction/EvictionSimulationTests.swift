@@ -56,7 +56,7 @@ struct EvictionSimulationTests {
         return (refused, most)
     }
 
-    @Test(arguments: [1, 2, 3] as [UInt64]) func aHotShardTakesWhatOthersLeave(_ seed: UInt64) throws {
+    @Test(arguments: TestTier.seeds(3)) func aHotShardTakesWhatOthersLeave(_ seed: UInt64) throws {
         let harness = try harness(.allKeysLRU, seed: seed)
         let peer = harness.connect(core: 0)
         let tags = (0..<2).map { tag(of: $0, harness) }

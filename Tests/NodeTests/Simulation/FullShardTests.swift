@@ -22,7 +22,7 @@ import Testing
         return harness
     }
 
-    @Test(arguments: 1...10 as ClosedRange<UInt64>, [false, true])
+    @Test(arguments: TestTier.seeds(10), [false, true])
     func msetStoresAllOrNothing(seed: UInt64, hasLog: Bool) throws {
         let harness = try node(seed, log: hasLog)
         let (peer, reader) = (harness.connect(core: 0), harness.connect(core: 1))
@@ -48,7 +48,7 @@ import Testing
     }
 
     /// Also where the commands of a transaction come right behind it.
-    @Test(arguments: 1...10 as ClosedRange<UInt64>, [false, true])
+    @Test(arguments: TestTier.seeds(10), [false, true])
     func whatIsTakenBackIsInNoLog(seed: UInt64, inTransaction: Bool) throws {
         let disk = SimulatedDisk()
         let harness = try node(seed, disk: disk, log: true)

@@ -57,7 +57,7 @@ import Testing
         }
     }
 
-    @Test(arguments: 1...30 as ClosedRange<UInt64>, [false, true])
+    @Test(arguments: TestTier.seeds(30), [false, true])
     func nothingAcknowledgedIsLostInAPowerCut(seed: UInt64, commitsByWrite: Bool) throws {
         let disk = SimulatedDisk()
         var bounds = Bounds()
@@ -81,7 +81,7 @@ import Testing
     }
 
     /// Some calls take several steps on each core, which may all have something to wait for.
-    @Test(arguments: 1...100 as ClosedRange<UInt64>)
+    @Test(arguments: TestTier.seeds(100))
     func whatSeveralCoresHaveAcknowledgedTogetherSurvivesAPowerCut(seed: UInt64) throws {
         let disk = SimulatedDisk()
         disk.faults.syncMillis = 10
@@ -145,7 +145,7 @@ import Testing
     }
 
     /// A value that moves between cores is written by one and removed by the other. Also when the same files are replayed once more.
-    @Test(arguments: 1...100 as ClosedRange<UInt64>, [false, true])
+    @Test(arguments: TestTier.seeds(100), [false, true])
     func aKeyThatIsRenamedSurvivesAPowerCutUnderOneOfItsNames(seed: UInt64, usesNamesAnew: Bool) throws {
         let disk = SimulatedDisk()
         var random = SimulatedRandom(seed: seed)
@@ -179,7 +179,7 @@ import Testing
         }
     }
 
-    @Test(arguments: 1...100 as ClosedRange<UInt64>, [["FLUSHDB"], ["SWAPDB", "4", "5"]])
+    @Test(arguments: TestTier.seeds(100), [["FLUSHDB"], ["SWAPDB", "4", "5"]])
     func aPowerCutRightAfterACallOnWholeDatabasesKeepsNobodyFromStarting(seed: UInt64, call: [String]) throws
     {
         let disk = SimulatedDisk()
@@ -201,7 +201,7 @@ import Testing
     }
 
     /// Whatever order a rewrite and a flush come in, what was written last is there afterwards.
-    @Test(arguments: 1...300 as ClosedRange<UInt64>)
+    @Test(arguments: TestTier.seeds(300))
     func aFlushDuringARewriteTakesNothingThatCameAfterIt(seed: UInt64) throws {
         let disk = SimulatedDisk()
         var random = SimulatedRandom(seed: seed)
@@ -248,7 +248,7 @@ import Testing
         #expect(harness.node.exitCode.load(ordering: .relaxed) == 1)
     }
 
-    @Test(arguments: 1...100 as ClosedRange<UInt64>, [false, true])
+    @Test(arguments: TestTier.seeds(100), [false, true])
     func aLogThatIsSwitchedOffHoldsNoHalfOfAWrite(seed: UInt64, isInTransaction: Bool) throws {
         let disk = SimulatedDisk()
         var random = SimulatedRandom(seed: seed)

@@ -39,7 +39,7 @@ import Testing
 
     /// Writers give all keys one number, ever greater ones; readers fetch them in pipelines. Every reply is whole, and none
     /// is older than one before it.
-    @Test(arguments: [1 as UInt64, 2, 3, 4, 5, 6, 7, 8, 9, 10], [2, 3])
+    @Test(arguments: TestTier.seeds(10), [2, 3])
     func readsAreWholeAndNeverGoBack(seed: UInt64, cores: Int) throws {
         let harness = try NodeHarness(seed: seed, cores: cores)
         let writers = (0..<2).map { harness.connect(core: $0 % cores) }
