@@ -149,6 +149,7 @@ def test_watched_counters_lose_nothing(start, cores):
     assert redis.Redis(port=server.port).mget(KEYS[:2]) == [b"400", b"400"]
 
 
+@pytest.mark.long
 def test_who_watches_and_goes_disturbs_nobody(start, cores):
     """However many have watched keys that were not there, and have not said EXEC."""
     server = start(cores=cores)

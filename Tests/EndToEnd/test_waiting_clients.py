@@ -6,6 +6,7 @@ import struct
 import threading
 import time
 
+import pytest
 import redis
 
 from support import settings
@@ -68,6 +69,7 @@ def test_timeout_is_for_clients_that_are_silent(start):
         assert writer.ask("SET", "k", "v") == b"OK"
 
 
+@pytest.mark.long
 def test_others_are_served_while_large_replies_are_made_in_vain(start):
     """On two cores, for clients that ask for more than can be copied, give up and come back."""
     server = start(cores=2)
