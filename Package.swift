@@ -74,11 +74,13 @@ let package = Package(
             name: "Journal",
             dependencies: ["Wire", .product(name: "BasicContainers", package: "swift-collections")],
             swiftSettings: house),
+        .target(name: "Replication", dependencies: ["Wire"], swiftSettings: house),
         .target(name: "Cluster", dependencies: ["Wire"], swiftSettings: house),
         .target(
             name: "Node",
             dependencies: [
                 "Cluster",
+                "Replication",
                 "Journal",
                 "Configuration", "PersistenceFiles", "Service", "Statistics",
                 "Durability", "Commands", "Keyspace", "Wire", "Reactor", "CShims",
@@ -127,6 +129,7 @@ let package = Package(
         // Tests mirror Sources/ by name.
         .target(name: "TestSupport", dependencies: ["Keyspace"], path: "Tests/Support", swiftSettings: house),
         .testTarget(name: "MemoryTests", dependencies: ["Memory", "TestSupport"], swiftSettings: house),
+        .testTarget(name: "ReplicationTests", dependencies: ["Replication"], swiftSettings: house),
         .testTarget(name: "WireTests", dependencies: ["Wire"], swiftSettings: house),
         .testTarget(name: "ReactorTests", dependencies: ["Reactor", "CShims"], swiftSettings: house),
         .testTarget(name: "KeyspaceTests", dependencies: ["Keyspace", "TestSupport"], swiftSettings: house),

@@ -105,7 +105,8 @@ public enum Executor {
             .info,
             .lastsave, .latency, .lolwut, .monitor, .ping, .quit, .readonly, .readwrite, .reset, .save,
             .select, .shutdown,
-            .slowlog, .time, .discard, .exec, .multi, .unwatch, .watch:
+            .slowlog, .time, .discard, .exec, .multi, .unwatch, .watch, .replicaof, .slaveof, .psync, .sync,
+            .replconf, .role, .wait, .failover:
             preconditionFailure(
                 "A command whose route is .connection runs on its connection, not on a shard.")
         }

@@ -53,7 +53,7 @@ extension Directive {
 /// Why a Redis directive has no effect here: said once, so that the notes at the start can be grouped.
 enum Reason {
     static let disk = "it makes no difference to the files that are written here"
-    static let replication = "replication is not built yet"
+    static let replication = "a full sync starts at once, without a file, on the replica's one TCP connection"
     static let cluster = "this cluster feature is not implemented"
     static let types = "strings are the only value type so far"
     static let scripts = "scripts are not built yet"

@@ -169,6 +169,7 @@ public struct Settings: Sendable, Equatable {
 
     /// The append-only file.
     public var log: Log
+    package var replication: ReplicationSettings
 
     // Process.
     /// Working folder.

@@ -1,5 +1,7 @@
 /// Rates over the last two seconds: `instantaneous_ops_per_sec` and its like. Lives on one core.
 package struct RateSampler {
+    package init() {}
+
     private static let samplesMax = 3
 
     private var samples: [(millis: Int64, commands: UInt64, input: UInt64, output: UInt64)] = []

@@ -24,6 +24,8 @@ public enum CommandID: UInt16, CaseIterable, BitwiseCopyable, Sendable {
     case bgrewriteaof, waitaof
     // Cluster
     case cluster, function
+    // Replication
+    case replicaof, slaveof, psync, sync, replconf, role, wait, failover
 
     /// Gives a key another name.
     public var isRename: Bool { self == .rename || self == .renamenx }

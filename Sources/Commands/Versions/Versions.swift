@@ -9,7 +9,9 @@ enum Versions {
         throws(CommandError)
     {
         guard let id = try shard.readString(call) else { return reply.nullArray() }
-        guard let (versioned, version) = shard.version(of: id) else { throw .outOfMemory }
+        guard let (versioned, version) = shard.isReplica ? (id, 0) : shard.version(of: id) else {
+            throw .outOfMemory
+        }
         reply.array(2)
         reply.bulk(shard.value(of: versioned))
         reply.integer(Int64(version))

@@ -28,6 +28,8 @@ public struct RDBLoader: ~Copyable {
     private var waiting: [Waiting] = []
     private var key = ByteBuffer()
     private var value = ByteBuffer()
+    /// The most keys that a table is sized for in advance.
+    package var presizedKeysMax = Int.max
     /// Keys stored.
     public private(set) var keysLoaded = 0
     /// Keys passed over because their time is over.
@@ -105,7 +107,8 @@ public struct RDBLoader: ~Copyable {
             case .resize(let keys, _):
                 // Not more than the file can hold, whatever it says.
                 let most = reader.fileSize / Self.entryBytesMin
-                shard.prepare(for: min(Int(clamping: keys), most) / coreCount, in: database)
+                shard.prepare(
+                    for: min(min(Int(clamping: keys), most) / coreCount, presizedKeysMax), in: database)
             case .fact(let name, let value): note(name, value)
             case .end(let checksum):
                 let summed = reader.itemEndOffset - (checksum == nil ? 0 : 8)

@@ -40,6 +40,8 @@ import Memory
     var ownFlag: UInt8 = 0
     /// What has expired stays where it lies, though nobody finds it: while clients are paused nothing changes.
     public var keepsExpired = false
+    /// The data is a copy: CAS versions are not replicated, so none is given out.
+    package var isReplica = false
     /// Keys removed by the shard itself that somebody still has to hear of.
     var removals = RemovalNotes()
     var absences = Absences()

@@ -1,9 +1,13 @@
 import Commands
 import Wire
 
-/// The class of a client, as CLIENT LIST TYPE and CLIENT KILL TYPE name it. So far all are normal; monitors too.
+/// The class of a client, as CLIENT LIST TYPE and CLIENT KILL TYPE name it. Monitors are normal.
 enum ClientKind: Sendable {
     case normal, master, replica, pubsub
+
+    init(of flags: Connection.Flags) {
+        self = flags.contains(.primaryLink) ? .master : flags.contains(.replicaLink) ? .replica : .normal
+    }
 
     init?(_ word: RawSpan) {
         if word.spells("normal") {
@@ -100,7 +104,7 @@ extension CoreState {
     /// Whether the filter means this connection.
     func matches(_ slot: Int, _ filter: ClientFilter) -> Bool {
         if let id = filter.id, id != connections[slot].id { return false }
-        if let kind = filter.kind, kind != .normal { return false }
+        if let kind = filter.kind, kind != ClientKind(of: connections[slot].flags) { return false }
         if let age = filter.ageSecondsMin, connections[slot].ageSeconds(at: now) < age {
             return false
         }

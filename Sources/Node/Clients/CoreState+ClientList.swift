@@ -43,7 +43,7 @@ extension CoreState {
                 connections[slot].reply.error("ERR Unknown client type '", quoting: arguments[3], "'")
                 return .goOn
             }
-            return list(slot, ids: kind == .normal ? nil : [])
+            return list(slot, ids: nil, kind: kind)
         }
         guard arguments.count > 3, arguments[2].spells("id") else {
             connections[slot].reply.syntaxError()
@@ -62,10 +62,10 @@ extension CoreState {
     }
 
     /// Lists the clients with these ids in their order, or all by age if there are none.
-    private mutating func list(_ slot: Int, ids: [UInt64]?) -> Progress {
+    private mutating func list(_ slot: Int, ids: [UInt64]?, kind: ClientKind? = nil) -> Progress {
         let wanted = ids.map(Set.init)
         return askAllCores(slot: slot) { state in
-            ClientAnswer(lines: state.lines(of: wanted))
+            ClientAnswer(lines: state.lines(of: wanted, kind: kind))
         } then: { answers in
             Self.question(behind: answers)
         } finish: { answers, reply in
@@ -112,12 +112,13 @@ extension CoreState {
     }
 
     /// The lines of this core's clients, or of those with these ids.
-    private func lines(of ids: Set<UInt64>?) -> [ClientLine] {
+    private func lines(of ids: Set<UInt64>?, kind: ClientKind?) -> [ClientLine] {
         var lines: [ClientLine] = []
         if let ids, ids.isEmpty { return lines }
         for slot in 0..<connections.count where isShownToOthers(slot) {
             let id = connections[slot].id
             guard ids?.contains(id) ?? true else { continue }
+            if let kind, kind != ClientKind(of: connections[slot].flags) { continue }
             lines.append(line(of: slot))
         }
         return lines
@@ -195,7 +196,8 @@ extension CoreState {
     /// Redis's letters, but for `d`: only the cores that own what it watches know that (`changed`).
     private func flagLetters(_ slot: Int) -> String {
         let letters: [(Connection.Flags, Character)] = [
-            (.monitor, "O"), (.inTransaction, "x"), (.executing, "x"), (.blocked, "b"),
+            (.monitor, "O"), (.replicaLink, "S"), (.primaryLink, "M"), (.inTransaction, "x"),
+            (.executing, "x"), (.blocked, "b"),
             (.closingAfterReply, "c"),
             (.unixSocket, "U"), (.readOnly, "r"),
             (.noEvict, "e"), (.noTouch, "T"),

@@ -13,7 +13,9 @@ extension CoreState {
         var candidates: [(bytes: Int, socket: SocketID)] = []
         for slot in 0..<connections.count {
             let flags = connections[slot].flags
-            guard flags.contains(.open), !flags.contains(.closing) else { continue }
+            guard flags.contains(.open), flags.isDisjoint(with: [.closing, .replicationLink]) else {
+                continue
+            }
             bytes += connections[slot].bytes
             if !flags.contains(.noEvict) {
                 candidates.append((connections[slot].bytes, connections[slot].socket))

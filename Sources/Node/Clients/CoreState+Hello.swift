@@ -101,7 +101,7 @@ extension CoreState {
         connections[slot].reply.bulk("mode" as StaticString)
         connections[slot].reply.bulk(hasCluster ? "cluster" as StaticString : "standalone")
         connections[slot].reply.bulk("role" as StaticString)
-        connections[slot].reply.bulk("master" as StaticString)
+        connections[slot].reply.bulk(replication.isReplica ? "replica" : "master" as StaticString)
         connections[slot].reply.bulk("modules" as StaticString)
         connections[slot].reply.emptyArray()
     }

@@ -11,7 +11,11 @@ struct PauseState {
     private(set) var until = UnixMillis(rawValue: 0)
     private(set) var extent = Extent.writes
     /// Somebody has asked for it.
-    private(set) var isTimed = false
+    private(set) var isRequested = false
+    /// A replica is catching up to take over. CLIENT UNPAUSE does not end this.
+    var isForFailover = false
+    /// Nothing may change the data, not even expiry or eviction.
+    var isTimed: Bool { isRequested || isForFailover }
     /// The disk does not keep up with a snapshot or the log: writes wait for it.
     var isCongested = false
     /// The node stops: behind its last snapshot there are no writes, whatever clients say.
@@ -21,26 +25,26 @@ struct PauseState {
 
     /// Begins a pause, or makes one that is under way longer or wider.
     mutating func begin(_ extent: Extent, until end: UnixMillis) {
-        if isTimed {
+        if isRequested {
             until = max(until, end)
             if extent == .everything { self.extent = .everything }
         } else {
             until = end
             self.extent = extent
-            isTimed = true
+            isRequested = true
         }
     }
 
-    mutating func end() { isTimed = false }
+    mutating func end() { isRequested = false }
 
     /// Whether a command has to wait.
     func holds(_ flags: CommandFlags) -> Bool {
-        flags.contains(.write) ? isActive : isTimed && extent == .everything
+        flags.contains(.write) ? isActive : isRequested && extent == .everything
     }
 
     /// Milliseconds until it ends, or until it is looked at again.
     func remaining(at now: UnixMillis) -> UInt64 {
-        isCongested || isForGood ? 1 : UInt64(max(0, until.rawValue - now.rawValue))
+        isCongested || isForGood || isForFailover ? 1 : UInt64(max(0, until.rawValue - now.rawValue))
     }
 }
 
@@ -48,7 +52,8 @@ extension CoreState {
     /// Makes the connection wait if the pause covers the command. CLIENT itself never waits: it ends the pause.
     /// - Parameter flags: what it may do; nil if it can only be refused.
     mutating func mustPause(_ slot: Int, _ command: CommandID, _ flags: CommandFlags?) -> Bool {
-        guard let flags, pause.holds(flags), command != .client, !connections[slot].flags.contains(.executing)
+        guard let flags, pause.holds(flags), command != .client,
+            connections[slot].flags.isDisjoint(with: [.executing, .replicationLink])
         else { return false }
         connections[slot].flags.insert(.paused)
         connections[slot].lastCommand = StatIndex(command)
@@ -57,7 +62,7 @@ extension CoreState {
     }
 
     mutating func endPauseIfDue() {
-        if pause.isTimed, now >= pause.until { endPause() }
+        if pause.isRequested, now >= pause.until { endPause() }
     }
 
     /// Writes wait, or need not wait any longer, for the disk.
@@ -71,7 +76,17 @@ extension CoreState {
     /// Everybody who waited goes on.
     mutating func endPause() {
         pause.end()
-        shard.keepsExpired = false
+        pauseChanged()
+    }
+
+    /// Writes wait, or need not wait any longer, for a failover.
+    mutating func setFailoverPause(_ isOn: Bool) {
+        pause.isForFailover = isOn
+        pauseChanged()
+    }
+
+    private mutating func pauseChanged() {
+        shard.keepsExpired = pause.isTimed || replication.isReplica
         // Nothing has been evicted meanwhile: that is no reason to refuse a write.
         eviction.forgetParts()
         letPausedGo()

@@ -1,4 +1,5 @@
 import Commands
+import Replication
 import Statistics
 import Keyspace
 import Reactor
@@ -11,7 +12,7 @@ import Wire
 struct Connection: ~Copyable {
     /// States that are on or off.
     struct Flags: OptionSet {
-        let rawValue: UInt32
+        let rawValue: UInt64
         /// The slot is in use.
         static let open = Flags(rawValue: 1 << 0)
         /// Has given the password, or needs none.
@@ -54,7 +55,7 @@ struct Connection: ~Copyable {
         static let hindering: Flags = [
             .blocked, .throttled, .resuming, .closingAfterReply, .closing, .gathering, .ordering,
             .inTransaction,
-            .executing,
+            .executing, .awaitsReplicas,
         ]
         /// Further requests wait in `carry`, for whatever reason.
         static let waiting: Flags = [.blocked, .throttled, .resuming]
@@ -88,6 +89,13 @@ struct Connection: ~Copyable {
         static let lostWhileExecuting = Flags(rawValue: 1 << 30)
         /// What it asked last goes to several shards, another way than ordinary requests, which could overtake it.
         static let spread: Flags = [.gathering, .ordering]
+        /// Applies the primary's stream. Its socket is a `Link`'s, and no limit or refusal holds for it.
+        static let primaryLink = Flags(rawValue: 1 << 40)
+        /// A replica: a `ReplicaFeed` sends on it.
+        static let replicaLink = Flags(rawValue: 1 << 41)
+        static let replicationLink: Flags = [.primaryLink, .replicaLink]
+        /// Its replies wait for `sync-replicas` (`HeldWrites`).
+        static let awaitsReplicas = Flags(rawValue: 1 << 42)
     }
 
     var socket: SocketID
@@ -199,6 +207,7 @@ struct ConnectionIdentity {
     var libraryVersion: [UInt8] = []
     /// The peer's address, once a monitor has asked for it.
     var address = ""
+    var replicaOptions = ReplicaOptions()
 }
 
 extension Connection.Flags {

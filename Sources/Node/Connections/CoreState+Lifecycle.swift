@@ -86,6 +86,7 @@ extension CoreState {
 
     /// A connection that waits or trickles may carry so much and no more.
     mutating func limitCarry(_ slot: Int) {
+        if isPrimaryLink(slot) { return }
         // What stands behind a transaction that is being executed waits elsewhere.
         let count = connections[slot].carry.count + (connections[slot].transaction?.later.count ?? 0)
         let flags = connections[slot].flags
@@ -160,6 +161,7 @@ extension CoreState {
 
     /// What CLIENT PAUSE holds back is forgotten: the same client may have said something newer elsewhere.
     private mutating func giveUp(slot: Int) {
+        if cutReplicaWaitShort(on: connections[slot].socket) { return }
         if !answerLogWait(of: connections[slot].socket) { closeAfterReply(slot: slot) }
     }
 
@@ -191,11 +193,13 @@ extension CoreState {
     /// Closes at the end of this turn, whatever is still to be said.
     mutating func requestClose(_ socket: SocketID) {
         guard isCurrent(socket), !connections[Int(socket.slot)].flags.contains(.closing) else { return }
+        if isPrimaryLink(Int(socket.slot)) { return dropPrimaryLink() }
         // All of a transaction, or nothing; but nobody hears of it any more.
         if connections[Int(socket.slot)].flags.contains(.executing) {
             connections[Int(socket.slot)].flags.formUnion([.lostWhileExecuting, .replyOff])
             return
         }
+        if connections[Int(socket.slot)].flags.contains(.replicaLink) { closeFeed(on: socket) }
         reportClosed(slot: Int(socket.slot))
         connections[Int(socket.slot)].flags.insert(.closing)
         uncount(slot: Int(socket.slot))
@@ -243,7 +247,9 @@ extension CoreState {
     mutating func closeIdleConnections() {
         for slot in 0..<connections.count where connections[slot].flags.contains(.open) {
             let flags = connections[slot].flags
-            guard flags.isDisjoint(with: [.throttled, .closingAfterReply]) else { continue }
+            // Replicas stay until they have the last write.
+            if flags.contains(.replicaLink) { uncount(slot: slot) }
+            guard flags.isDisjoint(with: [.throttled, .closingAfterReply, .replicationLink]) else { continue }
             guard !flags.contains(anyOf: [.blocked, .executing]) || flags.contains(.paused) else {
                 hearNoMore(slot: slot)
                 continue

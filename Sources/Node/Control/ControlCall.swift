@@ -181,6 +181,26 @@ extension CoreState {
         return progress
     }
 
+    /// The same without a client: every core runs `prepare`, the writes admitted before that finish, and then all run `step`.
+    mutating func stepAfterPendingWrites(
+        _ prepare: @escaping @Sendable (inout CoreState) -> Void,
+        step: @escaping @Sendable (inout CoreState) -> Void,
+        finish: @escaping @Sendable (inout CoreState) -> Void
+    ) {
+        if coreCount == 1 {
+            prepare(&self)
+            beginStepOnAllShards(step, finish: finish)
+            return
+        }
+        var round = ControlRound(
+            asker: .none, ticket: 0, version: .v2, coreCount: coreCount, settlesWrites: true
+        ) { state, _, _ in finish(&state) }
+        round.step = step
+        control.begun += 1
+        control.rounds[control.begun] = round
+        ask(in: control.begun) { prepare(&$0) }
+    }
+
     /// Puts a question to every core.
     private mutating func ask(in round: UInt64, _ body: @escaping ControlRound.Body) {
         for index in 0..<coreCount {

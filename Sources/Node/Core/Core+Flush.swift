@@ -6,6 +6,7 @@ extension Core where Ring: ~Copyable {
     /// comes meanwhile gathers in the reply buffer and leaves with the next one. Then closes what has to close.
     mutating func flush() {
         state.publishEffects()
+        if state.replication.isInUse { flushFeeds() }
         if state.log.isOn { writeLog() }
         if state.feedsAOF { state.followAOF() }
         for index in state.flushList.indices { flush(slot: Int(state.flushList[index])) }
@@ -20,7 +21,9 @@ extension Core where Ring: ~Copyable {
         state.connections[slot].flags.remove(.inFlushList)
         if state.feedsAOF { state.settleWrittenEnd(slot: slot) }
         let flags = state.connections[slot].flags
-        guard flags.isDisjoint(with: [.sending, .closing]), flags.contains(.open) else { return }
+        guard flags.isDisjoint(with: [.sending, .closing, .primaryLink, .awaitsReplicas]),
+            flags.contains(.open)
+        else { return }
         guard !state.connections[slot].reply.buffer.isEmpty else {
             state.closeIfDone(slot: slot)
             return

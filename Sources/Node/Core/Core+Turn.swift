@@ -32,6 +32,7 @@ extension Core where Ring: ~Copyable {
         receive()
         executeBatch()
         state.drainMail()
+        if state.replication.isReplica { state.advancePrimarySession() }
         resume()
         let round = state.background.nextRound
         state.runBackground()

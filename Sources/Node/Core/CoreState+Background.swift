@@ -57,6 +57,7 @@ extension CoreState {
         }
         if loading != nil { continueLoading() }
         if pause.isActive { endPauseIfDue() }
+        if replication.isInUse { advanceReplication() }
     }
 
     /// Once a millisecond: what others may have said about snapshots.
@@ -69,6 +70,7 @@ extension CoreState {
     private mutating func lookAfterShard() {
         background.looked = now
         limitSpareMemory()
+        if replication.isReplica { return background.isBehind = shard.maintain(at: now) }
         guard expiresActively, !isExpirySuspended else { return background.isBehind = false }
         let began = Cycles.now()
         let reclaimed =
@@ -157,7 +159,10 @@ extension CoreState {
     /// Whether a client has been silent for longer than `timeout`: not while it waits for us, nor while it reads a long reply at
     /// any reasonable speed.
     private func isIdle(slot: Int) -> Bool {
-        guard connections[slot].flags.isDisjoint(with: [.monitor, .blocked, .paused]),
+        guard
+            connections[slot].flags.isDisjoint(with: [
+                .monitor, .blocked, .paused, .replicationLink, .awaitsReplicas,
+            ]),
             connections[slot].order.isEmpty
         else { return false }
         let awaited = min(connections[slot].inFlight.count, Self.sentPartBytes)
@@ -187,11 +192,14 @@ extension CoreState {
     /// Until when this core may sleep.
     mutating func deadlineOfSleep() -> Instant {
         if background.isBehind || !outbox.isEmpty || slice.hasLeftWork { return .past }
-        if isSnapshotBusy || loading != nil || replay.isBusy || !resumeList.isEmpty { return .past }
+        if isSnapshotBusy || loading?.isStarved == false || replay.isBusy || !resumeList.isEmpty {
+            return .past
+        }
         if coreCount > 1, !office.mayFallAsleep() { return .past }
         if mustEvict { return .past }
         if feedsAOF, hasAOFNews { return .past }
         var deadline = background.nextRound
+        if replication.isInUse { deadline = min(deadline, replicationDeadline()) }
         if cluster.isOn { deadline = min(deadline, clusterDeadline) }
         // Whoever holds keys here wakes this core when he lets them go.
         if expiresActively, !isExpirySuspended, ordering.heldSince.isEmpty, let due = shard.nextExpiryDue {

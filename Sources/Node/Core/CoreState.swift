@@ -26,6 +26,7 @@ struct CoreState: ~Copyable {
     var connectionCount = 0
     /// Connections to other servers.
     var links = Links()
+    var replication = ReplicationState()
     var cluster: ClusterState
 
     /// Set once per turn, right after the wait, and followed where something took milliseconds (`followTime`).
@@ -131,6 +132,7 @@ struct CoreState: ~Copyable {
         flushList.reserveCapacity(1024)
         self.shard.setEvictionRules(tuning.eviction)
         self.shard.sharesNumbers = tuning.sharesNumbers
+        takeConfiguredRole()
         if cluster.isOn { prepareCluster() }
     }
 

@@ -52,6 +52,7 @@ struct CoreTuning: Sendable {
     var allowsDebug = Settings.Admission.no
     var admitsToProtectedConfigs = Settings.Admission.no
     var log = LogTuning()
+    var replication = ReplicationSettings()
     /// False only in debug builds, for the test that shows what the ordering is for.
     var ordersMultiShardCalls = true
 

@@ -20,6 +20,7 @@ final class NodeContext: Sendable {
     let renames: CommandRenames
     let multiWrites = MultiWrites()
     let journal = Journal()
+    let replication = SharedReplication()
     let disk: any Disk
     let logFolder: LogFolder
     let logFigures = LogFigures()
@@ -165,8 +166,6 @@ final class CorePanel: Sendable {
 struct NodeIdentity: Sendable {
     /// 40 hexadecimal digits, new at each start.
     let runID: String
-    /// 40 hexadecimal digits that name the history of the data, for replicas to come.
-    let replicationID: String
     /// 40 hexadecimal digits per core: the names of the endpoints in cluster replies.
     let endpointIDs: [String]
     let startedAt: UnixMillis
@@ -174,7 +173,7 @@ struct NodeIdentity: Sendable {
     /// A new identity for a node of so many cores.
     static func new(coreCount: Int) -> NodeIdentity {
         NodeIdentity(
-            runID: hexadecimal(), replicationID: hexadecimal(),
+            runID: hexadecimal(),
             endpointIDs: (0..<coreCount).map { _ in hexadecimal() },
             startedAt: UnixMillis(rawValue: SystemClock.wallNanos / 1_000_000))
     }

@@ -20,7 +20,7 @@ extension CoreState {
         _ slot: Int, _ command: CommandID, _ profile: CommandProfile, _ arguments: Arguments,
         to standing: Connection.Flags
     ) -> Bool {
-        guard let flags = flags(of: command, profile, arguments) else { return false }
+        guard !isPrimaryLink(slot), let flags = flags(of: command, profile, arguments) else { return false }
         if standing != .authenticated, mustRefuse(flags, to: standing) { return true }
         return !conditions.isEmpty && !connections[slot].flags.contains(.executing)
             && mustRefuse(flags, command)
@@ -38,7 +38,10 @@ extension CoreState {
 
     /// While the data is loaded, and after a failed snapshot: what may not run then.
     private func mustRefuse(_ flags: CommandFlags, _ command: CommandID) -> Bool {
+        // A primary that stalls during a full sync must not keep its replica from being redirected.
+        if conditions.contains(.fullSync), command == .replicaof || command == .slaveof { return false }
         if conditions.contains(.loading), !flags.contains(.loading) { return true }
+        if replicationRefusal(of: flags) != nil { return true }
         if conditions.contains(.cannotLog), flags.contains(.write) { return true }
         return conditions.contains(.cannotPersist) && (flags.contains(.write) || command == .ping)
     }
@@ -122,6 +125,8 @@ extension CoreState {
                 Refusal.monitorsOnly
             } else if conditions.contains(.loading), !commandFlags.contains(.loading) {
                 Refusal.loading
+            } else if let refusal = replicationRefusal(of: commandFlags) {
+                refusal
             } else if commandFlags.contains(.denyOOM), isOverMemory || !conditions.contains(.cannotPersist) {
                 Refusal.outOfMemory
             } else {
@@ -135,6 +140,7 @@ extension CoreState {
 
     /// An empty line, or a request of no words: nothing but what CLIENT REPLY SKIP silences.
     mutating func passEmpty(_ slot: Int) -> Progress {
+        if connections[slot].flags.contains(.replicaLink) { noteSignOfLife(on: connections[slot].socket) }
         if connections[slot].flags.contains(anyOf: .silenced) { connections[slot].passSilence() }
         return .goOn
     }

@@ -35,9 +35,14 @@ extension CoreState {
             return .stopBefore
         }
 
+        if conditions.contains(.synchronous), profile.flags.contains(.write),
+            let progress = holdReplyForReplicas(slot)
+        {
+            return progress
+        }
         let call = Call(
             command, arguments, hash: request.hash, database: connections[slot].database, now: now,
-            flags: connections[slot].flags.isDisjoint(with: [.noTouch, .executing])
+            flags: connections[slot].flags.isDisjoint(with: [.noTouch, .executing, .primaryLink])
                 ? tuning.callFlags : callFlags(slot),
             stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
             random: statistics.chance)
@@ -81,6 +86,7 @@ extension CoreState {
     /// Runs a data command on this core's shard and answers.
     @inline(__always)
     mutating func executeHere(_ slot: Int, _ call: borrowing Call) {
+        chooseExpiryView(for: call.flags)
         let start = beginReply(slot: slot)
         if effects.isOn {
             executeLogged(slot, call)
@@ -134,6 +140,9 @@ extension CoreState {
     ) -> Progress? {
         let flags = connections[slot].flags
         guard flags.isDisjoint(with: .refusing) else { return .stopBefore }
+        if flags.contains(.awaitsReplicas), waitsBehindHeldWrites(slot, request.command) {
+            return .stopBefore
+        }
         if flags.contains(.inTransaction) { return queue(slot, request, arguments) }
         if flags.contains(.executing), Transaction.isEnd(arguments) { return endExecuting(slot) }
         guard flags.contains(anyOf: .spread) else { return nil }
@@ -147,6 +156,7 @@ extension CoreState {
         var flags = tuning.callFlags
         if connections[slot].flags.contains(.noTouch) { flags.insert(.noTouch) }
         if connections[slot].flags.contains(.executing) { flags.insert(.holdsKeys) }
+        if isPrimaryLink(slot) { flags.insert(.replays) }
         return flags
     }
 

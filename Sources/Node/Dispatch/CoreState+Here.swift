@@ -70,6 +70,8 @@ extension CoreState {
         case .time: time(slot)
         case .waitaof: return waitaof(slot, call)
         case .bgrewriteaof: return bgrewriteaof(slot)
+        case .replicaof, .slaveof, .psync, .sync, .replconf, .role, .wait, .failover:
+            return performReplication(slot, call)
         default: preconditionFailure("a command has no code here: \(command)")
         }
         return .goOn

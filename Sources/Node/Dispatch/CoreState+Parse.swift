@@ -13,7 +13,8 @@ extension CoreState {
         slot: Int, _ rest: RawSpan, base: Int, into batch: inout RequestBatch
     ) -> RequestParser.Outcome {
         let firstRange = batch.ranges.count
-        let isOrdinary = connections[slot].flags.intersection([.authenticated, .executing]) == .authenticated
+        let isOrdinary =
+            connections[slot].flags.intersection([.authenticated, .executing, .primaryLink]) == .authenticated
         let limits = isOrdinary ? tuning.parserLimits : specialLimits(slot)
         let outcome = connections[slot].parser.next(rest, limits: limits, appendingTo: &batch.ranges)
         switch outcome {
@@ -33,7 +34,7 @@ extension CoreState {
 
     /// Before a client has authenticated; and for what has been taken already, whatever the limits are by now.
     private func specialLimits(_ slot: Int) -> RequestParser.Limits {
-        connections[slot].flags.contains(.executing)
+        connections[slot].flags.contains(anyOf: [.executing, .primaryLink])
             ? RequestParser.Limits(maxBulkLength: 512 << 20) : .unauthenticated
     }
 

@@ -131,6 +131,7 @@ extension CoreState {
     mutating func serveOne(
         _ request: HopRequest, at index: Int, _ body: inout HopBatch.Body, of origin: CoreID
     ) {
+        chooseExpiryView(for: request.flags)
         var replies = ReplyWriter(version: request.version)
         swap(&replies, &body.replies)
         replies.version = request.version

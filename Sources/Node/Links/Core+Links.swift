@@ -44,6 +44,7 @@ extension Core where Ring: ~Copyable {
             state.links.queue(link)
         case .received:
             if !link.isClosed { link.input.append(ring.bytes(of: event.buffer, count: Int(event.count))) }
+            link.receivedBytes += Int(event.count)
             ring.recycle(event.buffer)
         case .sent:
             link.inFlight.removeAll(keepingCapacity: link.inFlight.capacity <= 64 << 10)
@@ -73,6 +74,7 @@ extension Core where Ring: ~Copyable {
             switch link.state {
             case .connecting: break
             case .open: transfer(link, socket)
+            case .closed where link.keepsSocket: break
             case .closed:
                 if !link.isClosing { ring.close(socket) }
                 link.isClosing = true

@@ -16,6 +16,9 @@ final class Link {
     var state = State.connecting
     /// Received bytes. The owner removes what it has used.
     var input = ByteBuffer()
+    var receivedBytes = 0
+    /// While set, a closed link keeps its socket, whose ID the owner still uses.
+    var keepsSocket = false
     /// For `SocketAddress`, while the link is open; -1 in a simulation.
     var descriptor: Int32 = -1
 

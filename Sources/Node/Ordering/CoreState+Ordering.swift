@@ -125,6 +125,7 @@ extension CoreState {
 
     /// The call holds its keys here: what it has to read is read now, and what depends on no other shard is done.
     private mutating func arrive(_ call: MultiCall) {
+        chooseExpiryView(for: call.flags)
         let part = call.part(of: id)
         let began = Cycles.now()
         joinBlock(of: call, part)
@@ -149,6 +150,7 @@ extension CoreState {
 
     /// Everybody has arrived, and others write too: stores, and keeps the keys until all have found room.
     private mutating func store(_ call: MultiCall) {
+        chooseExpiryView(for: call.flags)
         let part = call.part(of: id)
         let before = shard.usedBytes
         beginCollecting(for: part)
@@ -163,6 +165,7 @@ extension CoreState {
 
     /// Everybody has arrived: the call's writes are done here and its keys are free.
     private mutating func apply(_ call: MultiCall) {
+        chooseExpiryView(for: call.flags)
         let part = call.part(of: id)
         let began = Cycles.now()
         beginCollecting(for: part)
@@ -183,6 +186,7 @@ extension CoreState {
 
     /// The call's keys are free here.
     private mutating func release(_ call: MultiCall) {
+        chooseExpiryView(for: call.flags)
         if call.stopsExpiry, let index = ordering.heldSince.firstIndex(of: call.part(of: id).looked) {
             ordering.heldSince.remove(at: index)
         }

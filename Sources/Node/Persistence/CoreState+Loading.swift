@@ -30,7 +30,7 @@ extension CoreState {
                 case .done(let checksum, let end):
                     return endLoading(share, checksum: checksum, end: end, failure: nil)
                 }
-            } while Cycles.now() < end
+            } while Cycles.now() < end && !share.isStarved
         } catch {
             return endLoading(share, checksum: nil, end: 0, failure: error)
         }
@@ -42,6 +42,9 @@ extension CoreState {
 
     private func read(for share: LoadShare) throws(RDBReader.Failure) {
         let wanted = share.loader.wanted
+        if let incoming = share.job.incoming, wanted.lowerBound >= incoming.fileBytes {
+            return try read(incoming, for: share)
+        }
         let (path, disk) = (share.job.path, node.disk)
         let got = share.loader.take { room in
             do throws(DiskError) {
@@ -92,6 +95,7 @@ extension CoreState {
 
     /// All cores are done with the file.
     private mutating func loaded(_ job: LoadJob, _ outcome: LoadJob.Outcome) {
+        if job.incoming != nil { return fullSyncLoaded(job, outcome) }
         let logger = node.sink.logger(core: id.index)
         node.persistence.end(job, nowSeconds: now.rawValue / 1000)
         if let failure = outcome.failure {

@@ -50,6 +50,7 @@ extension CoreState {
             path: path, size: size, coreCount: coreCount, startedSeconds: now.rawValue / 1000, waiter: waiter,
             startedAt: instant)
         node.persistence.load.withLock { $0 = job }
+        leaveHistoryAfterReload()
         snapshots.reloading = beginStepOnAllShards(keepsShards: true) { state in
             state.shard.empty()
             state.beginLoading(job)

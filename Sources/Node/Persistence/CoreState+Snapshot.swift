@@ -69,6 +69,7 @@ extension CoreState {
         job.changes.add(shard.changes, ordering: .relaxed)
         snapshots.share = SnapshotShare(job: job, encoder: encoder)
         snapshots.isWalking = true
+        if job.sync?.needsStream == true, !replication.isReplica { setStream(true) }
         if job.rewrite?.begins == true { setJournals(true, for: .aof) }
     }
 
@@ -78,7 +79,7 @@ extension CoreState {
         guard snapshots.share?.job === job else { return }
         snapshots.share?.mayWalk = true
         // The first core has it open already.
-        if id != Self.director { openSnapshotFile(of: job, .write) }
+        if id != Self.director, job.diskless == nil { openSnapshotFile(of: job, .write) }
     }
 
     // MARK: A slice
@@ -104,6 +105,7 @@ extension CoreState {
     private mutating func walk(_ share: inout SnapshotShare) {
         guard share.mayWalk, !share.isWalkDone else { return }
         if instant < share.restsUntil { return }
+        if share.job.diskless?.pipe.isFull == true { return share.restsUntil = instant.advanced(byMillis: 1) }
         // Whoever asks something now waits for the slice, and through a hop for those of two cores.
         let isAsked =
             statistics.counters.receives != share.receivesSeen
@@ -139,6 +141,7 @@ extension CoreState {
 
     /// Chunks that are full go to the kernel, a few at a time.
     private mutating func write(_ share: inout SnapshotShare) {
+        if let sync = share.job.diskless { return send(&share, to: sync) }
         guard share.mayWalk, snapshots.file != nil, !share.job.isFailed.load(ordering: .relaxed) else {
             return
         }

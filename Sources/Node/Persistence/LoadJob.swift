@@ -1,4 +1,5 @@
 import Durability
+import Wire
 import Glibc
 import Reactor
 import Synchronization
@@ -11,6 +12,8 @@ final class LoadJob: Sendable {
     let startedAt: Instant
     /// Who waits for it; nil at the start of the node, which ends if it fails.
     let waiter: SaveWaiter?
+    /// Set for a full sync. `size` is 0 then if the primary has not said it.
+    let incoming: IncomingSnapshot?
 
     /// How far each core is.
     let progress: [LoadProgress]
@@ -37,8 +40,9 @@ final class LoadJob: Sendable {
 
     init(
         path: String, size: Int, coreCount: Int, startedSeconds: Int64, waiter: SaveWaiter?,
-        startedAt: Instant
+        startedAt: Instant, incoming: IncomingSnapshot? = nil
     ) {
+        self.incoming = incoming
         self.path = path
         self.size = size
         self.startedSeconds = startedSeconds
@@ -127,10 +131,16 @@ final class LoadProgress: Sendable {
 final class LoadShare {
     let job: LoadJob
     var loader: RDBLoader
+    /// In a full sync: the bytes last taken from the pipe, and whether it had none.
+    var piece = ByteBuffer()
+    var isStarved = false
 
     init(_ job: LoadJob, core: CoreID, coreCount: Int, databases: Int) {
         self.job = job
         loader = RDBLoader(
-            fileSize: job.size, core: core.index, coreCount: coreCount, databaseCount: databases)
+            fileSize: job.incoming != nil && job.size == 0 ? 1 << 50 : job.size, core: core.index,
+            coreCount: coreCount, databaseCount: databases)
+        // No file size vouches for the key count that a stream announces.
+        if job.incoming != nil { loader.presizedKeysMax = 1 << 23 }
     }
 }

@@ -97,7 +97,7 @@ extension CoreState {
             snapshots.director.laterBeginners.append(waiter)
             return startBackgroundSave()
         }
-        if job.rewrite == nil, !job.isInBackground {
+        if job.rewrite == nil, !job.isInBackground || job.sync != nil {
             snapshots.director.laterBeginners.append(waiter)
         } else if job.rewrite == nil {
             reply(to: waiter) { $0.error("ERR Background save already in progress" as StaticString) }
@@ -138,7 +138,9 @@ extension CoreState {
     }
 
     /// From now on there is a job under way. Its first step is to open its file.
-    mutating func beginJob(isInBackground: Bool, rewrite: LogRewrite? = nil) -> SnapshotJob {
+    mutating func beginJob(isInBackground: Bool, rewrite: LogRewrite? = nil, sync: OutgoingSnapshot? = nil)
+        -> SnapshotJob
+    {
         precondition(id == Self.director && snapshots.director.job == nil, "one snapshot at a time")
         let folder = node.logFolder
         let job = SnapshotJob(
@@ -147,7 +149,7 @@ extension CoreState {
             names: rewrite.map {
                 SnapshotJob.Names(
                     folder: folder.path, temporary: folder.names.temporaryBase($0.sequence), final: $0.base)
-            }, rewrite: rewrite)
+            }, rewrite: rewrite, sync: sync)
         snapshots.director.job = job
         snapshots.director.fileHasName = false
         node.persistence.isUnderWay.store(true, ordering: .relaxed)
@@ -178,7 +180,11 @@ extension CoreState {
             return
         }
         snapshots.file = file
-        guard id == Self.director, snapshots.share == nil else { return }
+        if id == Self.director, snapshots.share == nil { fixSnapshotPoint(of: job) }
+    }
+
+    /// Has all shards begin their part of the job at one point in the order of writes.
+    mutating func fixSnapshotPoint(of job: SnapshotJob) {
         snapshots.director.coresAwaited = coreCount
         snapshots.director.stepBegan = Cycles.now()
         beginStepOnAllShards {
@@ -193,6 +199,7 @@ extension CoreState {
     /// All shards are held, and the snapshot contains exactly the writes that are in the journal.
     mutating func snapshotPointReached(_ job: SnapshotJob) {
         if let rewrite = job.rewrite { joinRewrite(rewrite, of: job) }
+        if let sync = job.sync { startFeeds(of: sync) }
     }
 
     /// All shards have begun: now the header is known, and behind it everybody may write.
@@ -207,8 +214,12 @@ extension CoreState {
             ("ctime", "\(now.rawValue / 1000)"),
             ("used-mem", "\(node.usedBytes)"), ("aof-base", job.rewrite == nil ? "0" : "1"),
         ]
-        let bytes = job.header(facts: facts)
+        let bytes = job.header(facts: facts + (job.sync?.auxiliaryFields.withLock { $0 } ?? []))
         node.persistence.keysTotal.store(job.keys, ordering: .relaxed)
+        if let sync = job.diskless {
+            sync.write(SnapshotChunk(bytes).content, of: job)
+            return tellAllCores { $0.startWalking(for: job) }
+        }
         guard var share = snapshots.share else { return }
         // Nobody writes before there is an offset, so the place is free.
         let chunk = share.encoder.makeChunk(bytes)
@@ -227,7 +238,7 @@ extension CoreState {
         guard snapshots.director.job === job else { return }
         snapshots.director.coresAwaited -= 1
         guard snapshots.director.coresAwaited == 0 else { return }
-        if job.isFailed.load(ordering: .acquiring) { return endJob(job) }
+        if job.isFailed.load(ordering: .acquiring) || job.diskless != nil { return endJob(job) }
         let end = job.end()
         let chunk = SnapshotChunk(end.bytes)
         chunk.offset = end.offset
@@ -240,7 +251,7 @@ extension CoreState {
         if let file = snapshots.file { snapshots.steps.append(.close(file)) }
         snapshots.file = nil
         snapshots.share = nil
-        if job.failure == nil { return concludeJob(job) }
+        if job.failure == nil || job.diskless != nil { return concludeJob(job) }
         snapshots.steps.append(.remove(path: isBaseOfNothing(job) ? job.path : job.temporaryPath))
     }
 
@@ -283,6 +294,7 @@ extension CoreState {
         persistence.keysDone.store(0, ordering: .relaxed)
         persistence.keysTotal.store(0, ordering: .relaxed)
         persistence.temporaryPath.withLock { $0 = nil }
+        if let sync = job.sync { return conclude(sync, of: job) }
         if job.failure == nil { logger.notice("\(SnapshotSummary(job, until: instant))") }
         if let rewrite = job.rewrite { return noteEnd(of: rewrite, job) }
         persistence.startedSeconds.store(-1, ordering: .relaxed)

@@ -33,6 +33,8 @@ final class SnapshotJob: Sendable {
     let isInBackground: Bool
     /// The rewrite of the log that this is the base of.
     let rewrite: LogRewrite?
+    /// The full sync that this is for.
+    let sync: OutgoingSnapshot?
     /// Microseconds to wait for each key: for tests that want a snapshot to take its time.
     let delayMicros: UInt64
     let startedAt: Instant
@@ -85,18 +87,20 @@ final class SnapshotJob: Sendable {
 
     init(
         settings: Settings, isInBackground: Bool, startedAt: Instant, dataBytes: Int, names: Names? = nil,
-        rewrite: LogRewrite? = nil
+        rewrite: LogRewrite? = nil, sync: OutgoingSnapshot? = nil
     ) {
         self.rewrite = rewrite
+        self.sync = sync
         folder = names?.folder ?? workingFolder()
         temporaryPath = "\(folder)/\(names?.temporary ?? SnapshotRemains.name(of: ProcessReport.processID))"
-        path = "\(folder)/\(names?.final ?? settings.snapshotFile)"
+        path =
+            "\(folder)/\(names?.final ?? (sync == nil ? settings.snapshotFile : SnapshotRemains.syncName()))"
         var options = SnapshotOptions()
         options.compresses = settings.snapshotCompresses
         options.usage = Self.usage(under: settings.maxMemoryPolicy)
         options.writesRecords = rewrite?.writesRecords ?? false
         options.sumsRecords = settings.log.hasChecksums
-        isDirect = !options.writesRecords && dataBytes >= settings.snapshotDirectBytesMin
+        isDirect = sync == nil && !options.writesRecords && dataBytes >= settings.snapshotDirectBytesMin
         options.fillsPages = isDirect
         self.options = options
         isSummed = settings.snapshotSums

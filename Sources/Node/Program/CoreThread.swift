@@ -93,7 +93,9 @@ extension Core where Ring: ~Copyable {
             state.closeIdleConnections()
             let isDrained = state.connectionCount == 0 && state.outbox.isEmpty
             state.panel.isDrained.store(isDrained, ordering: .releasing)
-            if isDrained, state.node.isDrained, state.node.multiWrites.areDone { break }
+            if isDrained, state.node.isDrained, state.node.multiWrites.areDone, state.replicasHaveCaughtUp {
+                break
+            }
         }
         finishLog()
         // One turn more: what the last one asked for still has to reach the kernel.

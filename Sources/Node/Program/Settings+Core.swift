@@ -110,6 +110,7 @@ extension CoreTuning {
         outputLimits = settings.outputBufferLimits
         ordersMultiShardCalls = settings.ordersMultiShardCalls
         log = LogTuning(settings)
+        replication = settings.replication
     }
 }
 

@@ -25,6 +25,7 @@ extension CoreState {
             connections[slot].reply.error("ERR Errors trying to SHUTDOWN. Check logs." as StaticString)
             return .goOn
         }
+        node.replication.stopsAtOnce.store(request.isImmediate, ordering: .relaxed)
         let wantsSave = request.mustSave || !request.mustNotSave && !tuning.savePoints.isEmpty
         if wantsSave, !isStarting {
             return requestSave(slot, .stop(isForced: request.isForced))
@@ -107,6 +108,7 @@ struct ShutdownRequest: Equatable {
     private(set) var mustNotSave = false
     private(set) var isForced = false
     private(set) var isAbort = false
+    private(set) var isImmediate = false
 
     /// Nil for words that are none or do not go together.
     init?(_ arguments: Arguments) {
@@ -122,5 +124,6 @@ struct ShutdownRequest: Equatable {
         mustNotSave = words.contains("nosave")
         isForced = words.contains("force")
         isAbort = words.contains("abort")
+        isImmediate = words.contains("now")
     }
 }

@@ -12,7 +12,10 @@ extension CoreState {
         let mayGoNow = cores.map { mayExecute(on: $0, slot) } ?? connections[slot].order.isEmpty
         guard mayGoNow else { return stopUntilAnswered(slot) }
         if cluster.isOn, let progress = checkSlot(slot, of: transaction) { return progress }
-        if let progress = waitToExecute(slot, transaction) { return progress }
+        if !isPrimaryLink(slot), let progress = waitToExecute(slot, transaction) { return progress }
+        if conditions.contains(.synchronous), transaction.writes, let progress = holdReplyForReplicas(slot) {
+            return progress
+        }
         return cores.map { execDivided(slot, transaction, on: $0) }
     }
 
@@ -21,7 +24,11 @@ extension CoreState {
         if snapshots.isWalking, transaction.writes { weighHeld() }
         let profile = commands.profile(of: transaction.writes ? .set : .get)
         if pause.isActive, mustPause(slot, .exec, profile.flags) { return .stopBefore }
-        if transaction.writes, conditions.contains(.cannotLog) || conditions.contains(.cannotPersist) {
+        let isRefused =
+            transaction.writes && !conditions.isDisjoint(with: [.cannotLog, .cannotPersist])
+            || transaction.usesData
+                && (conditions.contains(.fullSync) || replicationRefusal(of: profile.flags) != nil)
+        if isRefused {
             forgetTransaction(slot)
             return refuse(slot, .exec, profile)
         }

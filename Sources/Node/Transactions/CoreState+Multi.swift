@@ -76,7 +76,7 @@ extension CoreState {
     {
         let transaction = transaction(of: slot)
         let bytes = transaction.commands.body.bytes.count + call.arguments.bytes.byteCount
-        guard bytes <= min(tuning.queryBufferLimit, HopBatch.bytesMax) else {
+        guard bytes <= min(tuning.queryBufferLimit, HopBatch.bytesMax) || isPrimaryLink(slot) else {
             statistics.counters.queryBufferLimitDisconnections += 1
             requestClose(connections[slot].socket)
             return .stopAfter

@@ -63,6 +63,7 @@ extension CoreState {
     private mutating func states(
         of request: RequestCopy, in database: DatabaseIndex
     ) -> [Transaction.Watched] {
+        chooseExpiryView(for: [])
         var watched: [Transaction.Watched] = []
         for index in 1..<request.ranges.count {
             let key = request.arguments[index]
@@ -89,6 +90,7 @@ extension CoreState {
 
     /// Whether one of the watched keys that are here is not what it was. That ends the watches.
     mutating func hasChanged(_ watched: [Transaction.Watched]) -> Bool {
+        chooseExpiryView(for: [])
         var hasChanged = false
         for one in watched where owner(of: one.key.span.raw) == id {
             let key = one.key.span.raw

@@ -38,6 +38,8 @@ final class Transaction: @unchecked Sendable {
     var redirect: String?
     /// One of them may change something.
     private(set) var writes = false
+    /// One of them reads or writes keys.
+    private(set) var usesData = false
     /// One of them may need memory.
     private(set) var needsMemory = false
     /// One of them concerns all keys.
@@ -93,6 +95,7 @@ final class Transaction: @unchecked Sendable {
         version: RESPVersion
     ) {
         if profile.flags.contains(.write) { writes = true }
+        if profile.route != .connection { usesData = true }
         if profile.flags.contains(.denyOOM) { needsMemory = true }
         if case .everyShard = profile.route { wantsAllKeys = true }
         // It may end the log, which must not be in the middle of somebody's write.

@@ -10,6 +10,11 @@ package enum SnapshotRemains {
     /// What the file of a process is called until it is whole.
     package static func name(of processID: Int32) -> String { "temp-\(processID).rdb" }
 
+    /// A new name for a temporary file of a full sync.
+    package static func syncName() -> String {
+        "temp-\(ProcessReport.processID).\(UInt32.random(in: 0 ... .max)).sync.rdb"
+    }
+
     /// Removes what nobody writes any more, and says so.
     /// - Parameter mayOwn: this process has not begun a snapshot yet. Once it has, that may be what has its number.
     /// - Returns: after how many seconds there may be more to remove; nil if all is gone.
@@ -39,7 +44,7 @@ package enum SnapshotRemains {
     /// Whether a name is that of a snapshot in the making whose process is gone.
     private static func isOrphan(_ name: String, mayOwn: Bool) -> Bool {
         guard let processID = Int32(name.dropFirst("temp-".count).prefix { $0 != "." }), processID > 0,
-            name == self.name(of: processID)
+            name == self.name(of: processID) || name.hasPrefix("temp-") && name.hasSuffix(".sync.rdb")
         else { return false }
         return processID == ProcessReport.processID ? mayOwn : !ProcessReport.isThere(processID)
     }

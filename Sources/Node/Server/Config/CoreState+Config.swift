@@ -167,9 +167,11 @@ extension CoreState {
     }
 
     /// The core works with new settings from now on.
-    mutating func take(_ new: CoreTuning) {
+    mutating func take(_ configured: CoreTuning) {
         let old = tuning
+        let new = tunedForRole(configured)
         tuning = new
+        updateReplicationConditions()
         tuneLog()
         // Not a setting: DEBUG changed it.
         tuning.expiresActively = old.expiresActively

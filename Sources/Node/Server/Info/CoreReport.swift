@@ -57,6 +57,7 @@ struct CoreReport: Sendable {
     var snapshotBytesPeak = 0
 
     var log = CoreLogReport()
+    var replication = ReplicationReport()
 
     var counters = CoreCounters()
     var rates: (commands: Double, input: Double, output: Double) = (0, 0, 0)
@@ -82,6 +83,7 @@ extension CoreState {
         addShard(to: &report)
         report.counters = statistics.counters
         report.log = logReport
+        report.replication = replicationReport
         report.rates = statistics.rates.perSecond
         report.commands = (0..<StatIndex.count).map { statistics.byCommand[$0] }
         if withLatencies { report.latencies = (0..<StatIndex.count).map { statistics.latencies[$0] } }

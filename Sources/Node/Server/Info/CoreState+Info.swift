@@ -31,7 +31,6 @@ extension CoreState {
         facts.nowMicros = SystemClock.wallNanos / 1000
         facts.startedAt = node.identity.startedAt
         facts.runID = node.identity.runID
-        facts.replicationID = node.identity.replicationID
         facts.processID = ProcessReport.processID
         facts.system = ProcessReport.system
         facts.executable = ProcessReport.executable
@@ -74,6 +73,7 @@ extension CoreState {
         (compaction.cycles, compaction.nanos) = (0, 0)
         log.stream.delayedSyncs = 0
         guard id == Self.director else { return }
+        resetReplicationStatistics()
         node.persistence.saves.store(0, ordering: .relaxed)
         node.logFigures.rewrites.store(0, ordering: .relaxed)
     }

@@ -51,9 +51,11 @@ extension InfoText {
         field("rss_overhead_bytes", resident - kept)
         field("mem_fragmentation_ratio", FixedText.ratio(resident, used))
         field("mem_fragmentation_bytes", resident - used)
-        // All of `used_memory` counts: there are no replicas' buffers and no log's that would not.
+        // All of `used_memory` counts: the journal is not part of it.
         field("mem_not_counted_for_evict", 0)
-        zeros("mem_replication_backlog", "mem_total_replication_buffers", "mem_clients_slaves")
+        field("mem_replication_backlog", report.backlogBytes)
+        field("mem_total_replication_buffers", report.replication.memoryBytes)
+        field("mem_clients_slaves", report.replication.memoryBytes - report.backlogBytes)
         field("mem_clients_normal", report.bytesOfClients)
         zeros("mem_cluster_links")
         field("mem_aof_buffer", report.cores.reduce(0) { $0 + $1.log.pendingBytes })

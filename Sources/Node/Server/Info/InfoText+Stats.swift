@@ -9,13 +9,20 @@ extension InfoText {
         field("instantaneous_ops_per_sec", Int(rates.reduce(0) { $0 + $1.commands }.rounded()))
         field("total_net_input_bytes", report.sum(\.counters.bytesReceived))
         field("total_net_output_bytes", report.sum(\.counters.bytesSent))
-        zeros("total_net_repl_input_bytes", "total_net_repl_output_bytes")
+        field("total_net_repl_input_bytes", report.replication.bytesReceived)
+        field("total_net_repl_output_bytes", report.replication.bytesSent)
         field("instantaneous_input_kbps", FixedText.decimals(rates.reduce(0) { $0 + $1.input } / 1024, 2))
         field("instantaneous_output_kbps", FixedText.decimals(rates.reduce(0) { $0 + $1.output } / 1024, 2))
-        field("instantaneous_input_repl_kbps", "0.00")
-        field("instantaneous_output_repl_kbps", "0.00")
+        field(
+            "instantaneous_input_repl_kbps",
+            FixedText.decimals(report.replication.bytesPerSecond.input / 1024, 2))
+        field(
+            "instantaneous_output_repl_kbps",
+            FixedText.decimals(report.replication.bytesPerSecond.output / 1024, 2))
         field("rejected_connections", report.sum(\.counters.connectionsRejected))
-        zeros("sync_full", "sync_partial_ok", "sync_partial_err")
+        field("sync_full", report.replication.syncCounts.full)
+        field("sync_partial_ok", report.replication.syncCounts.partialAccepted)
+        field("sync_partial_err", report.replication.syncCounts.partialRefused)
         field("expired_keys", report.sum(\.expired))
         field("expired_stale_perc", "0.00")
         field("expired_time_cap_reached_count", 0)

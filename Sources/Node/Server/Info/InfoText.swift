@@ -2,7 +2,7 @@ import Service
 import Statistics
 
 /// Writes INFO: a pure function of a report. Redis's fields stand in Redis's order, since tools read them by place as
-/// well as by name; what does not exist here yet (replicas, scripts, modules) shows the value of a Redis without it.
+/// well as by name; what does not exist here yet (scripts, modules) shows the value of a Redis without it.
 struct InfoText {
     let report: NodeReport
     private(set) var text = ""
@@ -66,19 +66,6 @@ extension InfoText {
         field("client_recent_max_output_buffer", report.largest(\.outputBufferMax))
         field("blocked_clients", report.sum(\.clientsBlocked))
         zeros("tracking_clients", "clients_in_timeout_table")
-    }
-
-    private mutating func writeReplication() {
-        field("role", "master")
-        field("connected_slaves", 0)
-        field("master_failover_state", "no-failover")
-        field("master_replid", report.facts.replicationID)
-        field("master_replid2", String(repeating: "0", count: 40))
-        field("master_repl_offset", 0)
-        field("second_repl_offset", -1)
-        field("repl_backlog_active", 0)
-        field("repl_backlog_size", 1_048_576)
-        zeros("repl_backlog_first_byte_offset", "repl_backlog_histlen")
     }
 
     private mutating func writeCPU() {

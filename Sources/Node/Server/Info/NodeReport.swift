@@ -12,7 +12,6 @@ struct NodeReport: Sendable {
         var nowMicros: Int64 = 0
         var startedAt = UnixMillis(rawValue: 0)
         var runID = ""
-        var replicationID = ""
         var processID: Int32 = 0
         var system = ""
         var executable = ""

@@ -1,0 +1,112 @@
+import Replication
+import Commands
+import Wire
+
+// A replica applies the stream one batch at a time. Between two batches all cores stand at exactly the journal's
+// offset: that is when the node acknowledges, passes the bytes on to its own replicas, takes a snapshot for them, or is
+// promoted.
+extension CoreState {
+    mutating func advanceStream(_ session: PrimarySession) throws(ReplicationError) {
+        guard let applier = session.applier else { return }
+        let (index, link) = (Int(applier.slot), session.link)
+        if let batch = session.batch, hasExecutedAll(index) { try complete(batch, of: session, index) }
+        if session.batch == nil { startFullSyncIfPossible() }
+        let isReady = session.batch == nil && mayApply(session)
+        if isReady, !link.input.isEmpty { try beginBatch(session, link.input, index) }
+        // A command that is larger than the limit must still arrive whole.
+        links.setReceiving(
+            isReady && session.batch == nil || link.input.count < PrimarySession.inputBytesMax, on: link)
+        if replicationClock >= session.nextAck(offset: node.journal.offset) { acknowledge(session) }
+    }
+
+    private func mayApply(_ session: PrimarySession) -> Bool {
+        if replication.coordinator.isBusy || session.failure != nil || isStopping || pause.isForGood
+            || conditions.contains(.loading)
+        {
+            return false
+        }
+        // What a closed link has brought is applied in any case: a promotion may be waiting for it.
+        return session.link.isClosed || !pause.isActive && !conditions.contains(.cannotLog)
+    }
+
+    private mutating func beginBatch(_ session: PrimarySession, _ input: borrowing ByteBuffer, _ index: Int)
+        throws(ReplicationError)
+    {
+        let databases = tuning.databases
+        guard
+            let batch = try session.scanner.next(input.bytes, judge: { Self.judge($0, databases: databases) })
+        else { return }
+        session.batch = batch
+        for range in batch.commands { carry(input.bytes.extracting(range), slot: index) }
+        goOn(slot: index)
+    }
+
+    /// Only writes are taken from a primary. Skipping one that is not known would lose data silently.
+    private static func judge(_ arguments: Arguments, databases: Int) -> StreamScanner.Verdict {
+        if let command = CommandTable.find(arguments[0]) {
+            let profile = CommandTable.profile(of: command)
+            if profile.accepts(argumentCount: arguments.count) {
+                if profile.flags.contains(.write), command.knowsOptions(of: arguments) { return .apply }
+                if command == .select {
+                    if let number = Decimal.parse(arguments[1]), (0..<Int64(databases)).contains(number) {
+                        return .apply
+                    }
+                    return .refuse(
+                        reason: "the primary uses database \(arguments[1].text.prefix(20)); raise 'databases'"
+                    )
+                }
+                if command == .function, arguments[1].spells("flush") { return .skip }
+            }
+        }
+        if arguments[0].spells("publish") || arguments[0].spells("spublish") || arguments[0].spells("script")
+        {
+            return .skip
+        }
+        return .refuse(reason: "the primary sent the unsupported command '\(arguments[0].text.prefix(64))'")
+    }
+
+    private func hasExecutedAll(_ index: Int) -> Bool {
+        connections[index].flags.isDisjoint(with: [.waiting, .executing]) && !connections[index].hasWaiting
+            && connections[index].order.isEmpty
+    }
+
+    private mutating func complete(_ batch: StreamScanner.Batch, of session: PrimarySession, _ index: Int)
+        throws(ReplicationError)
+    {
+        session.batch = nil
+        if let error = connections[index].takeFirstError() {
+            // On a writable replica, local writes may be the cause, and differences are expected.
+            guard !tuning.replication.isReadOnly, !error.hasPrefix("OOM") else {
+                forgetHistory()
+                throw ReplicationError(
+                    "a command of the primary failed here (\(error)), so a full sync is needed")
+            }
+            logger.warning("replication: a command of the primary failed on this writable replica: \(error)")
+        }
+        relay(batch.length, of: &session.link.input)
+        replication.coordinator.streamDatabase = connections[index].database
+        if batch.wantsAck { acknowledge(session) }
+    }
+
+    private func relay(_ length: Int, of input: inout ByteBuffer) {
+        node.journal.append(input.bytes.extracting(0..<length), for: .replicas)
+        input.removePrefix(length)
+        if input.isEmpty {
+            input.removeAll(keepingCapacity: input.capacity <= 2 * PrimarySession.inputBytesMax)
+        }
+    }
+
+    private mutating func acknowledge(_ session: PrimarySession) {
+        (session.ackedAt, session.ackedOffset) = (replicationClock, node.journal.offset)
+        sendToPrimary(["REPLCONF", "ACK", "\(session.ackedOffset)"], session.link)
+    }
+}
+
+extension Connection {
+    /// Discards the replies so far, and returns the first error among them.
+    fileprivate mutating func takeFirstError() -> String? {
+        let error = ReplyScan.firstError(in: reply.buffer.bytes)
+        reply.buffer.removeAll(keepingCapacity: reply.buffer.capacity <= 1 << 20)
+        return error
+    }
+}

@@ -1,0 +1,78 @@
+/// A node's replicas and what they have acknowledged.
+package struct ReplicaRoster: Sendable {
+    /// Under the names that INFO uses.
+    package enum Stage: String, Sendable {
+        case awaitingSnapshot = "wait_bgsave"
+        case receivingSnapshot = "send_bulk"
+        case online
+    }
+
+    package struct Replica: Sendable {
+        /// The client ID of its connection.
+        package let id: UInt64
+        package let address: ServerAddress
+        package var stage = Stage.awaitingSnapshot
+        /// Nil before its first acknowledgement.
+        package var offset: Int64?
+        package var acknowledgedAt: Int64
+    }
+
+    package private(set) var replicas: [Replica] = []
+    /// When the bytes after an offset were written, oldest first. At `samplesMax` every other one is dropped.
+    private var samples: [(offset: Int64, time: Int64)] = []
+    private var sampledOffset: Int64 = 0
+    private static let samplesMax = 1024
+
+    package init() {}
+
+    package mutating func add(_ id: UInt64, address: ServerAddress, streamOffset: Int64, now: Int64) {
+        if replicas.isEmpty { (samples, sampledOffset) = ([], streamOffset) }
+        replicas.append(Replica(id: id, address: address, acknowledgedAt: now))
+    }
+
+    package mutating func remove(_ id: UInt64) { replicas.removeAll { $0.id == id } }
+
+    package mutating func set(_ id: UInt64, to stage: Stage, now: Int64) {
+        guard let index = replicas.firstIndex(where: { $0.id == id }) else { return }
+        (replicas[index].stage, replicas[index].acknowledgedAt) = (stage, now)
+    }
+
+    package mutating func acknowledge(_ id: UInt64, offset: Int64, now: Int64) {
+        guard let index = replicas.firstIndex(where: { $0.id == id }) else { return }
+        replicas[index].offset = max(offset, replicas[index].offset ?? 0)
+        replicas[index].acknowledgedAt = now
+        let slowest = replicas.reduce(Int64.max) { min($0, $1.offset ?? 0) }
+        if let needed = samples.lastIndex(where: { $0.offset <= slowest }) { samples.removeFirst(needed) }
+    }
+
+    /// The stream has grown to `offset`.
+    package mutating func noteStream(at offset: Int64, now: Int64) {
+        guard offset > sampledOffset else { return }
+        defer { sampledOffset = offset }
+        if let last = samples.last, last.time >= now { return }
+        if samples.count == Self.samplesMax {
+            for index in 0..<samples.count / 2 { samples[index] = samples[2 * index] }
+            samples.removeLast(samples.count / 2)
+        }
+        samples.append((sampledOffset, now))
+    }
+
+    /// How many replicas have applied the stream up to `offset`.
+    package func count(reaching offset: Int64) -> Int {
+        replicas.count { $0.stage == .online && $0.offset ?? -1 >= offset }
+    }
+
+    /// How many count for `min-replicas-to-write`.
+    package func count(heardWithinSeconds seconds: Int64, now: Int64) -> Int {
+        replicas.count { $0.stage == .online && (now - $0.acknowledgedAt) / 1000 <= seconds }
+    }
+
+    /// The age of the oldest write that a replica has not acknowledged.
+    package func lagMillis(of replica: Replica, now: Int64) -> Int64 {
+        let offset = replica.offset ?? 0
+        guard offset < sampledOffset,
+            let sample = samples.last(where: { $0.offset <= offset }) ?? samples.first
+        else { return 0 }
+        return max(0, now - sample.time)
+    }
+}

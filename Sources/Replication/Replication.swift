@@ -1,0 +1,5 @@
+// Replication: Redis's replication protocol as pure machines. Bytes and times go in, decisions come out; sockets, cores
+// and the journal are Node's business. Times are milliseconds of the monotonic clock.
+//
+//   on a replica   Handshake ─▶ SnapshotTransfer (full sync only) ─▶ StreamScanner
+//   on a primary   ReplicationHistory decides on PSYNC; ReplicaRoster counts acknowledgements

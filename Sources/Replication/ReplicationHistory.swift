@@ -1,0 +1,51 @@
+/// Names the sequence of writes that a node's offset counts. Two nodes with equal ID and offset hold equal data.
+package struct ReplicationHistory: Equatable, Sendable {
+    /// 40 hexadecimal digits.
+    package private(set) var id: String
+    /// The history that this one branched from at a promotion, and the offset up to which they agree.
+    package private(set) var previousID: String?
+    package private(set) var branchOffset: Int64 = 0
+
+    package init(id: String) { self.id = id }
+
+    /// Continues under a new ID. Replicas of the old one can still resume from `offset` or earlier.
+    package mutating func branch(to newID: String, at offset: Int64) {
+        (previousID, branchOffset, id) = (id, offset, newID)
+    }
+
+    /// Whether a replica with this ID and offset holds a prefix of this history.
+    package func contains(id other: String, offset: Int64) -> Bool {
+        other == id || other == previousID && offset <= branchOffset
+    }
+
+    package static func randomID() -> String {
+        (0..<40).map { _ in String(Int.random(in: 0..<16), radix: 16) }.joined()
+    }
+
+    static func isID(_ text: Substring) -> Bool {
+        text.utf8.count == 40 && text.allSatisfy { $0.isASCII && $0.isHexDigit }
+    }
+}
+
+/// Where a node listens for clients.
+package struct ServerAddress: Equatable, Sendable, CustomStringConvertible {
+    package let host: String
+    package let port: UInt16
+
+    package init(host: String, port: UInt16) { (self.host, self.port) = (host, port) }
+
+    package var description: String { "\(host):\(port)" }
+
+    /// Whether a text can be a host name or an IP address. It then cannot break a line of INFO or redis.conf.
+    package static func isHost(_ text: String) -> Bool {
+        (1...255).contains(text.utf8.count)
+            && text.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || ".-_:%".contains($0)) }
+    }
+}
+
+/// Why replication cannot go on, or a request is refused.
+package struct ReplicationError: Error, Equatable {
+    package let text: String
+
+    package init(_ text: String) { self.text = text }
+}

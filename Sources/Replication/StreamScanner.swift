@@ -1,0 +1,124 @@
+import Wire
+
+/// Cuts a replication stream into batches of whole commands and whole MULTI/EXEC blocks. A replica applies and counts
+/// nothing else, so a link that breaks at any byte leaves it at an offset from which it can resume.
+package struct StreamScanner: ~Copyable {
+    /// What the replica does with a command.
+    package enum Verdict: Equatable {
+        case apply
+        /// It changes no data, and only counts toward the offset.
+        case skip
+        case refuse(reason: String)
+    }
+
+    package struct Batch: Equatable {
+        /// Bytes of the stream.
+        package var length = 0
+        /// The parts of them to execute, in order.
+        package var commands: [Range<Int>] = []
+        /// The primary has asked for an acknowledgement.
+        package var wantsAck = false
+    }
+
+    /// The largest command or block.
+    package static var blockBytesMax: Int { 3 << 30 }
+
+    private var parser = RequestParser()
+    private var ranges: [ArgumentRange] = []
+    /// How far the block that is not complete yet has been scanned, and what is skipped in it.
+    private var position = 0
+    private var skipped: [Range<Int>] = []
+    private var isInBlock = false
+    private var failure: ReplicationError?
+
+    package init() {}
+
+    /// The batch at the start of `bytes`; nil if there is no whole command yet. The next call's bytes start after the
+    /// batch. What precedes a malformed or refused command is returned before that is thrown.
+    package mutating func next(_ bytes: RawSpan, judge: (Arguments) -> Verdict) throws(ReplicationError)
+        -> Batch?
+    {
+        var batch = Batch()
+        do throws(ReplicationError) {
+            while failure == nil, position < bytes.byteCount,
+                let length = try scan(bytes.from(position), &batch, judge)
+            {
+                position += length
+                if !isInBlock { batch.length = position }
+            }
+        } catch {
+            failure = error
+        }
+        guard batch.length > 0 else {
+            if let failure { throw failure }
+            guard bytes.byteCount <= Self.blockBytesMax else {
+                throw Self.malformed("a transaction of more than 3 GiB")
+            }
+            return nil
+        }
+        let end = batch.length
+        var start = 0
+        for range in skipped where range.lowerBound < end {
+            if start < range.lowerBound { batch.commands.append(start..<range.lowerBound) }
+            start = range.upperBound
+        }
+        if start < end { batch.commands.append(start..<end) }
+        skipped = skipped.filter { $0.lowerBound >= end }.map { $0.lowerBound - end..<$0.upperBound - end }
+        position -= end
+        return batch
+    }
+
+    /// The length of the command at the start of `rest`; nil if it is incomplete.
+    private mutating func scan(_ rest: RawSpan, _ batch: inout Batch, _ judge: (Arguments) -> Verdict)
+        throws(ReplicationError) -> Int?
+    {
+        guard rest.byte(at: 0) == UInt8(ascii: "*") else {
+            throw Self.malformed("no command starts with byte \(rest.byte(at: 0))")
+        }
+        var found: [ArgumentRange] = []
+        swap(&found, &ranges)
+        found.removeAll(keepingCapacity: found.capacity <= 1024)
+        let outcome = parser.next(rest, limits: .default, appendingTo: &found)
+        defer { swap(&found, &ranges) }
+        switch outcome {
+        case .incomplete: return nil
+        case .inlineRequest, .failure: throw Self.malformed("a command is not an array of bulk strings")
+        case .request(let length):
+            guard !found.isEmpty else { throw Self.malformed("an empty command") }
+            for range in found {
+                let end = Int(range.offset) + Int(range.length)
+                guard rest.byte(at: end) == 0x0D, rest.byte(at: end + 1) == 0x0A else {
+                    throw Self.malformed("an argument is longer than its stated length")
+                }
+            }
+            switch try verdict(on: found, of: rest, &batch, judge) {
+            case .apply: break
+            case .skip: skipped.append(position..<position + length)
+            case .refuse(let reason): throw ReplicationError(reason)
+            }
+            return length
+        }
+    }
+
+    private mutating func verdict(
+        on ranges: [ArgumentRange], of bytes: RawSpan, _ batch: inout Batch, _ judge: (Arguments) -> Verdict
+    ) throws(ReplicationError) -> Verdict {
+        let command = Arguments(bytes: bytes, ranges: ranges.span)
+        let name = command[0]
+        if command.count == 1 {
+            if name.spells("ping") { return .skip }
+            let opens = name.spells("multi")
+            guard opens || name.spells("exec") else { return judge(command) }
+            guard opens != isInBlock else { throw Self.malformed("MULTI and EXEC do not pair up") }
+            isInBlock = opens
+            return .apply
+        }
+        guard name.byteCount == 8, name.spells("replconf") else { return judge(command) }
+        if command[1].spells("getack") { batch.wantsAck = true }
+        return .skip
+    }
+
+    private static func malformed(_ reason: String) -> ReplicationError {
+        ReplicationError("malformed replication stream: \(reason)")
+    }
+}
