@@ -22,7 +22,7 @@ def outside():
             return
     if os.geteuid() != 0:
         pytest.skip("no address but loopback, and only root can add one")
-    subprocess.run(["ip", "link", "add", "coronet-test", "type", "dummy"], check=True)
+    subprocess.run(["ip", "link", "add", "coronet-test", "type", "veth", "peer", "name", "coronet-peer"], check=True)
     try:
         subprocess.run(["ip", "addr", "add", f"{ADDRESS}/32", "dev", "coronet-test"], check=True)
         subprocess.run(["ip", "link", "set", "coronet-test", "up"], check=True)
