@@ -94,6 +94,11 @@ let package = Package(
             name: "Doctor", dependencies: ["Configuration", "Service", "Node", "Reactor"],
             swiftSettings: house),
 
+        // `coronet cluster`.
+        .target(
+            name: "ClusterAdmin", dependencies: ["Configuration", "Reactor", "Service", "Wire"],
+            swiftSettings: house),
+
         // The load generator.
         .target(
             name: "Bench",
@@ -108,7 +113,7 @@ let package = Package(
         .executableTarget(
             name: "coronet",
             dependencies: [
-                "Node", "Doctor", "Bench", "Configuration", "PersistenceFiles", "Service",
+                "Node", "Doctor", "Bench", "ClusterAdmin", "Configuration", "PersistenceFiles", "Service",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "Logging", package: "swift-log"),
             ],
@@ -152,6 +157,9 @@ let package = Package(
         .testTarget(name: "PersistenceFilesTests", dependencies: ["PersistenceFiles"], swiftSettings: house),
         .testTarget(name: "DoctorTests", dependencies: ["Doctor", "Node"], swiftSettings: house),
         .testTarget(name: "BenchTests", dependencies: ["Bench", "Reactor", "Wire"], swiftSettings: house),
+        .testTarget(
+            name: "ClusterAdminTests", dependencies: ["ClusterAdmin", "Reactor", "TestSupport"],
+            swiftSettings: house),
         .testTarget(name: "TidyTests", swiftSettings: house),
     ]
 )

@@ -1,7 +1,7 @@
 import Wire
 
 /// One line of a configuration file, taken apart as Redis takes it apart, and put together again.
-enum ConfigLine {
+package enum ConfigLine {
     /// The words of a line; nil when quotes are unbalanced or the bytes are no UTF-8.
     static func words(of line: [UInt8]) -> [String]? {
         guard let words = InlineSplitter.split(line.span.raw) else { return nil }
@@ -29,7 +29,7 @@ enum ConfigLine {
     static func isSpace(_ byte: UInt8) -> Bool { byte == 32 || (9...13).contains(byte) }
 
     /// A word as it can stand in a line: quoted only when it must be.
-    static func quoted(_ word: String) -> String {
+    package static func quoted(_ word: String) -> String {
         let isPlain =
             !word.isEmpty
             && word.utf8.allSatisfy {

@@ -8,14 +8,14 @@ enum Terminal {
     static func say(_ line: String) { write(line, to: 1) }
 
     /// Overwrites the passwords of the command line where everybody who may list processes could read them.
-    static func hideSecrets() {
+    static func hideSecrets(alsoAfter options: [String] = []) {
         var isValue = false
         for index in 1..<max(1, Int(CommandLine.argc)) {
             // Unsafe: the process's own argument vector, of `argc` strings; only bytes before their ends are changed.
             guard let argument = unsafe CommandLine.unsafeArgv[index] else { continue }
             // Name and value may stand in one argument.
-            let name = unsafe String(cString: argument).prefix { $0 != " " }
-            let isSecret = Directive.isSecret(String(name))
+            let name = unsafe String(cString: argument).prefix { $0 != " " && $0 != "=" }
+            let isSecret = Directive.isSecret(String(name)) || options.contains(String(name))
             let start = isValue ? 0 : name.utf8.count
             if isValue || isSecret {
                 unsafe memset(argument + start, Int32(UInt8(ascii: "*")), strlen(argument + start))

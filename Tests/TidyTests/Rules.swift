@@ -29,9 +29,10 @@ enum Rules {
         ],
         "Doctor": ["Configuration", "Service", "Node", "Reactor"],
         "Bench": ["Wire", "Reactor", "BasicContainers", "Histogram", "Glibc", "Synchronization"],
+        "ClusterAdmin": ["Configuration", "Reactor", "Service", "Wire", "Glibc"],
         "coronet": [
             "Configuration", "PersistenceFiles", "Service", "Node", "Doctor", "Bench", "ArgumentParser",
-            "Logging", "Glibc",
+            "ClusterAdmin", "Logging", "Glibc",
         ],
     ]
 
@@ -85,6 +86,9 @@ enum Rules {
         "Node/Transactions/Transaction.swift": "read by other cores while it does not change",
         "Node/Control/ControlCall.swift": "handed from core to core, owned by one at a time",
         "Node/Clients/Monitor.swift": "handed from core to core, owned by one at a time",
+        "ClusterAdmin/Nodes/NodeConnection.swift": "the resolver and socket calls take structs and buffers",
+        "ClusterAdmin/Local/ChildProcess.swift": "posix_spawn(3) takes structs and C strings",
+        "ClusterAdmin/Local/LocalDirectory.swift": "system calls that take paths",
         "coronet/Terminal.swift": "write(2) before there is a log",
         "Bench/Generator/GeneratorCore+Send.swift":
             "a lane's batch is lent to the ring until its send is over",

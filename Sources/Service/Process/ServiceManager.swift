@@ -46,7 +46,7 @@ package struct ServiceManager: Sendable {
     package func close() { _ = Glibc.close(descriptor) }
 
     /// A variable of this process's environment; nil when it is unset or empty.
-    static func environment(_ name: String) -> String? {
+    package static func environment(_ name: String) -> String? {
         // Safe: the text is copied before anybody could change the environment; nobody here does.
         guard let text = unsafe getenv(name) else { return nil }
         let value = unsafe String(cString: text)

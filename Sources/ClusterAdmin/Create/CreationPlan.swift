@@ -1,0 +1,136 @@
+/// The roles and slots of a new cluster. Pure: the same nodes in the same order give the same plan.
+struct CreationPlan {
+    struct Group {
+        var primary: Candidate
+        var replicas: [Candidate]
+        var slots: [ClosedRange<Int>]
+
+        var nodes: [Candidate] { [primary] + replicas }
+    }
+
+    static let nodesMax = 1000
+
+    let groups: [Group]
+
+    var nodes: [Candidate] { groups.flatMap(\.nodes) }
+
+    /// Throws unless every node is new, or in a state that an interrupted run of this plan leaves behind.
+    init(_ nodes: [Candidate], replicas: Int) throws {
+        let count = try Self.primaryCount(nodes: nodes.count, replicas: replicas)
+        try Self.checkAddresses(of: nodes)
+        let sites = nodes.map { ReplicaPlacement.Site(host: $0.announced.host, zone: $0.state.zone) }
+        let members = ReplicaPlacement.groups(of: sites, count: count).map { $0.map { nodes[$0] } }
+        let slots = SlotPlacement(members.map { $0[0].capacity }).slots
+        groups = zip(members, slots).map { Group(primary: $0[0], replicas: Array($0.dropFirst()), slots: $1) }
+        try checkNodesAreUnused()
+        if let empty = groups.first(where: \.slots.isEmpty) {
+            throw AdminError(
+                "\(empty.primary.address) would get no slots; raise its cluster-weight or lower cluster-stripe-width"
+            )
+        }
+    }
+
+    static func primaryCount(nodes: Int, replicas: Int) throws -> Int {
+        guard nodes <= nodesMax else { throw AdminError("a cluster has at most \(nodesMax) nodes") }
+        guard (0..<nodesMax).contains(replicas) else {
+            throw AdminError("--replicas must be from 0 to \(nodesMax - 1)")
+        }
+        guard nodes > replicas else {
+            throw AdminError(
+                "--replicas \(replicas) needs \(counted(replicas + 1, "node")) per primary; \(nodes) given")
+        }
+        return nodes / (replicas + 1)
+    }
+
+    var lines: [String] {
+        var rows = [["NODE", "ROLE", "ZONE", "CORES", "WEIGHT", "SLOTS"]]
+        for group in groups {
+            let slotCount = group.slots.reduce(0) { $0 + $1.count }
+            for node in group.nodes {
+                let isPrimary = node.id == group.primary.id
+                let zone = node.state.zone.isEmpty ? "-" : node.state.zone
+                let role = isPrimary ? ["\(node.address)", "primary"] : ["  \(node.address)", "replica"]
+                let sizes = [
+                    "\(node.capacity.cores)", "\(node.capacity.weight)", isPrimary ? "\(slotCount)" : "-",
+                ]
+                rows.append(role + [zone] + sizes)
+            }
+        }
+        return tableLines(rows)
+    }
+
+    /// Failures that the cluster would not survive, and settings that could not be read.
+    var warnings: [String] {
+        var warnings = nodes.filter { $0.state.settings == nil }.map {
+            "\($0.address) does not allow CONFIG GET; assuming the default zone, weight and stripe width"
+        }
+        guard nodes.count > groups.count else {
+            return warnings + ["there are no replicas, so a failed node cannot be replaced (see --replicas)"]
+        }
+        if groups.count < 3 { warnings.append("automatic failover needs at least 3 primaries") }
+        return warnings + exposure(to: "host") { $0.announced.host } + exposure(to: "zone") { $0.state.zone }
+    }
+
+    private func exposure(to kind: String, _ domain: (Candidate) -> String) -> [String] {
+        let domains = Set(nodes.map(domain))
+        var warnings: [String] = []
+        for name in domains.sorted() where !name.isEmpty {
+            if domains.count == 1 { return ["all nodes share \(kind) \(name)"] }
+            let inside = groups.filter { domain($0.primary) == name }
+            if groups.count >= 3 && inside.count * 2 >= groups.count {
+                warnings.append(
+                    "\(kind) \(name) has \(inside.count) of \(groups.count) primaries; without it the rest cannot fail over"
+                )
+            }
+            for group in inside where group.replicas.allSatisfy({ domain($0) == name }) {
+                warnings.append("\(group.primary.address) has no replica outside \(kind) \(name)")
+            }
+        }
+        return warnings
+    }
+
+    private static func checkAddresses(of nodes: [Candidate]) throws {
+        var seen: [String: NodeAddress] = [:]
+        for node in nodes {
+            if let earlier = seen.updateValue(node.address, forKey: node.id) {
+                throw AdminError("\(earlier) and \(node.address) are the same node (ID \(node.id))")
+            }
+        }
+        if let local = nodes.first(where: \.announced.isLoopback),
+            let remote = nodes.first(where: { !$0.announced.isLoopback })
+        {
+            throw AdminError(
+                "\(local.address) is a loopback address and \(remote.address) is not; use addresses that all nodes can reach"
+            )
+        }
+    }
+
+    private func checkNodesAreUnused() throws {
+        let ids = Set(nodes.map(\.id))
+        for group in groups {
+            for node in group.nodes {
+                let now = node.state.view.myself
+                let hasItsRole =
+                    node.id == group.primary.id
+                    ? !now.slots.isEmpty && now.slots == group.slots : now.primaryID == group.primary.id
+                let problem: String
+                if let stranger = node.state.view.members.first(where: { !ids.contains($0.id) }) {
+                    problem = "is already in a cluster with \(stranger.address)"
+                } else if hasItsRole {
+                    continue
+                } else if now.primaryID != nil {
+                    problem = "is already a replica"
+                } else if !now.slots.isEmpty {
+                    problem = "already owns \(counted(now.slotCount, "slot"))"
+                } else if node.state.keyCount > 0 {
+                    problem = "holds \(counted(node.state.keyCount, "key"))"
+                } else {
+                    continue
+                }
+                throw AdminError(
+                    "\(node.address) \(problem); use an empty node, or erase this one with FLUSHALL and CLUSTER RESET HARD"
+                )
+            }
+        }
+    }
+}

@@ -1,0 +1,92 @@
+import Glibc
+import Reactor
+import Wire
+
+/// Sends commands to any node of a cluster, over one authenticated connection per node. Every error names the node.
+package final class AdminClient {
+    private let user: String?
+    private let password: String?
+    private let pause: () throws -> Void
+    private var connections: [NodeAddress: NodeConnection] = [:]
+
+    /// - Parameter pause: Runs between two polls of `wait`, and throws to abandon it.
+    package init(
+        user: String? = nil, password: String?, pause: @escaping () throws -> Void = { usleep(100_000) }
+    ) {
+        self.user = user
+        self.password = password
+        self.pause = pause
+    }
+
+    /// Runs a command and returns its reply if that is text. An error reply is thrown.
+    @discardableResult
+    func run(_ words: [String], on node: NodeAddress) throws -> String {
+        switch try request(words, on: node) {
+        case .bulk(let bytes), .status(let bytes): return String(decoding: bytes, as: UTF8.self)
+        case .error(let bytes):
+            let text = String(decoding: bytes, as: UTF8.self)
+            if text.hasPrefix("NOAUTH") {
+                throw AdminError("\(node): a password is required; set REDISCLI_AUTH or pass --password")
+            }
+            throw AdminError("\(node): \(words.prefix(2).joined(separator: " ")) failed: \(text)")
+        default: throw AdminError("\(node): unexpected reply to \(words.prefix(2).joined(separator: " "))")
+        }
+    }
+
+    /// Those of the directives that the node knows. Nil if it does not allow CONFIG GET.
+    func settings(_ names: [String], of node: NodeAddress) throws -> [String: String]? {
+        guard case .array(let items) = try request(["CONFIG", "GET"] + names, on: node) else { return nil }
+        var settings: [String: String] = [:]
+        for index in stride(from: 1, to: items.count, by: 2) {
+            guard case .bulk(let name) = items[index - 1], case .bulk(let value) = items[index] else {
+                return nil
+            }
+            settings[String(decoding: name, as: UTF8.self)] = String(decoding: value, as: UTF8.self)
+        }
+        return settings
+    }
+
+    /// The numeric address at which the node was reached.
+    func ip(of node: NodeAddress) throws -> String { try withConnection(to: node) { $0.ip } }
+
+    /// Polls until `obstacle` returns nil. On time-out the error quotes the last obstacle.
+    func wait(for goal: String, seconds: Int, obstacle: () throws -> String?) throws {
+        let deadline = SystemClock.monotonic.advanced(byMillis: UInt64(seconds) * 1000)
+        while let reason = try obstacle() {
+            guard SystemClock.monotonic < deadline else {
+                throw AdminError("timed out after \(seconds) s waiting for \(goal): \(reason)")
+            }
+            try pause()
+        }
+    }
+
+    func disconnect() { connections.removeAll() }
+
+    private func request(_ words: [String], on node: NodeAddress) throws -> Reply {
+        try withConnection(to: node) { try $0.request(words) }
+    }
+
+    private func withConnection<Value>(to node: NodeAddress, _ body: (NodeConnection) throws -> Value) throws
+        -> Value
+    {
+        do {
+            // Put back only on success: a late reply must not answer the next request.
+            let connection = try connections.removeValue(forKey: node) ?? connect(to: node)
+            let value = try body(connection)
+            connections[node] = connection
+            return value
+        } catch {
+            throw AdminError("\(node): \(error)")
+        }
+    }
+
+    private func connect(to node: NodeAddress) throws -> NodeConnection {
+        let connection = try NodeConnection(to: node)
+        if let password,
+            case .error(let text) = try connection.request(["AUTH", user ?? "default", password])
+        {
+            throw AdminError("authentication failed: \(String(decoding: text, as: UTF8.self))")
+        }
+        return connection
+    }
+}

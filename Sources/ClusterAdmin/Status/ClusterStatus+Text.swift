@@ -1,0 +1,81 @@
+import Wire
+
+extension ClusterStatus {
+    /// A table of the nodes, a summary, and one line per problem.
+    package var lines: [String] {
+        let heading = ["NODE", "ID", "ROLE", "STATE", "ZONE", "SLOTS", "KEYS", "MEMORY", "LAG"]
+        let problems = problems
+        let answering = entries.filter { $0.state != nil }
+        let primaries = answering.filter(\.isPrimary)
+        let health = !servesAllSlots ? "down" : problems.isEmpty ? "ok" : "degraded"
+        var totals = [
+            counted(primaries.count, "primary", "primaries"),
+            counted(answering.count - primaries.count, "replica"),
+            "\(servedSlotCount) of \(Slot.count) slots served",
+            counted(primaries.reduce(0) { $0 &+ ($1.state?.keyCount ?? 0) }, "key"),
+        ]
+        if answering.count < entries.count {
+            totals.insert("\(entries.count - answering.count) unreachable", at: 2)
+        }
+        let summary = ["", "Cluster \(health): \(totals.joined(separator: ", "))."]
+        return tableLines([heading] + entries.map(row)) + summary + problems.map { "Problem: \($0)" }
+    }
+
+    private func row(_ entry: Entry) -> [String] {
+        let cells: [String?] = [
+            entry.label, String(entry.member.id.prefix(8)), entry.role, entry.condition, entry.state?.zone,
+            entry.slotsText, entry.state.map { String($0.keyCount) }, entry.state.flatMap(Self.memory),
+            lag(of: entry),
+        ]
+        return cells.map { $0 == "" ? "-" : $0 ?? "-" }
+    }
+
+    private static func memory(_ state: NodeState) -> String? {
+        guard let used = state.number("used_memory") else { return nil }
+        let limit = state.number("maxmemory") ?? 0
+        return limit > 0 ? "\(size(used))/\(size(limit))" : size(used)
+    }
+
+    /// What the replica has not acknowledged, as its primary reports it. Only Coronet reports a time.
+    private func lag(of replica: Entry) -> String? {
+        guard let state = replica.state, state.isLinkUp,
+            let primary = entries.first(where: { $0.member.id == replica.member.primaryID })?.state,
+            let written = primary.number("master_repl_offset")
+        else { return nil }
+        let address = replica.member.address
+        let link = primary.info.filter { $0.key.hasPrefix("slave") }.values.map(NodeState.parts).first {
+            $0["ip"] == address.host && $0["port"] == String(address.port)
+        }
+        guard let applied = NodeState.count(link?["offset"]) ?? state.number("slave_repl_offset") else {
+            return nil
+        }
+        let bytes = Self.size(max(0, written - applied))
+        return NodeState.count(link?["lag_ms"]).map { "\(bytes)/\($0)ms" } ?? bytes
+    }
+
+    /// `512B`, `1.5KB`, `256MB`, in powers of 1024.
+    static func size(_ bytes: Int) -> String {
+        for (unit, shift) in [("TB", 40), ("GB", 30), ("MB", 20), ("KB", 10)] where bytes >> shift > 0 {
+            let tenths = Int((Double(bytes) * 10 / Double(Int(1) << shift)).rounded())
+            return tenths % 10 == 0 ? "\(tenths / 10)\(unit)" : "\(tenths / 10).\(tenths % 10)\(unit)"
+        }
+        return "\(bytes)B"
+    }
+}
+
+extension ClusterStatus.Entry {
+    /// The address, indented for a replica.
+    var label: String { isPrimary ? "\(member.address)" : "  \(member.address)" }
+    var role: String { isPrimary ? "primary" : "replica" }
+    var slotsText: String { isPrimary ? String(member.slotCount) : "-" }
+
+    var condition: String {
+        if member.flags.contains("fail") { return "failed" }
+        guard let state else { return "unreachable" }
+        if member.flags.contains("fail?") { return "suspected" }
+        if !isPrimary && !state.isLinkUp {
+            return state.info["master_sync_in_progress"] == "1" ? "syncing" : "link-down"
+        }
+        return state.isClusterUp ? "ok" : "cluster-down"
+    }
+}

@@ -1,0 +1,90 @@
+import Wire
+
+/// `coronet cluster status`: one node's view of the cluster, checked against what every member says itself.
+package struct ClusterStatus {
+    struct Entry {
+        var member: ClusterView.Member
+        /// Nil if the node could not be read; `failure` then says why.
+        var state: NodeState?
+        var failure: String?
+
+        var isPrimary: Bool { member.primaryID == nil }
+    }
+
+    let view: ClusterView
+    /// Primaries by address, each followed by its replicas.
+    let entries: [Entry]
+
+    /// Throws only if `node` itself cannot be read.
+    ///
+    /// - Parameter addresses: By node ID, where to connect instead of the announced address.
+    package init(asking node: NodeAddress, client: AdminClient, addresses: [String: NodeAddress] = [:]) throws
+    {
+        let first = try client.state(of: node)
+        self.init(view: first.view, host: node.host) { member in
+            member.id == first.view.myself.id
+                ? first : try client.state(of: addresses[member.id] ?? member.address)
+        }
+    }
+
+    /// - Parameter host: Of the node whose view it is. A node learns its own address only from its peers.
+    init(view: ClusterView, host: String, read: (ClusterView.Member) throws -> NodeState) {
+        func order(_ member: ClusterView.Member) -> (NodeAddress, Int, NodeAddress) {
+            let primary = member.primaryID.flatMap { view[$0] }
+            return ((primary ?? member).address, primary == nil ? 0 : 1, member.address)
+        }
+        self.view = view
+        entries = view.members.sorted { order($0) < order($1) }.map { listed in
+            var member = listed
+            if member.id == view.myself.id && member.address.host.isEmpty { member.address.host = host }
+            do {
+                guard !member.address.host.isEmpty else {
+                    throw AdminError("node \(member.id) has no known address")
+                }
+                let state = try read(member)
+                guard state.view.myself.id == member.id else {
+                    throw AdminError("\(member.address): another node now answers at this address")
+                }
+                return Entry(member: member, state: state)
+            } catch {
+                return Entry(member: member, failure: "\(error)")
+            }
+        }
+    }
+
+    /// Slots whose owner answers, claims them and accepts commands. Asking the owners keeps the count right when the
+    /// view is out of date.
+    var servedSlotCount: Int {
+        let ranges = entries.compactMap(\.state).filter(\.isClusterUp).flatMap(\.view.myself.slots)
+        var (count, next) = (0, 0)
+        for range in ranges.sorted(by: { $0.lowerBound < $1.lowerBound }) where range.upperBound >= next {
+            count += range.upperBound + 1 - max(next, range.lowerBound)
+            next = range.upperBound + 1
+        }
+        return count
+    }
+
+    package var servesAllSlots: Bool { servedSlotCount == Slot.count }
+
+    /// Empty for a healthy cluster.
+    var problems: [String] {
+        let unassigned = Slot.count - view.members.reduce(0) { $0 + $1.slotCount }
+        return entries.compactMap(problem)
+            + (unassigned > 0 ? ["no node owns \(counted(unassigned, "slot"))"] : [])
+    }
+
+    private func problem(of entry: Entry) -> String? {
+        guard let state = entry.state else { return entry.failure }
+        let node = entry.member.address
+        if !entry.member.flags.isDisjoint(with: ["fail", "fail?"]) {
+            return "\(node) answers, but is marked as failing"
+        }
+        if !state.view.agrees(with: view) {
+            return "\(node) has a different view of the members, roles or slots"
+        }
+        if !state.isClusterUp { return "\(node) reports the cluster as down" }
+        if !entry.isPrimary && !state.isLinkUp { return "\(node) is not in sync with its primary" }
+        let open = state.view.myself.openSlotCount
+        return open > 0 ? "\(node) is importing or migrating \(counted(open, "slot"))" : nil
+    }
+}
