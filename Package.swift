@@ -76,9 +76,11 @@ let package = Package(
             swiftSettings: house),
         .target(name: "Replication", dependencies: ["Wire"], swiftSettings: house),
         .target(name: "Cluster", dependencies: ["Wire"], swiftSettings: house),
+        .target(name: "PubSub", dependencies: ["Wire"], swiftSettings: house),
         .target(
             name: "Node",
             dependencies: [
+                "PubSub",
                 "Cluster",
                 "Replication",
                 "Journal",
@@ -135,6 +137,7 @@ let package = Package(
         .target(name: "TestSupport", dependencies: ["Keyspace"], path: "Tests/Support", swiftSettings: house),
         .testTarget(name: "MemoryTests", dependencies: ["Memory", "TestSupport"], swiftSettings: house),
         .testTarget(name: "ReplicationTests", dependencies: ["Replication"], swiftSettings: house),
+        .testTarget(name: "PubSubTests", dependencies: ["PubSub"], swiftSettings: house),
         .testTarget(name: "WireTests", dependencies: ["Wire"], swiftSettings: house),
         .testTarget(name: "ReactorTests", dependencies: ["Reactor", "CShims"], swiftSettings: house),
         .testTarget(name: "KeyspaceTests", dependencies: ["Keyspace", "TestSupport"], swiftSettings: house),

@@ -7,9 +7,11 @@ public enum Executor {
     public static func execute(
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter
     ) {
+        let changes = shard.changes
         let place = reply.place()
         do throws(CommandError) {
             try dispatch(call, on: &shard, reply: &reply)
+            if shard.eventClasses.rawValue != 0, shard.changes != changes { shard.notifyWrite(call) }
         } catch {
             // What a command wrote before it failed is not part of the answer.
             reply.discard(from: place)
@@ -37,6 +39,7 @@ public enum Executor {
             return error.write(for: call, reply: &reply)
         }
         guard shard.changes != changes else { return }
+        if shard.eventClasses.rawValue != 0 { shard.notifyWrite(call) }
         effects.noteRemovals(of: &shard, at: call.now)
         effects.note(call, on: &shard)
     }
@@ -106,7 +109,8 @@ public enum Executor {
             .lastsave, .latency, .lolwut, .monitor, .ping, .quit, .readonly, .readwrite, .reset, .save,
             .select, .shutdown,
             .slowlog, .time, .discard, .exec, .multi, .unwatch, .watch, .replicaof, .slaveof, .psync, .sync,
-            .replconf, .role, .wait, .failover:
+            .replconf, .role, .wait, .failover, .subscribe, .unsubscribe, .psubscribe, .punsubscribe,
+            .ssubscribe, .sunsubscribe, .publish, .spublish, .pubsub:
             preconditionFailure(
                 "A command whose route is .connection runs on its connection, not on a shard.")
         }

@@ -71,7 +71,7 @@ extension Directive {
         }
         if given.remove("A") != nil { given.formUnion(classes) }
         let some = String(classes.filter(given.contains))
-        let named = some == classes ? "A" : some + (given.contains("n") ? "n" : "")
+        let named = (some == classes ? "A" : some) + (given.contains("n") ? "n" : "")
         return named + others.filter(given.contains)
     }
 }

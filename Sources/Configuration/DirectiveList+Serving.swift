@@ -245,7 +245,7 @@ extension Directive {
             .accepted("client-side caching is not built yet"), .clients,
             "keys remembered for client-side caching"),
         .init(
-            "notify-keyspace-events", .keyspaceEvents, "", .live, .accepted(Reason.pubsub), .clients,
+            "notify-keyspace-events", .keyspaceEvents, "", .live, .honoured, .clients,
             "classes of events to publish"),
     ]
 

@@ -57,7 +57,6 @@ enum Reason {
     static let cluster = "this cluster feature is not implemented"
     static let types = "strings are the only value type so far"
     static let scripts = "scripts are not built yet"
-    static let pubsub = "publish/subscribe is not built yet"
     static let users = "there are no users besides the default one yet"
     static let tls = "TLS is not built yet"
     static let noFork = "Coronet never forks"

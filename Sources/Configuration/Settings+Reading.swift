@@ -72,6 +72,7 @@ extension Settings {
 
         log = Log(store)
         replication = ReplicationSettings(store)
+        keyEvents = KeyEventClasses(letters: store["notify-keyspace-events"])
         folder = store["dir"]
         let numbers = store["save"].split(separator: " ").compactMap { Int64($0) }
         savePoints = stride(from: 0, to: numbers.count - 1, by: 2).map {

@@ -170,6 +170,7 @@ public struct Settings: Sendable, Equatable {
     /// The append-only file.
     public var log: Log
     package var replication: ReplicationSettings
+    package var keyEvents: KeyEventClasses
 
     // Process.
     /// Working folder.

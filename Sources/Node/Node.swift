@@ -15,6 +15,7 @@
 //   Persistence/  snapshots: SAVE, BGSAVE, loading
 //   AppendLog/    the append-only file: writing, rewriting, replaying
 //   Replication/  the role, the link to a primary, feeds to replicas, WAIT and FAILOVER
+//   PubSub/       subscriptions, and messages between cores
 //   Eviction/     what a core does when memory is short
 //   Compaction/   and when it is wasted
 //   Cluster/      cluster mode's wiring and routing; one node's cores as a cluster (core-ports)

@@ -19,7 +19,9 @@ enum Rules {
         "Journal": ["Wire", "BasicContainers", "Synchronization"],
         "Replication": ["Wire"],
         "Cluster": ["Wire"],
+        "PubSub": ["Wire", "Synchronization"],
         "Node": [
+            "PubSub",
             "Cluster",
             "Replication",
             "Journal",

@@ -112,9 +112,12 @@ package final class ClusterMachine {
         return actions
     }
 
-    /// Sends a pub/sub message to every other member.
-    package func publish(channel: [UInt8], payload: [UInt8]) {
-        send(message(.publish, .publish(channel: channel, payload: payload)), to: peers)
+    /// Sends a pub/sub message to every other member; a sharded one to this member's primary and its replicas.
+    package func publish(channel: [UInt8], payload: [UInt8], isSharded: Bool = false) {
+        let recipients = peers.filter { !isSharded || $0.primaryID ?? $0.id == myself.primaryID ?? myself.id }
+        send(
+            message(isSharded ? .publishShard : .publish, .publish(channel: channel, payload: payload)),
+            to: recipients)
     }
 
     // MARK: Members

@@ -17,7 +17,7 @@ extension CommandReply {
             }
             spec = CommandTable.spec(of: subcommand)
         }
-        guard !spec.keySpecs.isEmpty else {
+        guard spec.keySpecs.contains(where: { $0.flags != .notKey }) else {
             return reply.error("ERR The command has no key arguments" as StaticString)
         }
         guard spec.accepts(argumentCount: count) else {

@@ -8,6 +8,7 @@ enum Keys {
         var removed = 0
         call.forEachKey(in: &shard, .alter) { shard, found in
             guard let id = found else { return }
+            shard.notify("del", .generic, of: id, in: call.database.number)
             shard.remove(id, in: call.database)
             removed += 1
         }

@@ -97,10 +97,12 @@ public enum MultiKey {
             guard let stored else { return false }
             if let frequency = write.frequency { shard.setFrequency(of: stored, frequency, at: call.now) }
             if write.makesOwn { shard.makeOwn(stored) }
+            shard.notify(write, of: call)
             return true
         case .remove:
             if let id = shard.find(key, hash, in: write.database, at: call.now, .peek) {
                 shard.remove(id, in: write.database)
+                shard.notify(write, of: call)
             }
             return true
         }

@@ -3,7 +3,7 @@
 public struct CommandSpec: Sendable {
     /// The family a command belongs to in documentation.
     public enum Group: String, Sendable {
-        case string, bitmap, generic, connection, server, cluster, scripting, transactions
+        case string, bitmap, generic, connection, server, cluster, scripting, transactions, pubsub
     }
 
     /// Which command this is; a subcommand has its container's id here.
@@ -75,7 +75,7 @@ public struct CommandSpec: Sendable {
         case .scripting: categories.insert(.scripting)
         case .transactions: categories.insert(.transaction)
         case .generic: categories.insert(.keyspace)
-        case .server, .cluster: break
+        case .server, .cluster, .pubsub: break
         }
     }
 

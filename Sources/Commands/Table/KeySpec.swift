@@ -25,9 +25,13 @@ public struct KeyFlags: OptionSet, Hashable, Sendable {
     /// The arguments decide which of the flags hold for one call (`CommandReply+Keys`).
     @inlinable public static var variable: KeyFlags { KeyFlags(rawValue: 1 << 8) }
 
+    /// Not a key, but routed like one: a shard channel.
+    static var notKey: KeyFlags { KeyFlags(rawValue: 1 << 9) }
+
     static let names: [(KeyFlags, StaticString)] = [
         (.readOnly, "RO"), (.readWrite, "RW"), (.overwrite, "OW"), (.remove, "RM"), (.access, "access"),
         (.update, "update"), (.insert, "insert"), (.delete, "delete"), (.variable, "variable_flags"),
+        (.notKey, "not_key"),
     ]
 }
 

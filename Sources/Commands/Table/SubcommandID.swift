@@ -17,6 +17,7 @@ public enum SubcommandID: UInt16, CaseIterable, BitwiseCopyable, Sendable {
         clusterSetSlot, clusterCountKeysInSlot, clusterGetKeysInSlot, clusterMeet, clusterForget,
         clusterReplicate, clusterReplicas, clusterSlaves, clusterFailover, clusterReset, clusterBumpEpoch,
         clusterSetConfigEpoch, clusterSaveConfig, clusterCountFailureReports, clusterLinks
+    case pubsubChannels, pubsubNumSub, pubsubNumPat, pubsubShardChannels, pubsubShardNumSub, pubsubHelp
 
     /// The command it belongs to.
     public var container: CommandID {
@@ -48,6 +49,9 @@ public enum SubcommandID: UInt16, CaseIterable, BitwiseCopyable, Sendable {
             .cluster
         case .functionFlush, .functionHelp:
             .function
+        case .pubsubChannels, .pubsubNumSub, .pubsubNumPat, .pubsubShardChannels, .pubsubShardNumSub,
+            .pubsubHelp:
+            .pubsub
         }
     }
 }

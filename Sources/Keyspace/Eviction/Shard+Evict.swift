@@ -36,6 +36,7 @@ extension Shard {
         precondition(Table.holds(victim.id, arena.addresses), "a victim was evicted after it moved or went")
         if eviction.clock == .history { leaveGhost(of: victim) }
         if removals.isKept { noteRemoval(victim.id, victim.database.number) }
+        notify("evicted", .evicted, of: victim.id, in: victim.database.number)
         discard(victim.id, victim.database.number)
         evicted &+= 1
     }

@@ -10,19 +10,25 @@ extension Shard {
     ) -> EntryID? {
         let found = locate(key, hash, in: index)
         guard let id = found else {
-            if mode.counts { misses &+= 1 }
+            if mode.counts { noteMiss(key, in: index) }
             return nil
         }
         let entry = Entry(id.handle, arena.addresses)
         let header = entry.header
         if header.isExpiring && entry.expiry < now && !isReplaying {
             if mode != .peek && !keepsExpired { expire(id, index.number) }
-            if mode.counts { misses &+= 1 }
+            if mode.counts { noteMiss(key, in: index) }
             return nil
         }
         if mode.counts { hits &+= 1 }
         if mode.touches { touch(entry, header, at: now) }
         return id
+    }
+
+    @inline(__always)
+    private mutating func noteMiss(_ key: RawSpan, in index: DatabaseIndex) {
+        misses &+= 1
+        notify("keymiss", .miss, key: key, in: index.number)
     }
 
     /// The entry with this key, also when its time is over and it only has not been removed yet.

@@ -60,6 +60,7 @@ extension Shard {
             return nil
         }
         countInGroup(key: key, 1, database)
+        notify("new", .new, key: key, in: database)
         if let expiry { schedule(block, expiry, database) }
         changes &+= 1
         eviction.newest = block

@@ -44,6 +44,9 @@ import Memory
     package var isReplica = false
     /// Keys removed by the shard itself that somebody still has to hear of.
     var removals = RemovalNotes()
+    /// Which events are recorded, and those since the core last took them, which it does every turn.
+    package var eventClasses: KeyEventClasses = []
+    package var events: [KeyEvent] = []
     var absences = Absences()
     var groups = KeyGroupCounts()
     /// Versions that `noteGrowth` and `noteZeros` have given, and those before.

@@ -6,7 +6,10 @@ enum ClientKind: Sendable {
     case normal, master, replica, pubsub
 
     init(of flags: Connection.Flags) {
-        self = flags.contains(.primaryLink) ? .master : flags.contains(.replicaLink) ? .replica : .normal
+        let kinds: [(Connection.Flags, ClientKind)] = [
+            (.primaryLink, .master), (.replicaLink, .replica), (.subscribed, .pubsub),
+        ]
+        self = kinds.first { flags.contains($0.0) }?.1 ?? .normal
     }
 
     init?(_ word: RawSpan) {

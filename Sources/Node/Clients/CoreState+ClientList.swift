@@ -160,7 +160,9 @@ extension CoreState {
         line.add("flags", letters)
         let flagsAt = line.count - letters.utf8.count
         line.add("db", connections[slot].database.number)
-        for field: StaticString in ["sub", "psub", "ssub"] { line.add(field, 0) }
+        line.add("sub", pubsub.subscriptions.count(.channel, of: slot))
+        line.add("psub", pubsub.subscriptions.count(.pattern, of: slot))
+        line.add("ssub", pubsub.subscriptions.count(.shardChannel, of: slot))
         let isInTransaction = connections[slot].flags.contains(anyOf: [.inTransaction, .executing])
         line.add("multi", isInTransaction ? connections[slot].transaction?.count ?? 0 : -1)
         addMemory(slot, to: &line)
@@ -196,7 +198,8 @@ extension CoreState {
     /// Redis's letters, but for `d`: only the cores that own what it watches know that (`changed`).
     private func flagLetters(_ slot: Int) -> String {
         let letters: [(Connection.Flags, Character)] = [
-            (.monitor, "O"), (.replicaLink, "S"), (.primaryLink, "M"), (.inTransaction, "x"),
+            (.monitor, "O"), (.replicaLink, "S"), (.primaryLink, "M"), (.subscribed, "P"),
+            (.inTransaction, "x"),
             (.executing, "x"), (.blocked, "b"),
             (.closingAfterReply, "c"),
             (.unixSocket, "U"), (.readOnly, "r"),

@@ -7,6 +7,12 @@ extension CoreState {
     /// PING [message]
     mutating func ping(_ slot: Int, _ call: borrowing Call) {
         switch call.arguments.count {
+        case 1...2
+        where connections[slot].flags.contains(.subscribed) && connections[slot].reply.version == .v2:
+            connections[slot].reply.array(2)
+            connections[slot].reply.bulk("pong" as StaticString)
+            connections[slot].reply.bulk(
+                call.arguments.count == 2 ? call.arguments[1] : call.arguments[0].extracting(0..<0))
         case 1: connections[slot].reply.pong()
         case 2: connections[slot].reply.bulk(call.arguments[1])
         default:
@@ -43,6 +49,7 @@ extension CoreState {
             .monitor, .readOnly, .replyOff, .replySkipNext, .noTouch, .authenticated,
         ])
         forgetTransaction(slot)
+        endSubscriptions(of: slot)
         if tuning.passwordIsEmpty { connections[slot].flags.insert(.authenticated) }
         connections[slot].database = DatabaseIndex(rawValue: 0)
         connections[slot].reply.version = .v2

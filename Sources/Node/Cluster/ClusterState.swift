@@ -72,9 +72,6 @@ final class ClusterBus {
     var toPurge = SlotSet.empty { didSet { publishedVersion = nil } }
     var coresPurging = 0
 
-    /// Where pub/sub receives what other members publish: channel, payload, and whether the channel is sharded.
-    var subscriber: ((inout CoreState, [UInt8], [UInt8], Bool) -> Void)?
-
     init(_ context: ClusterContext, node: NodeContext) {
         guard let file = try? NodesFile(parsing: context.initialText) else {
             preconditionFailure("nodes.conf was checked before the cores started")

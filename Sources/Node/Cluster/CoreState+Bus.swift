@@ -1,4 +1,5 @@
 import Cluster
+import PubSub
 import Configuration
 import Keyspace
 import Reactor
@@ -37,9 +38,10 @@ extension CoreState {
     }
 
     /// Sends a pub/sub message to the other members. From any core.
-    mutating func publishToCluster(channel: [UInt8], payload: [UInt8]) {
+    mutating func publishToCluster(_ message: Publication) {
         tell(Self.director) { state in
-            state.cluster.bus?.machine.publish(channel: channel, payload: payload)
+            state.cluster.bus?.machine.publish(
+                channel: message.channel, payload: message.payload, isSharded: message.isSharded)
             state.cluster.bus?.hasEvents = true
         }
     }
@@ -204,7 +206,7 @@ extension CoreState {
         case .resumeWrites: resumeWritesAfterFailover()
         case .deleteKeys: break
         case .deliver(let channel, let payload, let isSharded):
-            bus.subscriber?(&self, channel, payload, isSharded)
+            broadcast(Publication(channel: channel, payload: payload, isSharded: isSharded))
         case .notice(let text): node.logger.notice("\(text)")
         case .warning(let text): node.logger.warning("\(text)")
         }

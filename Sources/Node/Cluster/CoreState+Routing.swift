@@ -26,6 +26,7 @@ extension CoreState {
     mutating func refreshRoutes() {
         guard let routes = node.cluster?.routes.withLock({ $0 }) else { return }
         if routes.version != cluster.routes.version {
+            (pubsub.routesHaveChanged, pubsub.hasWork) = (true, true)
             cluster.servedWords = routes.table.served.subtracting(routes.waiting).words
             cluster.readableWords = routes.table.readable.subtracting(routes.waiting).words
         }
@@ -64,10 +65,15 @@ extension CoreState {
             || isPrimaryLink(connection)
     }
 
-    /// WATCH and MEMORY USAGE have keys, although they begin on the connection's core.
+    /// WATCH, MEMORY USAGE and shard channels have slots, although they begin on the connection's core.
     private func routedKeys(_ command: CommandID, _ arguments: Arguments) -> KeyIndices {
         let isUsage = command == .memory && arguments.count > 2 && arguments[1].spells("usage")
-        let model: CommandID = command == .watch ? .mget : isUsage ? .object : command
+        let model: CommandID =
+            switch command {
+            case .watch, .ssubscribe, .sunsubscribe: .mget
+            case .spublish: .get
+            default: isUsage ? .object : command
+            }
         return commands.profile(of: model).keyIndices(argumentCount: arguments.count)
     }
 
@@ -101,10 +107,12 @@ extension CoreState {
         if conditions.contains(.loading), !node.isServing.load(ordering: .relaxed) { return nil }
         var request = request(connection, slot, isWrite: profile.flags.contains(.write))
         if profile.flags.contains(.asking) { request.isAsking = true }
+        if profile.flags.contains(.pubsub) { request.acceptsReplica = true }
         switch verdict(on: request) {
         case nil: return postpone(connection)
         case .refuse(let error): return redirect(connection, command, error)
-        case .checkKeys where command != .watch: cluster.target = .checkedCore(owner(of: slot))
+        case .checkKeys where command != .watch && !profile.flags.contains(.pubsub):
+            cluster.target = .checkedCore(owner(of: slot))
         case .serve, .checkKeys: break
         }
         return nil

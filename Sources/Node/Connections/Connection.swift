@@ -55,7 +55,7 @@ struct Connection: ~Copyable {
         static let hindering: Flags = [
             .blocked, .throttled, .resuming, .closingAfterReply, .closing, .gathering, .ordering,
             .inTransaction,
-            .executing, .awaitsReplicas,
+            .executing, .awaitsReplicas, .subscribed,
         ]
         /// Further requests wait in `carry`, for whatever reason.
         static let waiting: Flags = [.blocked, .throttled, .resuming]
@@ -96,6 +96,8 @@ struct Connection: ~Copyable {
         static let replicationLink: Flags = [.primaryLink, .replicaLink]
         /// Its replies wait for `sync-replicas` (`HeldWrites`).
         static let awaitsReplicas = Flags(rawValue: 1 << 42)
+        /// Has at least one pub/sub subscription.
+        static let subscribed = Flags(rawValue: 1 << 43)
     }
 
     var socket: SocketID

@@ -211,6 +211,7 @@ extension CoreState {
         let slot = Int(socket.slot)
         guard isCurrent(socket) else { return }
         if connections[slot].flags.contains(.monitor) { forgetMonitor(socket) }
+        endSubscriptions(of: slot)
         uncount(slot: slot)
         forgetTransaction(slot)
         connections[slot] = Connection(socket: .none, id: 0, now: 0)

@@ -6,6 +6,7 @@ extension Core where Ring: ~Copyable {
     /// comes meanwhile gathers in the reply buffer and leaves with the next one. Then closes what has to close.
     mutating func flush() {
         state.publishEffects()
+        if state.pubsub.hasWork || !state.shard.events.isEmpty { state.flushMessages() }
         if state.replication.isInUse { flushFeeds() }
         if state.log.isOn { writeLog() }
         if state.feedsAOF { state.followAOF() }

@@ -161,7 +161,7 @@ extension CoreState {
     private func isIdle(slot: Int) -> Bool {
         guard
             connections[slot].flags.isDisjoint(with: [
-                .monitor, .blocked, .paused, .replicationLink, .awaitsReplicas,
+                .monitor, .blocked, .paused, .replicationLink, .awaitsReplicas, .subscribed,
             ]),
             connections[slot].order.isEmpty
         else { return false }

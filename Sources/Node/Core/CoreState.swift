@@ -27,6 +27,7 @@ struct CoreState: ~Copyable {
     /// Connections to other servers.
     var links = Links()
     var replication = ReplicationState()
+    var pubsub = PubSubState()
     var cluster: ClusterState
 
     /// Set once per turn, right after the wait, and followed where something took milliseconds (`followTime`).
@@ -132,6 +133,7 @@ struct CoreState: ~Copyable {
         flushList.reserveCapacity(1024)
         self.shard.setEvictionRules(tuning.eviction)
         self.shard.sharesNumbers = tuning.sharesNumbers
+        self.shard.eventClasses = tuning.keyEvents
         takeConfiguredRole()
         if cluster.isOn { prepareCluster() }
     }

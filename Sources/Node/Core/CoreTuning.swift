@@ -53,6 +53,7 @@ struct CoreTuning: Sendable {
     var admitsToProtectedConfigs = Settings.Admission.no
     var log = LogTuning()
     var replication = ReplicationSettings()
+    var keyEvents: KeyEventClasses = []
     /// False only in debug builds, for the test that shows what the ordering is for.
     var ordersMultiShardCalls = true
 
@@ -86,6 +87,7 @@ extension CoreTuning {
             return BufferLimits.Limit(
                 hardBytes: Self.unauthenticatedOutputLimit, softBytes: 0, softSeconds: 0)
         }
+        if flags.contains(.subscribed) { return outputLimits.pubsub }
         return flags.contains(.monitor) ? monitorLimit : outputLimits.normal
     }
 

@@ -1,4 +1,5 @@
 import Commands
+import PubSub
 import Durability
 import Journal
 import PersistenceFiles
@@ -21,6 +22,7 @@ final class NodeContext: Sendable {
     let multiWrites = MultiWrites()
     let journal = Journal()
     let replication = SharedReplication()
+    let subscriptions = SubscriptionDirectory()
     let disk: any Disk
     let logFolder: LogFolder
     let logFigures = LogFigures()

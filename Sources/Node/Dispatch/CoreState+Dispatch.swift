@@ -143,6 +143,10 @@ extension CoreState {
         if flags.contains(.awaitsReplicas), waitsBehindHeldWrites(slot, request.command) {
             return .stopBefore
         }
+        if flags.contains(.subscribed), let progress = refuseWhileSubscribed(slot, request.command, arguments)
+        {
+            return progress
+        }
         if flags.contains(.inTransaction) { return queue(slot, request, arguments) }
         if flags.contains(.executing), Transaction.isEnd(arguments) { return endExecuting(slot) }
         guard flags.contains(anyOf: .spread) else { return nil }

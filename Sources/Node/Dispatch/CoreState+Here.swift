@@ -7,6 +7,7 @@ extension CoreState {
     /// Commands of the connection and the server: answered by the core that holds the connection, some of them
     /// after asking all cores.
     mutating func performHere(_ slot: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Progress {
+        if call.command == .publish || call.command == .spublish { return publishMessage(slot, call) }
         let start = beginReply(slot: slot)
         var progress = Progress.goOn
         var index = StatIndex(call.command)
@@ -70,6 +71,12 @@ extension CoreState {
         case .time: time(slot)
         case .waitaof: return waitaof(slot, call)
         case .bgrewriteaof: return bgrewriteaof(slot)
+        case .subscribe: subscribe(slot, call, .channel)
+        case .unsubscribe: unsubscribe(slot, call, .channel)
+        case .psubscribe: subscribe(slot, call, .pattern)
+        case .punsubscribe: unsubscribe(slot, call, .pattern)
+        case .ssubscribe: subscribe(slot, call, .shardChannel)
+        case .sunsubscribe: unsubscribe(slot, call, .shardChannel)
         case .replicaof, .slaveof, .psync, .sync, .replconf, .role, .wait, .failover:
             return performReplication(slot, call)
         default: preconditionFailure("a command has no code here: \(command)")
@@ -100,6 +107,7 @@ extension CoreState {
         case .memoryStats: return memoryStats(slot)
         case .slowlogGet, .slowlogLen, .slowlogReset: return slowLog(slot, command, call)
         default:
+            if command.container == .pubsub { return reportSubscriptions(slot, command, call) }
             if command.container == .client { return performClient(slot, command, call) }
             precondition(command.container == .cluster, "a subcommand has no code: \(command)")
             if cluster.isOn { return performClusterMode(slot, command, call) }

@@ -103,6 +103,7 @@ extension CoreState {
             MultiKey.takeBackPairs(part.replaced, of: mine, on: &shard)
         } else {
             for replaced in part.replaced { shard.settle(replaced) }
+            if shard.eventClasses.rawValue != 0 { shard.notifyWrite(mine) }
         }
         part.replaced = []
     }

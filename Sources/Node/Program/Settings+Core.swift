@@ -111,6 +111,7 @@ extension CoreTuning {
         ordersMultiShardCalls = settings.ordersMultiShardCalls
         log = LogTuning(settings)
         replication = settings.replication
+        keyEvents = settings.keyEvents
     }
 }
 

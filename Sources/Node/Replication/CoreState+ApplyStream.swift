@@ -41,12 +41,13 @@ extension CoreState {
         goOn(slot: index)
     }
 
-    /// Only writes are taken from a primary. Skipping one that is not known would lose data silently.
+    /// Only writes and messages are taken from a primary. Skipping one that is not known would lose data silently.
     private static func judge(_ arguments: Arguments, databases: Int) -> StreamScanner.Verdict {
         if let command = CommandTable.find(arguments[0]) {
             let profile = CommandTable.profile(of: command)
             if profile.accepts(argumentCount: arguments.count) {
                 if profile.flags.contains(.write), command.knowsOptions(of: arguments) { return .apply }
+                if command == .publish || command == .spublish { return .apply }
                 if command == .select {
                     if let number = Decimal.parse(arguments[1]), (0..<Int64(databases)).contains(number) {
                         return .apply
@@ -58,8 +59,7 @@ extension CoreState {
                 if command == .function, arguments[1].spells("flush") { return .skip }
             }
         }
-        if arguments[0].spells("publish") || arguments[0].spells("spublish") || arguments[0].spells("script")
-        {
+        if arguments[0].spells("script") {
             return .skip
         }
         return .refuse(reason: "the primary sent the unsupported command '\(arguments[0].text.prefix(64))'")

@@ -71,8 +71,8 @@ extension CoreState {
         -> Progress
     {
         guard !connections[index].flags.contains(.replicaLink) else { return .goOn }
-        guard !connections[index].flags.contains(.monitor) else {
-            throw ReplicationError("ERR A monitor cannot become a replica")
+        guard connections[index].flags.isDisjoint(with: [.monitor, .subscribed]) else {
+            throw ReplicationError("ERR A monitor or subscriber cannot become a replica")
         }
         var position: (id: String, offset: Int64)?
         if call.command == .psync {

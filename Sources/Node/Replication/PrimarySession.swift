@@ -145,11 +145,12 @@ extension CoreState {
         (session.applier, session.stage, session.heardAt, session.ackedAt) = (
             socket, .streaming, replicationClock, 0
         )
+        guard session.address == replication.coordinator.target else { return }
         replication.coordinator.lastContact = replicationClock
         setLinkUp(true)
     }
 
-    private mutating func setLinkUp(_ isUp: Bool) {
+    mutating func setLinkUp(_ isUp: Bool) {
         guard isUp != replication.isLinkUp else { return }
         replication.isLinkUp = isUp
         replication.coordinator.downSince = isUp ? nil : replicationClock

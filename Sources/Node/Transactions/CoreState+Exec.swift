@@ -168,6 +168,7 @@ extension CoreState {
         let flags = connections[slot].flags
         connections[slot].flags.subtract([.executing, .closingAfterExecuting, .lostWhileExecuting])
         connections[slot].passSilence()
+        sendDeferredMessages(of: slot)
         if flags.contains(.lostWhileExecuting) {
             requestClose(connections[slot].socket)
         } else if flags.contains(.closingAfterExecuting) {

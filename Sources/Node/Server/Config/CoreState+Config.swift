@@ -183,6 +183,7 @@ extension CoreState {
         if new.maxMemory == 0, !new.compaction.isActive { shard.limitSpare(to: .max, ahead: .max) }
         shard.setEvictionRules(new.eviction)
         shard.sharesNumbers = new.sharesNumbers
+        shard.eventClasses = new.keyEvents
         if new.maxMemory != old.maxMemory { eviction.forgetParts() }
         reconsiderCompaction()
         cluster.bus?.configure(from: node)

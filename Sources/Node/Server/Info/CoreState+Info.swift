@@ -1,4 +1,5 @@
 import Commands
+import PubSub
 import PersistenceFiles
 import Statistics
 import Service
@@ -31,6 +32,7 @@ extension CoreState {
         facts.nowMicros = SystemClock.wallNanos / 1000
         facts.startedAt = node.identity.startedAt
         facts.runID = node.identity.runID
+        facts.subscribedNames = SubscriptionKind.allCases.map(node.subscriptions.nameCount)
         facts.processID = ProcessReport.processID
         facts.system = ProcessReport.system
         facts.executable = ProcessReport.executable

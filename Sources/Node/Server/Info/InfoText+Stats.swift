@@ -36,8 +36,11 @@ extension InfoText {
         field("current_eviction_exceeded_time", report.cores.map(\.exceededMillisNow).max() ?? 0)
         field("keyspace_hits", report.sum(\.hits))
         field("keyspace_misses", report.sum(\.misses))
+        for (name, count) in zip(
+            ["pubsub_channels", "pubsub_patterns", "pubsubshard_channels"], report.facts.subscribedNames)
+        { field(name, count) }
         zeros(
-            "pubsub_channels", "pubsub_patterns", "pubsubshard_channels", "latest_fork_usec", "total_forks",
+            "latest_fork_usec", "total_forks",
             "migrate_cached_sockets", "slave_expires_tracked_keys")
         writeCompaction()
         zeros(

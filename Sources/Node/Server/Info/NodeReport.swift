@@ -12,6 +12,8 @@ struct NodeReport: Sendable {
         var nowMicros: Int64 = 0
         var startedAt = UnixMillis(rawValue: 0)
         var runID = ""
+        /// By `SubscriptionKind`.
+        var subscribedNames = [0, 0, 0]
         var processID: Int32 = 0
         var system = ""
         var executable = ""

@@ -1,0 +1,71 @@
+import Keyspace
+import Wire
+
+// Which keyspace notifications a write causes, under Redis's event names.
+extension Shard {
+    /// After a call that has changed this shard. DEL and the commands that go through `MultiKey.apply` notify key by key.
+    @inline(never)
+    package mutating func notifyWrite(_ call: borrowing Call) {
+        switch call.command {
+        case .set, .setex, .psetex, .setnx, .getset, .cas:
+            notify("set", .string, call)
+            if Self.setsExpiry(call) { notify("expire", .generic, call) }
+        case .mset:
+            for index in stride(from: 1, to: call.arguments.count, by: 2) {
+                notify("set", .string, call, key: index)
+            }
+        case .incr, .decr, .incrby, .decrby: notify("incrby", .string, call)
+        case .incrbyfloat: notify("incrbyfloat", .string, call)
+        case .append: notify("append", .string, call)
+        case .setrange: notify("setrange", .string, call)
+        case .setbit, .bitfield: notify("setbit", .string, call)
+        case .expire, .expireat, .pexpire, .pexpireat, .persist, .getex, .getdel:
+            guard let id = locate(call.key, call.hash, in: call.database) else {
+                return notify("del", .generic, call)
+            }
+            notify(expiry(of: id) == nil ? "persist" : "expire", .generic, call)
+        case .restore, .restoreAsking:
+            notify(locate(call.key, call.hash, in: call.database) == nil ? "del" : "restore", .generic, call)
+        case .rename, .renamenx:
+            notify("new", .new, call, key: 2)
+            notify("rename_from", .generic, call)
+            notify("rename_to", .generic, call, key: 2)
+        case .move:
+            let target = Int(Decimal.parse(call.arguments[2]) ?? 0)
+            notify("new", .new, key: call.key, in: target)
+            notify("move_from", .generic, call)
+            notify("move_to", .generic, key: call.key, in: target)
+        default: break
+        }
+    }
+
+    /// After one write of a call over several keys.
+    mutating func notify(_ write: KeyWrite, of call: borrowing Call) {
+        guard !eventClasses.isEmpty else { return }
+        let event: (name: StaticString, kind: KeyEventClasses) =
+            switch write.change {
+            case .remove: (call.command.isRename ? "rename_from" : "del", .generic)
+            case .store where call.command.isRename: ("rename_to", .generic)
+            case .store where call.command == .copy: ("copy_to", .generic)
+            case .store: ("set", .string)
+            }
+        notify(event.name, event.kind, key: call.arguments[write.keyIndex], in: write.database.number)
+    }
+
+    private mutating func notify(
+        _ name: StaticString, _ kind: KeyEventClasses, _ call: borrowing Call, key index: Int = 1
+    ) {
+        notify(name, kind, key: call.arguments[index], in: call.database.number)
+    }
+
+    private static func setsExpiry(_ call: borrowing Call) -> Bool {
+        if call.command == .setex || call.command == .psetex { return true }
+        for index in stride(from: call.command == .cas ? 4 : 3, to: call.arguments.count - 1, by: 1) {
+            let word = call.arguments[index]
+            if word.spells("ex") || word.spells("px") || word.spells("exat") || word.spells("pxat") {
+                return true
+            }
+        }
+        return false
+    }
+}

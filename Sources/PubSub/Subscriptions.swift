@@ -1,0 +1,102 @@
+import Wire
+
+/// The three namespaces of subscriptions.
+package enum SubscriptionKind: Int, CaseIterable, Sendable {
+    case channel
+    case pattern
+    case shardChannel
+
+    /// The first word of a confirmation.
+    package func word(subscribing: Bool) -> String {
+        ["", "p", "s"][rawValue] + (subscribing ? "subscribe" : "unsubscribe")
+    }
+}
+
+/// The subscriptions of one core's clients. Adding and removing one takes constant time.
+package struct Subscriptions {
+    /// The index of a connection on its core.
+    package typealias Client = Int
+
+    private struct Subscriber {
+        /// By kind: its names, each with its place in that name's list of clients.
+        var places: [[[UInt8]: Int]] = [[:], [:], [:]]
+        var bytes = 0
+    }
+
+    /// By kind.
+    private var lists: [[[UInt8]: [Client]]] = [[:], [:], [:]]
+    private var subscribers: [Client: Subscriber] = [:]
+
+    /// What a subscription takes besides its name, about.
+    private static var overheadBytes: Int { 128 }
+
+    package init() {}
+
+    package var isEmpty: Bool { subscribers.isEmpty }
+    package var allClients: [Client] { Array(subscribers.keys) }
+
+    package mutating func add(_ client: Client, to name: [UInt8], _ kind: SubscriptionKind) {
+        guard subscribers[client]?.places[kind.rawValue][name] == nil else { return }
+        subscribers[client, default: Subscriber()].places[kind.rawValue][name] =
+            lists[kind.rawValue][name]?.count ?? 0
+        subscribers[client]?.bytes += name.count + Self.overheadBytes
+        lists[kind.rawValue][name, default: []].append(client)
+    }
+
+    package mutating func remove(_ client: Client, from name: [UInt8], _ kind: SubscriptionKind) {
+        guard let place = subscribers[client]?.places[kind.rawValue].removeValue(forKey: name),
+            let last = lists[kind.rawValue][name]?.popLast()
+        else { return }
+        if last != client {
+            lists[kind.rawValue][name]?[place] = last
+            subscribers[last]?.places[kind.rawValue][name] = place
+        } else if place == 0 {
+            lists[kind.rawValue][name] = nil
+        }
+        subscribers[client]?.bytes -= name.count + Self.overheadBytes
+        if subscribers[client]?.bytes == 0 { subscribers[client] = nil }
+    }
+
+    package func clients(of name: [UInt8], _ kind: SubscriptionKind) -> [Client] {
+        lists[kind.rawValue][name] ?? []
+    }
+
+    /// The patterns that match a channel, with their clients.
+    package func patterns(matching channel: [UInt8]) -> [(pattern: [UInt8], clients: [Client])] {
+        var found: [(pattern: [UInt8], clients: [Client])] = []
+        for (pattern, clients) in lists[SubscriptionKind.pattern.rawValue]
+        where Self.matches(pattern, channel) {
+            found.append((pattern, clients))
+        }
+        return found
+    }
+
+    /// The names that have a subscriber.
+    package func names(_ kind: SubscriptionKind, matching pattern: [UInt8]? = nil) -> [[UInt8]] {
+        lists[kind.rawValue].keys.filter { name in pattern.map { Self.matches($0, name) } ?? true }
+    }
+
+    /// Whether a name has a subscriber here.
+    package func has(_ name: [UInt8], _ kind: SubscriptionKind) -> Bool { lists[kind.rawValue][name] != nil }
+
+    package func names(_ kind: SubscriptionKind, of client: Client) -> [[UInt8]] {
+        subscribers[client].map { Array($0.places[kind.rawValue].keys) } ?? []
+    }
+
+    package func count(_ kind: SubscriptionKind, of client: Client) -> Int {
+        subscribers[client]?.places[kind.rawValue].count ?? 0
+    }
+
+    /// The number in a confirmation: channels and patterns count together, shard channels apart.
+    package func confirmedCount(_ kind: SubscriptionKind, of client: Client) -> Int {
+        kind == .shardChannel
+            ? count(kind, of: client) : count(.channel, of: client) + count(.pattern, of: client)
+    }
+
+    /// Memory of a client's subscriptions; 0 if it has none.
+    package func bytes(of client: Client) -> Int { subscribers[client]?.bytes ?? 0 }
+
+    private static func matches(_ pattern: [UInt8], _ name: [UInt8]) -> Bool {
+        Glob.matches(pattern: pattern.span.raw, text: name.span.raw)
+    }
+}
