@@ -26,7 +26,7 @@ def make_snapshot(folder, count=1, database=0):
 
 def start_slow(folder, cores):
     """A node without a log that takes more than a second for a snapshot of what it holds."""
-    server = start_in(folder, cores, appendonly="no", save="", rdb_key_save_delay=500)
+    server = start_in(folder, cores, appendonly="no", save="", rdb_key_save_delay=800 * cores)
     client(server).mset({f"k{number}": "old" for number in range(MANY)})
     return server
 

@@ -156,7 +156,7 @@ def test_an_increment_repaired_by_itself_is_cut_behind_its_last_whole_batch(fold
 @pytest.mark.parametrize("run", ["the same", "another"])
 def test_a_page_missing_in_the_unsynced_end_is_the_work_of_a_power_cut(folder, run):
     """Disks write pages in any order. Only another run of the machine explains it: the manifest names the one it is of."""
-    server = start_in(folder, cores=1)
+    server = start_in(folder, cores=1, appendfsync="no")
     for index in range(60):
         client(server).set(f"k{index}", "x" * 400)
     kill(server)

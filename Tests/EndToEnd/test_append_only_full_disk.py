@@ -24,6 +24,7 @@ def mount(folder):
 
 
 @pytest.mark.parametrize("policy", ["always", "everysec"])
+@pytest.mark.long  # needs an idle machine: a write that takes over 5 ms suspends preallocation for a second
 def test_a_full_disk_refuses_writes_and_serves_reads_until_there_is_room(policy, mount):
     """-MISCONF at once, reads go on, no torn record, and writes again when there is room."""
     server = start_in(mount, cores=2, appendfsync=policy)

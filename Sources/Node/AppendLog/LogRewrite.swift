@@ -55,8 +55,9 @@ extension CoreState {
 
     /// Its answer comes when there are files to go on in.
     private mutating func requestRewrite(_ waiter: SaveWaiter) {
-        if let job = snapshots.director.job {
-            if job.rewrite != nil {
+        // Loading may have begun since the request was sent, and what is loaded does not pass through the journal.
+        if snapshots.director.job != nil || conditions.contains(.loading) {
+            if snapshots.director.job?.rewrite != nil {
                 return reply(to: waiter) {
                     $0.error("ERR Background append only file rewriting already in progress" as StaticString)
                 }

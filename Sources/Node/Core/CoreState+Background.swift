@@ -185,7 +185,7 @@ extension CoreState {
                 && panel.evictionDebt.load(ordering: .relaxed) > EvictionWork.debtWorthWaking
     }
 
-    private var mayEvict: Bool {
+    var mayEvict: Bool {
         tuning.maxMemory > 0 && tuning.eviction.policy != .noEviction && !pause.isTimed
     }
 

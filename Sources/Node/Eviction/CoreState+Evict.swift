@@ -80,6 +80,13 @@ extension CoreState {
         eviction.isBehind = eviction.debt > 0
     }
 
+    /// A slice at the moment a call releases the whole shard: no key is in use, whoever waits for the shard next.
+    mutating func evictBetweenCalls() {
+        guard mayEvict, eviction.debt > 0, !conditions.contains(.loading) else { return }
+        eviction.debt -=
+            evict(atLeast: eviction.debt, within: tuning.evictionCycles, ignoringLocks: true).bytes
+    }
+
     /// What has to be freed for what came in here, on all cores by what they hold: so a core that is written to more than
     /// others takes room from them, and the shards' shares follow the data.
     private mutating func share(_ debt: Int) {
@@ -166,7 +173,7 @@ extension CoreState {
     /// Evicts until so many bytes are free or the time (`.max`: as long as it takes) is over; `isExhausted` where nothing
     /// is left that may go.
     private mutating func evict(
-        atLeast bytes: Int, within cycles: UInt64, sparingNewest: Bool = false
+        atLeast bytes: Int, within cycles: UInt64, sparingNewest: Bool = false, ignoringLocks: Bool = false
     ) -> (bytes: Int, isExhausted: Bool) {
         let began = Cycles.now()
         let before = shard.usedBytes
@@ -182,7 +189,7 @@ extension CoreState {
                 isExhausted = true
                 break
             }
-            if isSpared || isHeld(victim) {
+            if isSpared || !ignoringLocks && isHeld(victim) {
                 held += 1
                 if held > EvictionWork.heldMax { break }
                 continue

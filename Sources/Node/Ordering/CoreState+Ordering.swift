@@ -197,8 +197,11 @@ extension CoreState {
             // Where a step has kept everybody away, all may have changed.
             let hasWritten = call.isWrite || call.wholeNodeStep?.keepsShards == true
             if hasWritten { ordering.releases.note(place.keys, at: node.multiWrites.tick()) }
-            // Expiry has waited, and the next call may take the whole shard again.
-            if place.keys == nil, effects.isOn { expireBetweenCalls() }
+            if place.keys == nil {
+                // Both have waited, and the next call may take the whole shard again.
+                if effects.isOn { expireBetweenCalls() }
+                evictBetweenCalls()
+            }
             for grant in ordering.locks.finish(place) {
                 switch grant {
                 case .call(let next):

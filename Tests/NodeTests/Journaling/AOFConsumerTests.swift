@@ -78,6 +78,22 @@ import Wire
         #expect(harness.ask(writer) == ":1\r\n" && harness.ask(reader) == ":1\r\n")
     }
 
+    @Test func writesWaitWhileTheFirstCoreIsStalled() throws {
+        let harness = try start(1, .everySecond)
+        var tuning = harness.cores[1].state.tuning
+        tuning.log.backlogBytesMax = 1000
+        harness.retune(1, tuning)
+        let peer = harness.connect(core: 1)
+        for _ in 0..<200 {
+            peer.send(commands: "SET a 1")
+            harness.world.advance(byMillis: 1)
+            for _ in 0..<3 { harness.turn(core: 1) }
+        }
+        #expect((1000..<2000).contains(harness.node.journal.lagMax ?? 0) && peer.read().isEmpty)
+        harness.wait(millis: 500)
+        #expect(harness.ask(peer) == String(repeating: "+OK\r\n", count: 200))
+    }
+
     /// At any moment of a rewrite.
     @Test(arguments: 0..<40)
     func theAOFBeginsAnewAfterAFullSync(turns: Int) throws {
@@ -85,7 +101,7 @@ import Wire
         let harness = try start(seed, .always)
         let peer = harness.connect(core: 1)
         #expect(harness.ask(peer, ["MSET", "a", "1", "b", "1"]) == "+OK\r\n")
-        harness.connect(core: 0).send(commands: "BGREWRITEAOF")
+        harness.connect(core: turns % 2).send(commands: "BGREWRITEAOF")
         for _ in 0..<turns { harness.step() }
         harness.beginStep { state in
             state.stopAOFForFullSync()

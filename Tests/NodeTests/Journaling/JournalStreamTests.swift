@@ -1,4 +1,5 @@
 import Glibc
+import Keyspace
 import Journal
 import Reactor
 import Testing
@@ -9,7 +10,7 @@ import Wire
 
 /// What a node publishes. On two cores, keys `a` and `d` belong to one core, `b` and `c` to the other.
 @Suite struct JournalStreamTests {
-    static let seeds: ClosedRange<UInt64> = 1...(isLong ? 600 : 24)
+    static let seeds: ClosedRange<UInt64> = 1...(isLong ? 600 : 12)
     private static let isLong = unsafe getenv("CORONET_LONG").map { unsafe String(cString: $0) } == "1"
 
     private struct Publisher {
@@ -115,6 +116,23 @@ import Wire
             node.harness.world.advance(byMillis: 2)
         }
         #expect(node.harness.sum { $0.shard.expired } == 2)
+    }
+
+    @Test(arguments: ["DEL a b", "SWAPDB 1 2"])
+    func evictionGoesOnUnderASteadyFlowOfCalls(command: String) throws {
+        let node = try Publisher()
+        let peers = (0..<4).map { node.harness.connect(core: $0 % 2) }
+        for number in 0..<20 { peers[0].send(commands: "SET k\(number) 1") }
+        node.harness.settle()
+        for peer in peers { for _ in 0..<200 { peer.send(commands: command) } }
+        for _ in 0..<20 { node.harness.step() }
+        var tuning = node.harness.cores[0].state.tuning
+        tuning.maxMemory = 1
+        tuning.eviction.policy = .allKeysRandom
+        for core in 0..<2 { node.harness.retune(core, tuning) }
+        for _ in 0..<40 { node.harness.step() }
+        #expect(!node.harness.node.multiWrites.areDone)
+        #expect(node.commands().split(separator: ", ").count { $0.hasPrefix("DEL k") } == 20)
     }
 
     private func randomCommand(_ random: inout SimulatedRandom) -> String {

@@ -132,6 +132,12 @@ final class NodeHarness {
         deadlines[core] = .past
     }
 
+    /// One turn of this core, while the others stand still.
+    func turn(core: Int) {
+        cores[core].turn()
+        deadlines[core] = .past
+    }
+
     /// Runs `body` on every core, as one all-shard step that begins in the next turn.
     func beginStep(
         _ body: @escaping @Sendable (inout CoreState) -> Void,
