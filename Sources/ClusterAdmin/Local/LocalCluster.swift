@@ -5,7 +5,7 @@ import Service
 
 /// `coronet cluster local`: runs a cluster of child processes on loopback until it is told to stop.
 ///
-/// A node that dies is not restarted. A primary that came back empty before its failover would erase its replicas.
+/// A node that dies is not restarted, so that the user can watch the cluster deal with the loss.
 package final class LocalCluster {
     private struct Interrupted: Error {}
 
@@ -82,7 +82,6 @@ package final class LocalCluster {
         for node in nodes {
             try client.wait(for: "the nodes to start", seconds: Self.timeoutSeconds) {
                 do {
-                    try client.run(["PING"], on: node)
                     let isOurs =
                         try client.state(of: node).number("process_id") == children[node].map { Int($0.id) }
                     return isOurs ? nil : "another process answers at \(node)"
@@ -104,8 +103,12 @@ package final class LocalCluster {
     private func settledStatus(_ client: AdminClient) throws -> ClusterStatus {
         let deadline = SystemClock.monotonic.advanced(byMillis: 30_000)
         while true {
-            let status = try ClusterStatus(asking: layout.nodes[0], client: client)
-            if status.problems.isEmpty || SystemClock.monotonic > deadline { return status }
+            do {
+                let status = try ClusterStatus(asking: layout.nodes[0], client: client)
+                if status.problems.isEmpty || SystemClock.monotonic > deadline { return status }
+            } catch is NodeIsLoading {
+                // The first node is a replica in its full sync.
+            }
             try pauseDuringStart()
         }
     }

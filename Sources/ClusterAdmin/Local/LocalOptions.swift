@@ -47,7 +47,7 @@ package struct LocalOptions {
         var directives: [[String]] = [
             ["cluster-enabled", "yes"], ["cluster-node-timeout", "2000"],
             ["cluster-require-full-coverage", "no"],
-            ["repl-diskless-sync-delay", "0"], ["maxmemory", maxmemory], ["maxmemory-policy", "allkeys-lru"],
+            ["maxmemory", maxmemory], ["maxmemory-policy", "allkeys-lru"],
             // The nodes share their CPUs with each other and with the clients.
             ["cpu-pinning", "no"], ["core-realtime", "no"],
         ]

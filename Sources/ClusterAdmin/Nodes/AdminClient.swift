@@ -25,6 +25,7 @@ package final class AdminClient {
         case .bulk(let bytes), .status(let bytes): return String(decoding: bytes, as: UTF8.self)
         case .error(let bytes):
             let text = String(decoding: bytes, as: UTF8.self)
+            if text.hasPrefix("LOADING") { throw NodeIsLoading(node: node) }
             if text.hasPrefix("NOAUTH") {
                 throw AdminError("\(node): a password is required; set REDISCLI_AUTH or pass --password")
             }
@@ -49,10 +50,13 @@ package final class AdminClient {
     /// The numeric address at which the node was reached.
     func ip(of node: NodeAddress) throws -> String { try withConnection(to: node) { $0.ip } }
 
-    /// Polls until `obstacle` returns nil. On time-out the error quotes the last obstacle.
+    /// Polls until `obstacle` returns nil and meets no loading node. On time-out the error quotes the last obstacle.
     func wait(for goal: String, seconds: Int, obstacle: () throws -> String?) throws {
         let deadline = SystemClock.monotonic.advanced(byMillis: UInt64(seconds) * 1000)
-        while let reason = try obstacle() {
+        while true {
+            let reason: String?
+            do { reason = try obstacle() } catch let loading as NodeIsLoading { reason = loading.description }
+            guard let reason else { return }
             guard SystemClock.monotonic < deadline else {
                 throw AdminError("timed out after \(seconds) s waiting for \(goal): \(reason)")
             }
@@ -89,4 +93,11 @@ package final class AdminClient {
         }
         return connection
     }
+}
+
+/// The node is alive, but refuses CLUSTER commands until it has loaded a file or a full sync.
+struct NodeIsLoading: Error, CustomStringConvertible {
+    let node: NodeAddress
+
+    var description: String { "\(node) is still loading its data" }
 }

@@ -5,7 +5,7 @@ extension ClusterStatus {
     package var lines: [String] {
         let heading = ["NODE", "ID", "ROLE", "STATE", "ZONE", "SLOTS", "KEYS", "MEMORY", "LAG"]
         let problems = problems
-        let answering = entries.filter { $0.state != nil }
+        let answering = entries.filter { $0.state != nil || $0.failure is NodeIsLoading }
         let primaries = answering.filter(\.isPrimary)
         let health = !servesAllSlots ? "down" : problems.isEmpty ? "ok" : "degraded"
         var totals = [
@@ -71,7 +71,7 @@ extension ClusterStatus.Entry {
 
     var condition: String {
         if member.flags.contains("fail") { return "failed" }
-        guard let state else { return "unreachable" }
+        guard let state else { return failure is NodeIsLoading ? "loading" : "unreachable" }
         if member.flags.contains("fail?") { return "suspected" }
         if !isPrimary && !state.isLinkUp {
             return state.info["master_sync_in_progress"] == "1" ? "syncing" : "link-down"

@@ -6,7 +6,7 @@ package struct ClusterStatus {
         var member: ClusterView.Member
         /// Nil if the node could not be read; `failure` then says why.
         var state: NodeState?
-        var failure: String?
+        var failure: (any Error)?
 
         var isPrimary: Bool { member.primaryID == nil }
     }
@@ -47,7 +47,7 @@ package struct ClusterStatus {
                 }
                 return Entry(member: member, state: state)
             } catch {
-                return Entry(member: member, failure: "\(error)")
+                return Entry(member: member, failure: error)
             }
         }
     }
@@ -74,7 +74,7 @@ package struct ClusterStatus {
     }
 
     private func problem(of entry: Entry) -> String? {
-        guard let state = entry.state else { return entry.failure }
+        guard let state = entry.state else { return entry.failure.map { "\($0)" } }
         let node = entry.member.address
         if !entry.member.flags.isDisjoint(with: ["fail", "fail?"]) {
             return "\(node) answers, but is marked as failing"
