@@ -108,8 +108,12 @@ class Node(Server):
             return connection.ask(*command)
 
     def run(self, *command):
-        """Like `ask`, but an error reply fails the test."""
-        reply = self.ask(*command)
+        """Like `ask`, but an error reply fails the test. Waits while the node is loading."""
+        def attempt():
+            reply = self.ask(*command)
+            return [] if isinstance(reply, ErrorReply) and reply.startswith("LOADING") else [reply]
+
+        [reply] = eventually(attempt, f"{self} keeps loading")
         assert not isinstance(reply, ErrorReply), f"{self}: {command[:3]}: {reply}"
         return reply
 

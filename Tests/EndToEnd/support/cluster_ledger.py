@@ -11,7 +11,8 @@ from .resp import ConnectionClosed, ErrorReply, parse
 WRITERS = 2
 BATCH = 4
 BATCHES_MAX = 20_000
-EXPECTED_ERRORS = ("MOVED", "CLUSTERDOWN", "LOADING", "UNBLOCKED", "ERR WAIT cannot be used with replica")
+UNKNOWN_OUTCOME = ("UNBLOCKED", "REPLTIMEOUT")
+EXPECTED_ERRORS = ("MOVED", "CLUSTERDOWN", "LOADING", *UNKNOWN_OUTCOME, "ERR WAIT cannot be used with replica")
 
 
 class ClusterLedger:
@@ -83,7 +84,8 @@ class ClusterLedger:
         self.errors.update(error.split()[0] for error in errors)
         for key, reply in zip(keys, replies, strict=False):
             if isinstance(reply, ErrorReply):
-                self.refused.append(key)
+                if not reply.startswith(UNKNOWN_OUTCOME):
+                    self.refused.append(key)
                 continue
             assert reply == 1, f"{node}: INCR {key} gave {reply}"
             self.acknowledged[node].append(key)
