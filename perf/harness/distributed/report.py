@@ -23,6 +23,7 @@ class Target:
 
 TARGETS = (
     Target("replica-set", "CPU us", 0.6, "redis"),
+    Target("publish", "CPU us", 0.7, "redis"),
     Target("lag", "p99 ms", 100),
     Target("lag", "% of the rate", 99, is_minimum=True),
     Target("full-sync", "seconds", 1, "redis"),
