@@ -34,9 +34,7 @@ extension CoreState {
         slice.hasLeftWork = true
         guard address != coordinator.target else { return }
         coordinator.formerTarget = coordinator.target
-        // A copy of one primary's data is no reason to be elected in place of another.
         setLinkUp(false)
-        coordinator.lastContact = nil
         (coordinator.target, coordinator.retryAt, coordinator.failures, coordinator.lastError) = (
             address, 0, 0, ""
         )

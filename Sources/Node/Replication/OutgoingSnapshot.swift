@@ -70,7 +70,8 @@ extension CoreState {
     mutating func startFeeds(of sync: OutgoingSnapshot) {
         let coordinator = replication.coordinator
         if sync.needsStream, !coordinator.hasHistory {
-            beginHistory(id: ReplicationHistory.randomID(), offset: node.journal.offset)
+            // Not 0: in elections, that offset stands for a replica without data.
+            beginHistory(id: ReplicationHistory.randomID(), offset: max(1, node.journal.offset))
         }
         let database = replication.isReplica ? Int(coordinator.streamDatabase.rawValue) : 0
         sync.auxiliaryFields.withLock { $0 = [("repl-stream-db", "\(database)")] }
