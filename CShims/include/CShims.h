@@ -12,6 +12,7 @@
 
 #include "ring.h"
 #include "cpu.h"
+#include "linux_calls.h"
 #include "numa_shims.h"
 #include "sockets.h"
 #include "cycles.h"

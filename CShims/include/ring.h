@@ -1,4 +1,4 @@
-// io_uring: liburing 2.3 (Debian 12) and the names that newer kernels have added since.
+// io_uring: liburing 2.3 (Debian 12) or newer, and the names that newer kernels have added since.
 #pragma once
 
 #include <errno.h>
@@ -26,12 +26,22 @@ enum { coronet_open_direct = __O_DIRECT };
 enum { coronet_begin_writeback = 2 };
 
 // Why: IORING_OP_FTRUNCATE (6.9) is newer than liburing 2.3. Goes with liburing >= 2.6.
+enum { coronet_op_ftruncate = 55 };
 static inline void coronet_prep_ftruncate(struct io_uring_sqe *sqe, int file, long long length) {
-    io_uring_prep_rw(55, sqe, file, NULL, 0, (unsigned long long)length);
+    io_uring_prep_rw(coronet_op_ftruncate, sqe, file, NULL, 0, (unsigned long long)length);
 }
 
 // Why: IOSQE_ASYNC is a macro with a shift of an enum member, which Swift does not import. Goes when it does.
-enum { coronet_submit_async = IOSQE_ASYNC };
+enum { coronet_submit_async = IOSQE_ASYNC, coronet_submit_skip_success = IOSQE_CQE_SKIP_SUCCESS };
+
+// Why: since liburing 2.6 the prep helpers leave the fields that they do not use as they were.
+static inline void coronet_clear_submission(struct io_uring_sqe *sqe) { __builtin_memset(sqe, 0, sizeof(*sqe)); }
+
+// Why: newer headers declare io_uring_register_iowq_aff only under GNU extensions.
+/// 0, or a negative errno.
+static inline int coronet_place_workers(int ring, const void *cpu_set, unsigned size) {
+    return io_uring_register((unsigned)ring, IORING_REGISTER_IOWQ_AFF, cpu_set, size);
+}
 
 // Why: the headers' own struct, io_uring_getevents_arg, has called `min_wait_micros` by two names. Goes with liburing >= 2.9.
 /// What a wait is told.

@@ -65,6 +65,9 @@ extension Directive {
             "CPUs to run on, one core each, as 0-3,8; empty: all this process may use. The kernel writes files on the others"
         ),
         .init(
+            "io-backend", .choice(["auto", "io_uring", "epoll"]), "auto", .atStart, .honoured, .cores,
+            "kernel interface for I/O; auto uses io_uring if it is available, otherwise epoll"),
+        .init(
             "cpu-pinning", .flag, "yes", .atStart, .honoured, .cores, "keep every core's thread on its CPU"),
         .init(
             "core-realtime", .choice(Settings.Realtime.allCases.map(\.rawValue)), "saving", .atStart,

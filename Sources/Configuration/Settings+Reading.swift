@@ -23,6 +23,7 @@ extension Settings {
 
         cpus = CPUList.parse(store["cpus"]) ?? []
         cpuPinning = store.flag("cpu-pinning")
+        ioBackendName = store["io-backend"]
         realtime = Realtime(rawValue: store["core-realtime"]) ?? .no
         corePorts = store.flag("core-ports")
         let corePort: UInt16 = store.integer("core-port-base")

@@ -86,6 +86,8 @@ public struct Settings: Sendable, Equatable {
     public var cpuPinning: Bool
     /// When cores run before all else on their CPUs.
     public var realtime: Realtime
+    /// `auto`, `io_uring` or `epoll`.
+    package var ioBackendName: String
     /// Whether each core has a port of its own.
     public var corePorts: Bool
     /// The first core's port (`core-port-base`, or the port after `port`).

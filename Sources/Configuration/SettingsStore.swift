@@ -72,6 +72,9 @@ public struct SettingsStore: Sendable {
             "nothing to listen on: port is 0 or bind is empty, and there is no unixsocket")
     }
 
+    /// Whether the directive was set explicitly, even to its default.
+    package func wasGiven(_ name: String) -> Bool { Directive.find(name).flatMap { places[$0.index] } != nil }
+
     package func flag(_ name: String) -> Bool { self[name] == "yes" }
 
     /// The lists check ranges, so what is kept parses; 0 is for a list and a reader that do not agree (tests look).

@@ -14,7 +14,10 @@ public enum Doctor {
     /// One finding a check. Pure: it looks at nothing but its arguments.
     public static func examine(_ surroundings: Surroundings, for settings: Settings) -> [Finding] {
         checks.map { check in
-            Finding(name: check.name, why: check.why, verdict: check.look(surroundings, settings))
+            let verdict = check.look(surroundings, settings)
+            return Finding(
+                name: check.name, why: check.why,
+                verdict: check.isForIOUring ? verdict.adjusted(for: settings) : verdict)
         }
     }
 }
@@ -23,6 +26,8 @@ public enum Doctor {
 struct Check: Sendable {
     /// One word or two, unique.
     let name: String
+    /// Only the io_uring backend depends on it.
+    var isForIOUring = false
     /// Why it matters to a node, in a sentence.
     let why: String
     /// The judgement. Pure.
@@ -39,4 +44,14 @@ enum Verdict: Equatable, Sendable {
     case fail(String, remedy: String)
     /// It cannot be told from here.
     case unknown(String)
+
+    /// A node fails for lack of io_uring only if `io-backend` demands it.
+    fileprivate func adjusted(for settings: Settings) -> Verdict {
+        switch (self, settings.ioBackend) {
+        case (.fail(let found, let remedy), .auto): .warn("\(found); the node will use epoll", remedy: remedy)
+        case (.fail(let found, _), .epoll), (.warn(let found, _), .epoll):
+            .ok("\(found); not needed with io-backend epoll")
+        default: self
+        }
+    }
 }

@@ -1,6 +1,7 @@
 import Node
 import Configuration
 import Reactor
+import Service
 
 extension Surroundings {
     /// Looks around: reads the kernel's files under `root` and tries a ring.
@@ -18,6 +19,9 @@ extension Surroundings {
         found.readLimits(files, process)
         found.readMemory(files, process)
         found.readProcessors(files, process)
+        found.pinnableCPUs =
+            root == "/" && process == "self"
+            ? Affinity.pinnableCPUs().map(\.number) : files.cpus("/sys/devices/system/cpu/isolated") ?? []
         found.readNetwork(files)
         return found
     }
@@ -86,7 +90,7 @@ extension Surroundings.Limit {
     /// From a line of `limits`: the name, then soft and hard, a number or `unlimited`.
     init?(named name: String, in lines: [Substring]) {
         guard let line = lines.first(where: { $0.hasPrefix(name) }) else { return nil }
-        let values = words(line.dropFirst(name.count))
+        let values = KernelFiles.words(line.dropFirst(name.count))
         guard values.count >= 2 else { return nil }
         self.init(soft: UInt64(values[0]), hard: UInt64(values[1]))
     }

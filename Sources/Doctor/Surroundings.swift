@@ -1,4 +1,5 @@
 import Node
+import Service
 import Configuration
 
 /// What the machine and this process's place in it look like. A plain value: read once, or made up by a test.
@@ -60,6 +61,8 @@ public struct Surroundings: Sendable {
     // Processors.
     /// The CPUs this process may use.
     var allowedCPUs: [Int]?
+    /// CPUs that `cpus` may name even if they are not among those, such as isolated ones.
+    var pinnableCPUs: [Int] = []
     var onlineCPUs: [Int]?
     /// The governors in use, each once; empty where there is no frequency scaling to be seen.
     var governors: [String] = []
@@ -95,6 +98,8 @@ public struct Surroundings: Sendable {
 
     /// How many cores a node with these settings has here: nil when the affinity cannot be read.
     func cores(_ settings: Settings) -> Int? {
-        settings.cpus.isEmpty ? allowedCPUs?.count : settings.cpus.count
+        settings.cpus.isEmpty
+            ? allowedCPUs.map { ControlGroups.coreCount(allowed: $0.count, quota: processorQuota) }
+            : settings.cpus.count
     }
 }

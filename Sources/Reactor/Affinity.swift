@@ -1,5 +1,6 @@
 import CShims
 import Glibc
+import Synchronization
 
 /// A processor as the kernel numbers it.
 public struct CPU: Hashable, Comparable, Sendable {
@@ -21,6 +22,32 @@ public enum Affinity {
     /// The processors in the calling thread's affinity mask (taskset, cgroup cpusets), in order.
     public static func allowedCPUs() -> [CPU] {
         (0..<coronet_cpu_limit()).filter { coronet_this_thread_may_use($0) != 0 }.map { CPU(number: Int($0)) }
+    }
+
+    /// The processors that a thread can be pinned to: the online ones of the cpuset. Isolated CPUs are among them, although no
+    /// inherited affinity mask has them. The kernel tells by trimming a full mask, on a thread started for that.
+    package static func pinnableCPUs() -> [CPU] {
+        let found = CPUBox()
+        do {
+            try PinnedThread(name: "cpu-probe") {
+                // If this is refused, the inherited mask is the answer.
+                _ = allowThisThread(on: (0..<Int(coronet_cpu_limit())).map { CPU(number: $0) })
+                found.cpus.withLock { $0 = allowedCPUs() }
+            }.join()
+        } catch {
+            return allowedCPUs()
+        }
+        return found.cpus.withLock { $0 }
+    }
+
+    private final class CPUBox: Sendable {
+        let cpus = Mutex<[CPU]>([])
+    }
+
+    /// Sets the calling thread's affinity mask. Whether it worked.
+    static func allowThisThread(on cpus: [CPU]) -> Bool {
+        let numbers = cpus.map { Int32($0.number) }
+        return unsafe coronet_set_affinity(numbers, numbers.count) == 0
     }
 
     /// Binds the calling thread. 0, or an errno value: EINVAL if the processor is absent or forbidden.

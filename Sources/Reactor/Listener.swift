@@ -77,6 +77,11 @@ public enum Listener {
         if isListening(descriptor) { _ = Glibc.shutdown(descriptor, Int32(SHUT_RDWR)) }
     }
 
+    /// Keeps other programs from binding the port of a TCP listener that was shut, until it is closed.
+    package static func reservePort(_ descriptor: Int32) {
+        _ = coronet_set_socket_option(descriptor, SOL_SOCKET, SO_REUSEADDR, 0)
+    }
+
     private static func isListening(_ descriptor: Int32) -> Bool {
         var value: Int32 = 0
         var size = socklen_t(MemoryLayout<Int32>.size)
@@ -86,6 +91,7 @@ public enum Listener {
 
     /// A TCP listener that was shut listens again. A Unix socket cannot.
     public static func reopen(_ descriptor: Int32, backlog: Int32 = 511) throws(Failure) {
+        _ = coronet_set_socket_option(descriptor, SOL_SOCKET, SO_REUSEADDR, 1)
         guard Glibc.listen(descriptor, backlog) == 0 else {
             throw failure("port \(port(of: descriptor))", errno)
         }

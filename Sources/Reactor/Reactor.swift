@@ -9,6 +9,7 @@
 //   RingDriver            what a core sees of sockets, time and wake-ups; FileDriver in Files/: of files
 //   Event                 what it is told
 //   IORing/               the real one; IORing+Turn first
+//   Epoll/                executes its submissions where io_uring is not available
 //   TurnPacing            for how many requests a busy core waits, by Coalescing
 //   Simulated/            the same for tests: clock, network, disk and wake-ups from a seed
 //   Mailbox, Doorbell     from core to core

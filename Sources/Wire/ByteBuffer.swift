@@ -45,6 +45,8 @@ import Glibc
     /// made larger than it needs to be, in address space: nobody touches the rest.
     public init(capacity: Int, alignment: Int) {
         self.init()
+        // madvise needs the start of a kernel page, which may be larger than 4 KiB.
+        let alignment = alignment % 4096 == 0 ? max(alignment, Int(getpagesize())) : alignment
         var memory: UnsafeMutableRawPointer?
         // Safe: what it gives may be passed to realloc and free.
         guard unsafe posix_memalign(&memory, alignment, max(capacity, Self.mappedMin)) == 0 else {

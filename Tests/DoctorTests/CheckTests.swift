@@ -7,7 +7,7 @@ import Testing
 /// Each check against surroundings that are well but for one thing.
 @Suite struct CheckTests {
     private let well = Surroundings.well
-    private let settings = Settings.of(["--maxmemory", "4gb"])
+    private let settings = Settings.of(["--maxmemory", "4gb", "--io-backend", "io_uring"])
 
     private func state(
         _ name: String, of settings: Settings? = nil, _ spoil: (inout Surroundings) -> Void = { _ in }
@@ -68,6 +68,12 @@ import Testing
         #expect(remedy("io_uring") { $0.ring = .refused(cause: "c", remedy: "r") } == "r")
         #expect(state("io_uring") { $0.ring = .works(present: [], absent: ["silent sends"]) } == .ok)
         #expect(state("io_uring") { $0.ring = .works(present: [], absent: ["deferred task run"]) } == .warn)
+    }
+
+    @Test(arguments: [("auto", Finding.State.warn), ("epoll", .ok), ("io_uring", .fail)])
+    func missingIOUringDependsOnTheBackend(backend: String, expected: Finding.State) {
+        let settings = Settings.of(["--io-backend", backend])
+        #expect(state("io_uring", of: settings) { $0.ring = .refused(cause: "c", remedy: "r") } == expected)
     }
 
     @Test func theSysctl() {
@@ -186,7 +192,9 @@ import Testing
         #expect(remedy("CPUs", of: Settings.of(["--cpus", "4"])) { _ in }?.contains("--cpus 0-3") == true)
         #expect(state("CPUs") { $0.allowedCPUs = Array(0..<1025) } == .fail)
         #expect(state("CPU quota") { $0.processorQuota = 4 } == .ok)
-        #expect(state("CPU quota") { $0.processorQuota = 3.5 } == .warn)
+        #expect(state("CPU quota") { $0.processorQuota = 3.5 } == .ok)
+        #expect(state("CPU quota", of: Settings.of(["--cpus", "0-3"])) { $0.processorQuota = 3.5 } == .warn)
+        #expect(state("CPUs", of: Settings.of(["--cpus", "4"])) { $0.pinnableCPUs = [4] } == .ok)
         #expect(state("CPU governor") { $0.governors = ["performance", "powersave"] } == .warn)
         #expect(state("clock source") { $0.clockSource = "hpet" } == .warn)
     }

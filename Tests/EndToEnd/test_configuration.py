@@ -233,7 +233,8 @@ def test_check_config(tmp_path):
 def test_a_system_call_that_is_forbidden_is_named(call):
     """By a filter as containers have them."""
     _ours_only()
-    code, said = _run_without(call, "node", "--port", str(free_port()))
+    backend = "auto" if call == "sched_setaffinity" else "io_uring"
+    code, said = _run_without(call, "node", "--port", str(free_port()), "--io-backend", backend, "--cpu-pinning", "yes")
     cause, remedy = ("CPU", "cpu-pinning no") if call == "sched_setaffinity" else ("io_uring", "seccomp")
     assert code == 1 and cause in said and remedy in said, said
 

@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from support import settings
+from support import sandbox, settings
 
 
 def doctor(*arguments, **options):
@@ -28,7 +28,7 @@ def findings(*arguments, **options) -> dict:
 def test_this_machine_can_run_a_node(node1):
     """The tests' node runs, so nothing that it cannot do without may be said to be missing."""
     found = findings()
-    assert found["kernel"]["state"] == "ok" and found["io_uring"]["state"] == "ok"
+    assert found["kernel"]["state"] == "ok" and found["io_uring"]["state"] == ("ok" if sandbox.HAS_IO_URING else "warn")
     assert all(finding["why"] and finding["found"] for finding in found.values())
     assert all((finding["remedy"] is not None) == (finding["state"] in ("warn", "fail")) for finding in found.values())
     # The limits of a running node, as it has set them for itself.
@@ -60,6 +60,7 @@ def test_a_configuration_that_cannot_be_read(tmp_path):
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can become an ordinary user")
+@sandbox.needs_io_uring
 def test_locked_memory_of_an_ordinary_user():
     """With what the doctor asks for, a node's rings can be had; with half of that they cannot, on a kernel that counts."""
 
@@ -75,7 +76,7 @@ def test_locked_memory_of_an_ordinary_user():
         return by_name["locked memory"]["state"], by_name["io_uring"]["state"]
 
     with open(settings.CORONET, "rb") as binary:
-        assert verdict(binary.fileno(), 8) == ("fail", "fail")
+        assert verdict(binary.fileno(), 8) == ("warn", "warn")
         # Half a megabyte a core is twice what a ring takes; not even root may always ask for more than it has.
         enough = (os.cpu_count() or 1) << 9
         hard = resource.getrlimit(resource.RLIMIT_MEMLOCK)[1]

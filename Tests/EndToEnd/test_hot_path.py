@@ -13,7 +13,7 @@ import time
 
 import pytest
 
-from support import counter, settings
+from support import counter, sandbox, settings
 from support.resp import Connection
 
 KEYS = 512
@@ -89,6 +89,7 @@ def test_the_counter_counts(counted):
 
 
 @pytest.mark.skipif(shutil.which("strace") is None, reason="strace is not installed")
+@sandbox.needs_io_uring
 def test_one_system_call_a_turn(start, tmp_path):
     """A pipeline that arrives in one piece is one turn: received, executed, answered by one enter each way."""
     server = start()

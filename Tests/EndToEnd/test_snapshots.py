@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from support import settings
+from support import sandbox, settings
 from support.resp import encode
 from support.server import Server
 from support.snapshots import CORES, call, check_rdb, contents, fill, info, refused, wait_for_save
@@ -82,7 +82,8 @@ def test_fields_of_info(cores):
         assert call(node, "LASTSAVE") == int(fields["rdb_last_save_time"])
         assert (fields["current_save_keys_processed"], fields["current_save_keys_total"]) == ("0", "0")
         # The shards' chunks came from registered memory, and the log says what was written.
-        assert int(node.info("everything")["ring_fixed_writes"]) >= 1
+        if sandbox.HAS_IO_URING:
+            assert int(node.info("everything")["ring_fixed_writes"]) >= 1
         node.wait_for_log("dump.rdb: 100 keys, 0.")
         call(node, "SET", "one", "more")
         assert info(node)["rdb_changes_since_last_save"] == "1"

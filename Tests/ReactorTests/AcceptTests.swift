@@ -4,7 +4,7 @@ import Testing
 
 @testable import Reactor
 
-@Suite struct AcceptTests {
+@Suite(EachBackend()) struct AcceptTests {
     @Test func aStormOfConnectionsIsAccepted() throws {
         let loop = try TestLoop()
         loop.startsReceiving = false

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Reactor
 
-@Suite struct CloseTests {
+@Suite(EachBackend()) struct CloseTests {
     @Test func closeWithEverythingPendingFreesTheSlotForAnotherGeneration() throws {
         let loop = try TestLoop()
         let (client, first) = try loop.connect(receiveBuffer: 4096)
@@ -56,7 +56,7 @@ import Testing
         loop.recyclesAtOnce = true
         for buffer in loop.held { loop.ring.recycle(buffer) }
         #expect(loop.run { $0.received[pairs[0].1]?.count == 640 && $0.received[pairs[2].1]?.count == 640 })
-        #expect(loop.ring.sockets.starvedCount == 0)
+        #expect(loop.run { $0.ring.sockets.starvedCount == 0 })
     }
 
     @Test func manyOpenAndCloseAtOnce() throws {

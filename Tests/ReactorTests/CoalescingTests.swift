@@ -3,7 +3,7 @@ import Testing
 
 @testable import Reactor
 
-@Suite struct CoalescingTests {
+@Suite(IOUringOnly()) struct CoalescingTests {
     @Test func severalEndTheWaitAtOnce() throws {
         let loop = try TestLoop()
         try #require(loop.ring.features.minimumWaits)

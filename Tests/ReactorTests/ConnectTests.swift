@@ -3,7 +3,7 @@ import Testing
 
 @testable import Reactor
 
-@Suite struct ConnectTests {
+@Suite(EachBackend()) struct ConnectTests {
     private func address(_ port: UInt16) throws -> RemoteAddress {
         try RemoteAddress(host: "127.0.0.1", port: port)
     }
@@ -89,7 +89,7 @@ import Testing
         defer { _ = close(full) }
         let target = try address(Listener.port(of: full))
         for _ in 0..<3 {
-            var ring = try IORing(.small)
+            var ring = try IORing.make(.small, backend: .underTest)
             var events = EventBatch(capacity: 16)
             for _ in 0..<4 { _ = try ring.connect(to: target) }
             ring.turn(until: .past, into: &events)

@@ -4,11 +4,11 @@ import Testing
 
 @testable import Reactor
 
-@Suite struct EchoTests {
+@Suite(EachBackend()) struct EchoTests {
     @Test func echoesOverTCPAndFreesTheSlot() throws {
         var configuration = RingConfiguration()
         configuration.bufferCount = 16
-        var ring = try IORing(configuration)
+        var ring = try IORing.make(configuration, backend: .underTest)
         var events = EventBatch(capacity: 32)
         let listener = try Listener.tcp(host: "127.0.0.1", port: 0)
         defer { _ = close(listener) }

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Reactor
 
-@Suite struct FileTests {
+@Suite(EachBackend()) struct FileTests {
     /// A folder of its own for each test.
     private func withFolder(_ body: (String) throws -> Void) throws {
         var template = Array("/tmp/coronet-files-XXXXXX".utf8CString)
@@ -22,7 +22,7 @@ import Testing
     @Test(arguments: [1 << 30, 10_000])
     func writesAndReads(piece: Int) throws {
         try withFolder { folder in
-            var ring = try IORing(.small)
+            var ring = try IORing.make(.small, backend: .underTest)
             ring.filePieceBytes = piece
             let loop = FileLoop(ring)
             try loop.writeAndRead(in: folder)
@@ -32,7 +32,7 @@ import Testing
 
     @Test func opensCloseAndBlockingSteps() throws {
         try withFolder { folder in
-            let loop = FileLoop(try IORing(.small))
+            let loop = FileLoop(try IORing.make(.small, backend: .underTest))
             try loop.openFailures(in: folder)
             try loop.closeDuringWrite(in: folder)
             try loop.diskSteps(in: folder)
@@ -66,7 +66,7 @@ import Testing
     @Test func passingWritesAreOrdinaryWhereTheyCannotBeHad() throws {
         let file = "/dev/shm/coronet-files-\(getpid())"
         defer { _ = unsafe unlink(file) }
-        let loop = FileLoop(try IORing(.small))
+        let loop = FileLoop(try IORing.make(.small, backend: .underTest))
         let bytes = unsafe borrowedBytes(10_000)
         defer { unsafe bytes.deallocate() }
         let open = try loop.open(file, .replace)
@@ -80,7 +80,7 @@ import Testing
     @Test(arguments: [1 << 30, 10_000])
     func writesPastThePageCache(piece: Int) throws {
         try withFolder { folder in
-            var ring = try IORing(.small)
+            var ring = try IORing.make(.small, backend: .underTest)
             // Pieces that are not whole pages are not aligned either.
             ring.filePieceBytes = piece
             let loop = FileLoop(ring)
@@ -92,7 +92,7 @@ import Testing
     /// The first write that is not aligned ends it, and only for its file.
     @Test func directUntilAWriteIsNotAligned() throws {
         try withFolder { folder in
-            let loop = FileLoop(try IORing(.small))
+            let loop = FileLoop(try IORing.make(.small, backend: .underTest))
             let memory = UnsafeMutableRawBufferPointer.allocate(
                 byteCount: 8192, alignment: DirectWrite.alignment)
             defer { unsafe memory.deallocate() }
@@ -118,13 +118,13 @@ import Testing
 
     /// A file of the kernel's own is never written past its cache: it is opened again without.
     @Test func directIsOrdinaryWhereItCannotBeHad() throws {
-        let loop = FileLoop(try IORing(.small))
+        let loop = FileLoop(try IORing.make(.small, backend: .underTest))
         let file = try loop.open("/proc/self/oom_score_adj", .write, isDirect: true)
         let isDirect = loop.driver.files.files[Int(file.slot)].isDirect
         #expect(!isDirect)
     }
 
-    @Test func registeredMemoryIsWrittenAsItIs() throws {
+    @Test(IOUringOnly()) func registeredMemoryIsWrittenAsItIs() throws {
         try withFolder { folder in
             let memory = UnsafeMutableRawBufferPointer.allocate(byteCount: 1 << 17, alignment: 4096)
             defer { unsafe memory.deallocate() }
@@ -132,11 +132,12 @@ import Testing
             let regions = unsafe [memory[..<(1 << 16)], memory[(1 << 16)...]].map {
                 unsafe UnsafeRawBufferPointer(rebasing: $0)
             }
-            let loop = FileLoop(try IORing(.small))
+            let loop = FileLoop(try IORing.make(.small, backend: .underTest))
             #expect(unsafe loop.driver.registerFileBuffers(regions) == 0)
             #expect(loop.driver.files.isMapped == [true, false])
             let file = try loop.open(folder + "/data", .replace)
-            for (index, region) in unsafe regions.enumerated() {
+            for index in 0..<2 {
+                let region = unsafe regions[index]
                 let part = unsafe UnsafeRawBufferPointer(rebasing: region[4096..<20_000])
                 #expect(unsafe loop.driver.files.region(of: part) == index)
                 unsafe loop.driver.write(file, part, at: 0, tag: 0, durable: false)
@@ -157,8 +158,8 @@ import Testing
     }
 
     /// Memory that nobody has: the kernel refuses it, and the others go on.
-    @Test func memoryThatTheKernelDoesNotTakeIsWrittenFromPlainly() throws {
-        let loop = FileLoop(try IORing(.small))
+    @Test(IOUringOnly()) func memoryThatTheKernelDoesNotTakeIsWrittenFromPlainly() throws {
+        let loop = FileLoop(try IORing.make(.small, backend: .underTest))
         let memory = UnsafeMutableRawBufferPointer.allocate(byteCount: 8192, alignment: 4096)
         defer { unsafe memory.deallocate() }
         let nothing = unsafe UnsafeRawBufferPointer(start: UnsafeRawPointer(bitPattern: 4096), count: 4096)
@@ -173,7 +174,7 @@ import Testing
 
     /// The kernel takes a gigabyte at a time, and an event's count ends at two.
     @Test func aWriteMayBeOfAnyLength() throws {
-        let loop = FileLoop(try IORing(.small))
+        let loop = FileLoop(try IORing.make(.small, backend: .underTest))
         let file = try loop.open("/dev/null", .write)
         let count = 5 << 29
         let memory = unsafe mmap(nil, count, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0)
@@ -185,7 +186,7 @@ import Testing
 
     @Test func aWriteThatFailsSaysWhy() throws {
         try withFolder { folder in
-            let loop = FileLoop(try IORing(.small))
+            let loop = FileLoop(try IORing.make(.small, backend: .underTest))
             let bytes = unsafe borrowedBytes(1000)
             defer { unsafe bytes.deallocate() }
             let file = try loop.open("/dev/full", .write)

@@ -4,7 +4,7 @@ import Testing
 
 @testable import Reactor
 
-@Suite struct IdleTests {
+@Suite(EachBackend()) struct IdleTests {
     @Test func anIdleRingSleeps() throws {
         let loop = try TestLoop()
         _ = try loop.connect()
@@ -21,7 +21,7 @@ import Testing
     @Test(arguments: [true, false]) func aDeadlineEndsTheWait(isAbsolute: Bool) throws {
         let loop = try TestLoop()
         loop.turn(millis: 0)
-        if isAbsolute {
+        if isAbsolute, loop.ring.features.backend == .ioUring {
             try #require(loop.ring.features.absoluteTimeouts)
         } else {
             loop.ring.features.absoluteTimeouts = false
@@ -80,5 +80,5 @@ import Testing
 private func residentBytes() -> Int {
     let pages =
         smallFile("/proc/self/statm")?.split(separator: " ").dropFirst().first.flatMap { Int($0) } ?? 0
-    return pages * 4096
+    return pages * Int(getpagesize())
 }

@@ -2,7 +2,7 @@ import Testing
 
 @testable import Reactor
 
-@Suite struct ReceiveTests {
+@Suite(EachBackend()) struct ReceiveTests {
     @Test func twoBuffersStarveASocketWithoutSpinningAndWithoutLosingIt() throws {
         let loop = try TestLoop(.buffers(2, of: 64))
         loop.recyclesAtOnce = false
@@ -52,7 +52,7 @@ import Testing
         #expect(counts.allSatisfy { $0 >= 64 * 8 }, "60 buffers over 6 sockets: \(counts)")
     }
 
-    @Test func aFullCompletionQueueEndsMultishotsAndTheyAreArmedAgain() throws {
+    @Test(IOUringOnly()) func aFullCompletionQueueEndsMultishotsAndTheyAreArmedAgain() throws {
         var configuration = RingConfiguration.small
         configuration.submissionEntries = 8
         configuration.completionEntries = 8

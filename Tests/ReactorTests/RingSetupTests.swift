@@ -21,7 +21,7 @@ import Testing
         #expect(setup.isEmpty)
     }
 
-    @Test func everyStepOfThePeelIsASetupThatThisKernelTakes() throws {
+    @Test(IOUringOnly()) func everyStepOfThePeelIsASetupThatThisKernelTakes() throws {
         var setup = RingSetup.best
         repeat {
             var ring = try IORing(unproven: .small, allowing: setup)
@@ -35,7 +35,7 @@ import Testing
         } while setup.peel()
     }
 
-    @Test func featuresAreDescribedByName() throws {
+    @Test(IOUringOnly()) func featuresAreDescribedByName() throws {
         let ring = try IORing(.small)
         let text = "\(ring.features)"
         #expect(text.hasPrefix("io_uring on Linux "))

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Reactor
 
-@Suite struct SendTests {
+@Suite(EachBackend()) struct SendTests {
     @Test(arguments: [1000, 65_536, 1 << 30])
     func aSlowReaderGetsEveryByte(piece: Int) throws {
         try sendToASlowReader(1_000_000, inPiecesOf: piece, isAwaited: true)

@@ -21,7 +21,7 @@ final class TestLoop {
     var held: [BufferID] = []
 
     init(_ configuration: RingConfiguration = .small, batch: Int = 64) throws {
-        ring = try IORing(configuration)
+        ring = try IORing.make(configuration, backend: .underTest)
         events = EventBatch(capacity: batch)
         listener = try Listener.tcp(host: "127.0.0.1", port: 0, backlog: 4096)
         port = Listener.port(of: listener)

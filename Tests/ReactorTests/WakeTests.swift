@@ -38,18 +38,19 @@ private final class Race: Sendable {
     }
 }
 
-@Suite struct WakeTests {
+@Suite(EachBackend()) struct WakeTests {
     /// Two cores send each other tokens; a core with nothing to do sleeps without a deadline of its own. The two
     /// seconds it gives the ring are only there to turn a lost wake-up into a failure instead of a hang.
     @Test(.enabled(if: TestTier.isLong), arguments: [1 as UInt64, 2, 3])
     func noWakeUpIsLost(seed: UInt64) throws {
         let meeting = Meeting()
         let messages: UInt64 = 20_000
+        let backend = IOBackend.underTest
         let left = try PinnedThread(name: "left", cpu: Affinity.allowedCPUs().first) {
-            Self.core(0, meeting, messages, seed)
+            Self.core(0, backend, meeting, messages, seed)
         }
         let right = try PinnedThread(name: "right", cpu: Affinity.allowedCPUs().last) {
-            Self.core(1, meeting, messages, seed &+ 100)
+            Self.core(1, backend, meeting, messages, seed &+ 100)
         }
         left.join()
         right.join()
@@ -60,9 +61,11 @@ private final class Race: Sendable {
     }
 
     /// Sends `messages` in bursts, each burst after the peer's answer to the last, and answers the peer's.
-    private static func core(_ me: Int, _ meeting: Meeting, _ messages: UInt64, _ seed: UInt64) {
+    private static func core(
+        _ me: Int, _ backend: IOBackend, _ meeting: Meeting, _ messages: UInt64, _ seed: UInt64
+    ) {
         do {
-            var ring = try IORing(.small)
+            var ring = try IORing.make(.small, backend: backend)
             var events = EventBatch(capacity: 16)
             var out = Mailbox.Producer(meeting.streets[me])
             var incoming = Mailbox.Consumer(meeting.streets[1 - me])
@@ -149,11 +152,12 @@ private final class Race: Sendable {
 
     @Test func wakingEndsATurnAndIsAnEvent() throws {
         var events = EventBatch(capacity: 8)
-        var ring = try IORing(.small)
+        var ring = try IORing.make(.small, backend: .underTest)
         let handle = ring.wakeHandle
         let before = ring.now()
+        let backend = IOBackend.underTest
         let other = try PinnedThread(name: "other") {
-            guard var waker = try? IORing(.small) else { return }
+            guard var waker = try? IORing.make(.small, backend: backend) else { return }
             var none = EventBatch(capacity: 8)
             waker.turn(until: waker.now().advanced(byMillis: 100), into: &none)
             waker.wake(handle)
@@ -169,7 +173,7 @@ private final class Race: Sendable {
     }
 
     @Test func wakingARingThatHasGoneIsCountedAndHarmless() throws {
-        var ring = try IORing(.small)
+        var ring = try IORing.make(.small, backend: .underTest)
         var events = EventBatch(capacity: 8)
         ring.wake(WakeHandle(rawValue: 987_654))
         ring.turn(until: ring.now().advanced(byMillis: 100), into: &events)

@@ -21,7 +21,7 @@ struct FloorServer: ~Copyable {
 
     init(port: UInt16, valueBytes: Int, _ configuration: RingConfiguration) throws {
         let listener = try Listener.tcp(host: "127.0.0.1", port: port)
-        ring = try IORing(configuration)
+        ring = try IORing.make(configuration, backend: .auto)
         unsafe connections = .allocate(capacity: Self.connectionsMax)
         var value = ByteBuffer()
         value.append(UInt8(ascii: "x"), repeating: valueBytes)

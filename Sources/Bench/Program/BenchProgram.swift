@@ -70,7 +70,7 @@ public enum BenchProgram {
     }
 
     private static func checkCPUs(_ options: BenchOptions) throws(OptionError) {
-        let allowed = Set(Affinity.allowedCPUs().map(\.number))
+        let allowed = Set(Affinity.pinnableCPUs().map(\.number))
         for cpu in options.cpus where !allowed.contains(cpu) {
             throw OptionError("--cpus: this process may not use processor \(cpu)")
         }
@@ -118,7 +118,7 @@ struct CoreThread {
                 {
                     configuration.completionEntries *= 2
                 }
-                let ring = try IORing(configuration)
+                let ring = try IORing.make(configuration, backend: .auto)
                 var generator = GeneratorCore(
                     ring: ring, state: GeneratorState(plan, board: board, run: run))
                 return .success(generator.run())

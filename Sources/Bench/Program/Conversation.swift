@@ -10,7 +10,7 @@ struct Conversation: ~Copyable {
         var small = RingConfiguration()
         (small.submissionEntries, small.completionEntries, small.bufferCount) = (8, 64, 8)
         do throws(RingError) {
-            ring = try IORing(small)
+            ring = try IORing.make(small, backend: .auto)
         } catch {
             throw OptionError("\(error)")
         }

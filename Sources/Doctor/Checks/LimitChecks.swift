@@ -5,7 +5,7 @@ import Configuration
 extension Doctor {
     static let limitChecks: [Check] = [
         Check(
-            name: "locked memory",
+            name: "locked memory", isForIOUring: true,
             why: "from Linux 6.14 on, the queues of all rings of a user count as locked memory",
             look: lockedMemory),
         Check(

@@ -26,13 +26,15 @@ extension Doctor {
 
     private static func cpus(_ found: Surroundings, _ settings: Settings) -> Verdict {
         guard let allowed = found.allowedCPUs else { return .unknown("the affinity cannot be read") }
-        let absent = settings.cpus.filter { !allowed.contains($0) }
+        let absent = settings.cpus.filter { !allowed.contains($0) && !found.pinnableCPUs.contains($0) }
         guard absent.isEmpty || !settings.cpuPinning else {
             return .fail(
                 "cpus names \(CPUList.text(absent)), where this process may not run",
                 remedy: "--cpus \(CPUList.text(allowed)), or allow them: taskset, AllowedCPUs=, the cpuset")
         }
-        let cores = settings.cpus.isEmpty ? allowed : settings.cpus
+        let cores =
+            settings.cpus.isEmpty
+            ? Array(allowed.prefix(found.cores(settings) ?? allowed.count)) : settings.cpus
         guard cores.count <= 1024 else {
             return .fail("\(cores.count) CPUs; a node has at most 1024 cores", remedy: "--cpus 0-1023")
         }

@@ -5,18 +5,19 @@ import Reactor
 extension Doctor {
     static let ringChecks: [Check] = [
         Check(
-            name: "kernel",
+            name: "kernel", isForIOUring: true,
             why: "rings need deferred task runs and multishot receives, which came with Linux 6.1",
             look: kernel),
         Check(
-            name: "io_uring", why: "every core does all its input and output through a ring of its own",
+            name: "io_uring", isForIOUring: true,
+            why: "every core does all its input and output through a ring of its own",
             look: ring),
         Check(
-            name: "io_uring sysctl",
+            name: "io_uring sysctl", isForIOUring: true,
             why: "kernel.io_uring_disabled takes rings away from ordinary users (1) or from everybody (2)",
             look: ringsDisabled),
         Check(
-            name: "seccomp",
+            name: "seccomp", isForIOUring: true,
             why: "a filter, as container runtimes set, can forbid rings, pinning threads and placing memory",
             look: seccomp),
     ]

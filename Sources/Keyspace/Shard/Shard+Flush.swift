@@ -28,6 +28,7 @@ extension Shard {
         let held = databases[first]
         databases[first] = databases[second]
         databases[second] = held
+        if shrinking.database != nil { shrinking.isWanted = true }
         let exchange = takeVersion()
         databases[first].exchange = exchange
         databases[second].exchange = exchange

@@ -8,7 +8,7 @@ extension Shard {
     /// done. Start with 0. A key that is there from the first call to the last is returned exactly once, whatever
     /// else happens between the calls. Entries whose time is over are returned too: see `isExpired`.
     public func scan(in index: DatabaseIndex, from cursor: UInt64, into ids: inout [EntryID]) -> UInt64 {
-        databases[index].table.scan(from: cursor, into: &ids, arena.addresses)
+        databases[index].table.scan(from: cursor, into: &ids, hasher, arena.addresses)
     }
 
     /// Some entry whose time is not over, chosen by `random`, each about equally likely. After a hundred expired ones

@@ -230,9 +230,11 @@ extension Shard {
         startOverIfEmpty(database)
     }
 
-    /// A database that has become empty starts over, so that a table once large does not stay.
+    /// A database that has become empty starts over; one that has become sparse is left to `shrinkTables`.
     @inline(__always) mutating func startOverIfEmpty(_ database: Int) {
         let left = databases[database].table
+        guard left.isSparse else { return }
+        shrinking.isWanted = true
         if left.count == 0 && left.segmentCount > 16 && entriesAside == 0 { clear(database) }
     }
 }

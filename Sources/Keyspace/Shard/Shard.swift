@@ -19,6 +19,7 @@ import Memory
     /// Free memory beyond this goes back to the kernel.
     var spareBytesMax = Int.max
     var compaction = CompactionState()
+    var shrinking = ShrinkState()
     /// How and what it evicts.
     var eviction: EvictionState
     /// The snapshot under way, if there is one.

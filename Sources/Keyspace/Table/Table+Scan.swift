@@ -1,7 +1,7 @@
 import Memory
 
 // A scan visits homes: bucket 0 of every segment in prefix order, then bucket 1 of every segment, and so on. A key's
-// place in that order, (home, prefix bits), is a function of its hash alone, so it never changes: whatever splits
+// place in that order, (home, prefix bits), is a function of its hash alone, so it never changes: whatever splits or merges
 // while the client is away, each key is ahead of the cursor or behind it. A key that is there from first to last call
 // is returned exactly once.
 //
@@ -11,13 +11,24 @@ import Memory
 
 extension Table {
     /// Appends the entries of the cursor's home; answers the next cursor.
-    func scan(from cursor: UInt64, into ids: inout [EntryID], _ addresses: AddressMap) -> UInt64 {
+    func scan(from cursor: UInt64, into ids: inout [EntryID], _ hasher: KeyHasher, _ addresses: AddressMap)
+        -> UInt64
+    {
         let home = Int(truncatingIfNeeded: cursor >> Table.depthMax)
         let prefix = Int(truncatingIfNeeded: cursor) & (1 << Table.depthMax - 1)
         if directory == .none || home >= Segment.homeCount { return 0 }
         let handle = segment(atPrefix: prefix, addresses)
         let segment = Segment(handle, addresses)
+        let first = ids.count
         appendEntries(ofHome: home, segment, handle, into: &ids)
+        if prefix != Int(segment.prefix) << (Table.depthMax - segment.depth) {
+            // A merge has left the cursor inside this segment: the keys before it have been returned.
+            ids[first...].removeAll { id in
+                // Unsafe: the key is read within this call.
+                let key = unsafe Entry(id.handle, addresses).keyBytes
+                return unsafe hasher.hash(RawSpan(_unsafeBytes: key)).prefix(Table.depthMax) < prefix
+            }
+        }
         let next = segment.prefix(after: prefix)
         if next < 1 << Table.depthMax { return UInt64(home << Table.depthMax | next) }
         return home + 1 == Segment.homeCount ? 0 : UInt64(home + 1) << Table.depthMax

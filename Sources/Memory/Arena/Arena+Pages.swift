@@ -145,7 +145,10 @@ extension Arena {
         let end = Int(run.firstPage) + Int(run.dirtyPages)
         let hugePages = Region.hugePageBytes >> Arena.pageShift
         let start = max(Int(run.firstPage), (end - min(end, pageMax)) & ~(hugePages - 1))
-        region.giveBack(offset: start << Arena.pageShift, byteCount: (end - start) << Arena.pageShift)
+        // A larger kernel page may reach from the dirty pages into the clean rest of the run.
+        let runEnd = Int(run.firstPage + run.pageCount) << Arena.pageShift
+        let endOffset = min(Region.roundedUpToPage(end << Arena.pageShift), runEnd)
+        region.giveBack(offset: start << Arena.pageShift, byteCount: endOffset - start << Arena.pageShift)
         unsafe spans[Int(index)].dirtyPages -= UInt32(end - start)
         dirtyPages -= end - start
         return end - start

@@ -16,7 +16,8 @@ import Glibc
     ) {
         precondition(byteCount > 0, "a region needs at least one byte")
         precondition(alignment & (alignment - 1) == 0, "a region's alignment must be a power of two")
-        let byteCount = (byteCount + Region.pageBytes - 1) & ~(Region.pageBytes - 1)
+        let byteCount = Region.roundedUpToPage(byteCount)
+        let alignment = max(alignment, Region.pageBytes)
         let wanted = byteCount + alignment
         // Unsafe: the kernel's answer is a bare address; it is ours alone until deinit.
         guard let raw = unsafe coronet_reserve(wanted) else { return nil }
@@ -36,14 +37,22 @@ import Glibc
         unsafe munmap(base, byteCount)
     }
 
-    /// Gives the pages of a range back to the kernel; they read as zeros when touched again.
+    /// Gives the whole pages within a range back to the kernel; they read as zeros when touched again.
     func giveBack(offset: Int, byteCount count: Int) {
         precondition(
             offset >= 0 && count >= 0 && offset + count <= byteCount, "giving back beyond the region")
+        // The kernel would round the length up, and zero what lies behind the range.
+        let start = Region.roundedUpToPage(offset)
+        let end = (offset + count) & ~(Region.pageBytes - 1)
         // Unsafe: within the region, checked above.
-        unsafe madvise(base + offset, count, MADV_DONTNEED)
+        if start < end { unsafe madvise(base + start, end - start, MADV_DONTNEED) }
+    }
+
+    static func roundedUpToPage(_ byteCount: Int) -> Int {
+        (byteCount + pageBytes - 1) & ~(pageBytes - 1)
     }
 
     static var hugePageBytes: Int { 2 << 20 }
-    static var pageBytes: Int { 4096 }
+    /// The kernel's page size: 4, 16 or 64 KiB. An arena's own pages are always 4 KiB.
+    static let pageBytes = Int(getpagesize())
 }

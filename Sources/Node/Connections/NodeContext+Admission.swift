@@ -4,11 +4,18 @@ import Reactor
 // A node that writes its last snapshot takes no new clients: they would be dropped a moment later, and whoever is refused at
 // once turns to another node. The Unix socket cannot be opened again if the snapshot fails: it serves until that is there.
 extension NodeContext {
-    /// Whoever connects over TCP from now on is refused by the kernel.
-    func refuseClients() { for listener in listeners { Listener.shut(listener) } }
+    /// Whoever connects over TCP from now on is refused by the kernel. The ports stay taken, in case the node goes on.
+    func refuseClients() {
+        lockForShutdown()
+        for listener in listeners {
+            Listener.shut(listener)
+            Listener.reservePort(listener)
+        }
+    }
 
     /// The node goes on after all.
     func admitClients() {
+        defer { shutdownLock.release() }
         let backlog = settings.tcpBacklog
         for listener in listeners {
             do throws(Listener.Failure) {

@@ -8,6 +8,8 @@ struct BackgroundState {
     var nextRound = Instant(nanoseconds: 0)
     /// Keys reclaimed in one slice: some ten microseconds.
     static let expiriesPerSlice = 128
+    /// Table segments merged in one slice.
+    static let mergesPerSlice = 8
     /// What this core used when the node's peak was looked at last, and by how much more it is looked at again before a round
     /// is over: large values come and go within a second.
     var usedBytesNoted = 0
@@ -70,15 +72,21 @@ extension CoreState {
     private mutating func lookAfterShard() {
         background.looked = now
         limitSpareMemory()
-        if replication.isReplica { return background.isBehind = shard.maintain(at: now) }
-        guard expiresActively, !isExpirySuspended else { return background.isBehind = false }
+        // While data is loaded a table is sparse on purpose.
+        background.isBehind =
+            !conditions.contains(.loading) && shard.shrinkTables(steps: BackgroundState.mergesPerSlice)
+        if replication.isReplica {
+            if shard.maintain(at: now) { background.isBehind = true }
+            return
+        }
+        guard expiresActively, !isExpirySuspended else { return }
         let began = Cycles.now()
         let reclaimed =
             effects.isOn && !ordering.locks.isIdle
             ? expireBesideLocks(at: timeToExpire, atMost: BackgroundState.expiriesPerSlice)
             : shard.expire(at: timeToExpire, atMost: BackgroundState.expiriesPerSlice)
         if reclaimed > 0 { noteExpiry(cycles: Cycles.now() &- began) }
-        background.isBehind = reclaimed >= BackgroundState.expiriesPerSlice
+        if reclaimed >= BackgroundState.expiriesPerSlice { background.isBehind = true }
     }
 
     /// While a call holds the whole shard, a DEL has no certain place in the journal: before a SWAPDB, or after it.

@@ -28,6 +28,7 @@ final class NodeContext: Sendable {
     let logFigures = LogFigures()
     let aofStatus = AOFStatus()
     let diskThread = DiskThread()
+    let shutdownLock = ShutdownLock()
     /// It is not decided yet what the node starts from: `logStart`, and what `persistence` is to load.
     let isPreparing = Atomic<Bool>(false)
     /// What is to be done about the log at the start.

@@ -31,8 +31,10 @@ extension Core where Ring: ~Copyable {
         case .close(let file): ring.closeFile(file)
         case .openOld(let path): state.snapshots.old = ring.openFile(path, .read)
         case .registerBuffers(let encoder): register(encoder)
-        case .unregisterBuffers(let encoder):
-            ring.unregisterFileBuffers()
+        case .unregisterBuffers: unregisterChunks()
+        case .keepBuffers(let encoder):
+            // They stay registered if possible: on Linux 6.1 to 6.3, unregistering blocks the core.
+            if state.diagnostics.ringFeatures?.sharesLockedMemory == true { unregisterChunks() }
             state.snapshots.chunks = encoder.fixedChunks
             state.snapshots.steps.append(.releaseChunk(encoder))
         case .releaseChunk(let encoder):
@@ -60,9 +62,17 @@ extension Core where Ring: ~Copyable {
         }
     }
 
+    private mutating func unregisterChunks() {
+        ring.unregisterFileBuffers()
+        state.snapshots.registeredChunks = []
+    }
+
     /// The ring writes the encoder's fixed chunks without mapping their memory each time. It can do without.
     private mutating func register(_ encoder: SnapshotEncoder) {
-        // Their memory stays where it is while the encoder lives, and `unregisterBuffers` has it.
+        if state.snapshots.registeredChunks.first === encoder.fixedChunks.first { return }
+        unregisterChunks()
+        // Their memory stays where it is while they are held here.
+        state.snapshots.registeredChunks = encoder.fixedChunks
         let regions = unsafe encoder.fixedChunks.map { chunk in
             unsafe UnsafeRawBufferPointer(
                 start: chunk.content.bytes.baseAddress, count: chunk.content.bytes.capacity)

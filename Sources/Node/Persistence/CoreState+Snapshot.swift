@@ -9,6 +9,8 @@ struct SnapshotsOfCore {
     var share: SnapshotShare?
     /// What snapshots are written from, up to 6 MB, kept from one to the next. `MEMORY PURGE` gives it back.
     var chunks: [SnapshotChunk] = []
+    /// The chunks last given to the ring to register. It knows them by address, so they must outlive the registration.
+    var registeredChunks: [SnapshotChunk] = []
     /// When the kernel works for files of data.
     var savingSpan = SavingSpan()
     /// Writes may have to hand something out.
@@ -230,7 +232,7 @@ extension CoreState {
         if share.isCongested { setCongested(false, &share) }
         snapshots.isWalking = false
         share.job.bytesHeld.add(share.bytesHeldMax, ordering: .relaxed)
-        snapshots.steps.append(.unregisterBuffers(share.encoder))
+        snapshots.steps.append(.keepBuffers(share.encoder))
         let job = share.job
         snapshots.share = id == Self.director ? share : nil
         if id != Self.director, let file = snapshots.file {

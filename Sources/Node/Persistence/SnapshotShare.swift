@@ -81,9 +81,10 @@ enum SnapshotStep {
     case close(FileID)
     /// Open the file that has the name so far: while it is open, losing the name does not cost its removal.
     case openOld(path: String)
-    /// Have the ring know the memory that chunks are written from; and forget it.
+    /// Have the ring know the memory that chunks are written from; keep it for the next snapshot; forget it.
     case registerBuffers(SnapshotEncoder)
-    case unregisterBuffers(SnapshotEncoder)
+    case keepBuffers(SnapshotEncoder)
+    case unregisterBuffers
     /// Give back the memory of one of its other chunks, and then of the next.
     case releaseChunk(SnapshotEncoder)
     /// Give the new file its name.

@@ -53,7 +53,7 @@ struct CoreThread: Sendable {
     private func makeCore() throws(CoreFailure) -> Core<IORing> {
         let ring: IORing
         do {
-            ring = try IORing(settings.ringConfiguration)
+            ring = try gate.backend.makeRing(settings.ringConfiguration, settings.ioBackend, for: id)
         } catch {
             throw .noRing(error)
         }

@@ -42,6 +42,7 @@ struct Doors {
             if !settings.unixSocket.isEmpty { try doors.openUnix(settings) }
             return doors
         } catch {
+            doors.close()
             // An address that is none, or not this machine's.
             let isAddress = directive == "port" && [0, EADDRNOTAVAIL].contains(error.errno)
             throw Failure(directive: isAddress ? "bind" : directive, cause: error)

@@ -25,7 +25,7 @@ public enum NodeProgram {
     /// can, or need not be.
     public static func obstacle(to store: SettingsStore) -> String? {
         let settings = Settings(store)
-        let allowed = Affinity.allowedCPUs()
+        let allowed = Affinity.pinnableCPUs()
         let missing = chosenCPUs(settings).filter { !allowed.contains($0) }.map(\.number)
         guard settings.cpuPinning, !missing.isEmpty else { return nil }
         return store.complaint(
@@ -48,10 +48,11 @@ public enum NodeProgram {
             return 1
         }
         guard let store = limitClients(store, coreCount: cpus.count, logger) else { return 1 }
-        let settings = Settings(store)
+        let settings = settingsInCgroup(store, coreCount: cpus.count, logger)
         let doors: Doors
         do {
-            doors = try Doors.open(settings, coreCount: cpus.count)
+            guard let opened = try openListeners(settings, coreCount: cpus.count, sink) else { return 0 }
+            doors = opened
         } catch {
             logger.critical("\(store.complaint(about: error.directive, "\(error.cause)"))")
             return 1
@@ -88,11 +89,15 @@ public enum NodeProgram {
             threads.joinAll()
             return 1
         }
+        if let failure = gate.backend.failure {
+            logger.warning("using epoll because \(failure.cause). To use io_uring: \(failure.remedy)")
+        }
         for line in banner(settings, cpus, doors, gate).lines { logger.notice("\(line)") }
         var voice = ServiceVoice(manager: ServiceManager(), node: node, logger: logger)
         voice.beat()
         serve(node, gate, sink, logger, &voice)
         voice.stopping()
+        node.lockForShutdown()
         doors.shut()
         stop(node, gate)
         threads.joinAll()
@@ -178,10 +183,6 @@ public enum NodeProgram {
         return others.isEmpty ? allowed : others
     }
 
-    private static func chosenCPUs(_ settings: Settings) -> [CPU] {
-        settings.cpus.isEmpty ? Affinity.allowedCPUs() : settings.cpus.map { CPU(number: $0) }
-    }
-
     /// Each client needs a descriptor, and so do rings, logs and files: where the system does not allow so many, there are fewer
     /// clients. Nil if there could be none.
     private static func limitClients(
@@ -215,7 +216,7 @@ public enum NodeProgram {
             cores: cpus.map { ($0.number, $0.numaNode) }, machineBytes: MachineMemory.bytes,
             maxMemoryBytes: settings.maxMemoryBytes, hugePages: settings.hugePages,
             endpoints: doors.endpoints,
-            corePorts: doors.corePorts, processID: getpid())
+            corePorts: doors.corePorts, processID: getpid(), backend: gate.features?.backend.rawValue ?? "")
     }
 }
 

@@ -9,6 +9,9 @@ import Wire
 // What the settings mean to the parts of a core.
 
 extension Settings {
+    /// `io-backend`.
+    package var ioBackend: IOBackend { IOBackend(rawValue: ioBackendName) ?? .auto }
+
     /// The sizes of a core's ring.
     var ringConfiguration: RingConfiguration {
         var configuration = RingConfiguration()

@@ -9,11 +9,13 @@ final class StartGate: Sendable {
         case failed(String)
     }
 
+    let backend: BackendAgreement
     private let reports: Mutex<[Report?]>
     private let reported = Semaphore()
     private let opened: [Semaphore]
 
     init(coreCount: Int) {
+        backend = BackendAgreement(coreCount: coreCount)
         reports = Mutex(Array(repeating: nil, count: coreCount))
         opened = (0..<coreCount).map { _ in Semaphore() }
     }
@@ -21,6 +23,7 @@ final class StartGate: Sendable {
     /// Called once by each core.
     func report(_ core: CoreID, _ report: Report) {
         reports.withLock { $0[core.index] = report }
+        backend.report(core)
         reported.signal()
     }
 
@@ -63,14 +66,14 @@ final class StartGate: Sendable {
     /// Wakes every core that has started: by a ring of our own, since only a ring can wake a ring.
     func wakeAll() {
         let handles = wakeHandles
-        if handles.isEmpty { return }
+        guard !handles.isEmpty, let features else { return }
         var small = RingConfiguration()
         small.submissionEntries = 64
         small.completionEntries = 256
         small.bufferCount = 2
         small.bufferSize = 4096
         // Without a ring they notice at the next round, a second later at most.
-        guard var ring = try? IORing(small) else { return }
+        guard var ring = try? IORing.make(small, backend: features.backend) else { return }
         for handle in handles { ring.wake(handle) }
         var events = EventBatch(capacity: 16)
         ring.turn(until: .past, into: &events)

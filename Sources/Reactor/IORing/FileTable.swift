@@ -77,7 +77,12 @@ struct FileTable: ~Copyable {
 
     deinit {
         for operation in operations where operation.isUsed { operation.freePaths() }
-        for file in files where file.isUsed && file.descriptor >= 0 { _ = Glibc.close(file.descriptor) }
+        // A close that is under way may have run, and another thread may have the descriptor by now.
+        let closing = Set(operations.filter { $0.isUsed && $0.kind == .close }.map { Int($0.file) })
+        for (index, file) in files.enumerated()
+        where file.isUsed && file.descriptor >= 0 && !closing.contains(index) {
+            _ = Glibc.close(file.descriptor)
+        }
     }
 
     mutating func insertFile() -> FileID {

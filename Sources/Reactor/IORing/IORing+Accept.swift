@@ -54,7 +54,7 @@ extension IORing {
         let entry = unsafe nextSubmission()
         unsafe io_uring_prep_cancel64(
             entry, Self.token(.accept, slot: UInt32(index), generation: generation), 0)
-        unsafe entry.pointee.flags |= UInt8(1 << IOSQE_CQE_SKIP_SUCCESS_BIT)
+        unsafe entry.pointee.flags |= UInt8(coronet_submit_skip_success)
         unsafe entry.pointee.user_data = Self.token(
             .cancelAccept, slot: UInt32(index), generation: generation)
     }

@@ -62,7 +62,7 @@ extension IORing {
         let generation = sockets[slot].generation
         let entry = unsafe nextSubmission()
         unsafe io_uring_prep_cancel64(entry, Self.token(operation, slot: slot, generation: generation), 0)
-        unsafe entry.pointee.flags |= UInt8(1 << IOSQE_CQE_SKIP_SUCCESS_BIT)
+        unsafe entry.pointee.flags |= UInt8(coronet_submit_skip_success)
         unsafe entry.pointee.user_data = Self.token(cancellation, slot: slot, generation: generation)
     }
 

@@ -154,6 +154,8 @@ extension IORing {
     /// Makes places for memory to write from. The first region is mapped now, to see whether it can be; each of the others with the first
     /// write from it, when its pages are there: all at once would take milliseconds.
     public mutating func registerFileBuffers(_ regions: [UnsafeRawBufferPointer]) -> Int32 {
+        // Worker threads write from any memory alike.
+        guard epoll == nil else { return 0 }
         var ring = unsafe queues.ring
         let result = unsafe io_uring_register_buffers_sparse(&ring, UInt32(regions.count))
         guard result >= 0 else { return -result }
@@ -225,13 +227,13 @@ extension IORing {
         case .sync:
             unsafe io_uring_prep_fsync(entry, descriptor, operation.isDurable ? IORING_FSYNC_DATASYNC : 0)
         case .allocate:
-            unsafe io_uring_prep_fallocate(entry, descriptor, 0, 0, off_t(operation.offset))
+            unsafe io_uring_prep_fallocate(entry, descriptor, 0, 0, numericCast(operation.offset))
         case .writeback:
             unsafe io_uring_prep_sync_file_range(
                 entry, descriptor, UInt32(operation.remaining), offset, Int32(coronet_begin_writeback))
         case .uncache:
             unsafe io_uring_prep_fadvise(
-                entry, descriptor, offset, off_t(operation.remaining), POSIX_FADV_DONTNEED)
+                entry, descriptor, offset, numericCast(operation.remaining), POSIX_FADV_DONTNEED)
         case .cut:
             unsafe coronet_prep_ftruncate(entry, descriptor, operation.offset)
         case .close:

@@ -34,7 +34,7 @@ extension IORing {
         unsafe io_uring_prep_send(
             entry, sockets[slot].descriptor, sockets[slot].unsent, sockets[slot].unsentCount,
             Int32(MSG_NOSIGNAL) | Int32(MSG_WAITALL) | Int32(MSG_DONTWAIT))
-        unsafe entry.pointee.flags |= UInt8(1 << IOSQE_CQE_SKIP_SUCCESS_BIT)
+        unsafe entry.pointee.flags |= UInt8(coronet_submit_skip_success)
         unsafe entry.pointee.user_data = Self.token(.send, slot: slot, generation: sockets[slot].generation)
         sockets[slot].flags.insert(.silent)
         silentSends.append(slot)

@@ -63,6 +63,7 @@ extension IORing {
         }
         unsafe queues.submissionTail.pointee.store(submissionNext, ordering: .releasing)
         counters.enters &+= 1
+        if features.backend == .epoll, let epoll { return epoll.enter(timeoutNanos: timeout) }
         if wait > 1 { counters.coalescedWaits &+= 1 }
         let result = coronet_enter_and_wait(
             queues.enterDescriptor, queued, wait, wait > 1 ? coalescing.micros : 0, flags, timeout)
@@ -105,12 +106,14 @@ extension IORing {
         }
         let entry = unsafe queues.submissions + Int(submissionNext & queues.submissionMask)
         submissionNext &+= 1
+        unsafe coronet_clear_submission(entry)
         return unsafe entry
     }
 
     /// Makes room in a full submission queue.
     private mutating func submitEarly() {
         unsafe queues.submissionTail.pointee.store(submissionNext, ordering: .releasing)
+        if let epoll { return epoll.submit() }
         // Fails only for want of memory for requests, which other processes may give back: a bounded wait.
         for _ in 0..<1000 {
             counters.enters &+= 1

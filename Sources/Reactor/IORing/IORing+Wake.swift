@@ -12,7 +12,7 @@ extension IORing {
         let entry = unsafe nextSubmission()
         let message = Self.token(.wake, slot: .max, generation: 0)
         unsafe io_uring_prep_msg_ring(entry, peer.rawValue, 0, message, 0)
-        unsafe entry.pointee.flags |= UInt8(1 << IOSQE_CQE_SKIP_SUCCESS_BIT)
+        unsafe entry.pointee.flags |= UInt8(coronet_submit_skip_success)
         unsafe entry.pointee.user_data = Self.token(.wakeFailed, slot: .max, generation: 0)
     }
 }

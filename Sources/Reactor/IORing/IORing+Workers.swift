@@ -7,14 +7,17 @@ extension IORing {
     /// a node that syncs before each reply does a fifth more, and its slowest hundredth waits half as long.
     /// - Returns: 0, or an errno value.
     public func placeWorkers(on cpus: [CPU]) -> Int32 {
+        if let epoll {
+            epoll.workers.cpus = cpus
+            return 0
+        }
         var set = cpu_set_t()
         unsafe withUnsafeMutableBytes(of: &set) { bytes in
             for cpu in cpus where cpu.number < bytes.count * 8 {
                 unsafe bytes[cpu.number >> 3] |= 1 << UInt8(cpu.number & 7)
             }
         }
-        // The library only reads it.
-        var ring = unsafe queues.ring
-        return -(unsafe io_uring_register_iowq_aff(&ring, MemoryLayout<cpu_set_t>.size, &set))
+        return
+            -(unsafe coronet_place_workers(queues.ring.ring_fd, &set, UInt32(MemoryLayout<cpu_set_t>.size)))
     }
 }

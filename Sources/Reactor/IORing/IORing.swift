@@ -27,6 +27,8 @@ public struct IORing: RingDriver, ~Copyable {
     }
 
     let queues: RingQueues
+    /// Executes the submissions in place of the kernel; nil with io_uring.
+    let epoll: EpollExecutor?
     /// One beyond the last submission written; the kernel learns of it at the next enter.
     var submissionNext: UInt32 = 0
     /// The next completion to read.
@@ -63,10 +65,20 @@ public struct IORing: RingDriver, ~Copyable {
         let buffers = try ReceiveBuffers(count: configuration.bufferCount, size: configuration.bufferSize)
         (queues, features) = try RingQueues.open(configuration, setup, buffers: buffers.registration)
         self.buffers = buffers
+        epoll = nil
+    }
+
+    init(overEpoll configuration: RingConfiguration) throws(RingError) {
+        let buffers = try ReceiveBuffers(count: configuration.bufferCount, size: configuration.bufferSize)
+        let executor = try EpollExecutor(configuration, buffers: buffers.registration)
+        queues = executor.queues.shared
+        features = RingFeatures(kernel: MachineFacts.read().release, setup: [], backend: .epoll)
+        self.buffers = buffers
+        epoll = executor
     }
 
     deinit {
-        queues.unmap()
+        if let epoll { epoll.workers.stop() } else { queues.unmap() }
         sockets.closeAll()
         if listeners.spareDescriptor >= 0 { _ = Glibc.close(listeners.spareDescriptor) }
     }
@@ -74,7 +86,9 @@ public struct IORing: RingDriver, ~Copyable {
     // MARK: small things
 
     /// How peers name this ring when they wake it.
-    public var wakeHandle: WakeHandle { unsafe WakeHandle(rawValue: queues.ring.ring_fd) }
+    public var wakeHandle: WakeHandle {
+        unsafe WakeHandle(rawValue: epoll?.descriptor ?? queues.ring.ring_fd)
+    }
 
     /// Sockets open now.
     public var openSockets: Int { sockets.openCount }

@@ -1,3 +1,5 @@
+import Glibc
+
 /// The sizes of a ring. Every one is a bound; what happens there is written beside it.
 public struct RingConfiguration: Sendable {
     /// Submission entries. When a turn asks for more, what is queued is submitted early: one more system call.
@@ -42,7 +44,7 @@ public struct RingConfiguration: Sendable {
     /// The two queues and the ring that names the receive buffers, each in whole pages. The buffers themselves are
     /// ordinary memory.
     private var queueBytes: Int {
-        let page = 4096
+        let page = Int(getpagesize())
         let submissions = submissionEntries * 64
         // The heads and tails go before the completions; an old kernel keeps an index array behind them.
         let completions = 192 + completionEntries * 16 + submissionEntries * 4

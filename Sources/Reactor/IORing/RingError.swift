@@ -101,6 +101,14 @@ struct MachineFacts {
         return (major, minor)
     }
 
+    /// Whether the queues of this user's rings count against a locked-memory limit.
+    var limitsRingMemory: Bool {
+        guard let version, version >= (6, 14), geteuid() != 0 else { return false }
+        var limit = rlimit()
+        return unsafe getrlimit(__rlimit_resource_t(__RLIMIT_MEMLOCK.rawValue), &limit) != 0
+            || limit.rlim_cur != .max
+    }
+
     static func read() -> MachineFacts {
         var name = utsname()
         unsafe uname(&name)

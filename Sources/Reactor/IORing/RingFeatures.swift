@@ -45,6 +45,10 @@ public struct RingFeatures: Sendable, CustomStringConvertible {
     /// The kernel's release.
     public let kernel: String
     let setup: RingSetup
+    /// The backend in use; never `.auto`.
+    package let backend: IOBackend
+    /// Registered buffers use up a limit that this user's other rings need in order to start.
+    package internal(set) var sharesLockedMemory = false
     /// Enter finds the ring by index.
     public internal(set) var registeredRing = false
     /// Waiting does not count as waiting for a disk.
@@ -60,7 +64,8 @@ public struct RingFeatures: Sendable, CustomStringConvertible {
     /// A send may report nothing but its failure; see `IORing+Send`.
     public internal(set) var silentSends = true
 
-    init(kernel: String, setup: RingSetup) {
+    init(kernel: String, setup: RingSetup, backend: IOBackend = .ioUring) {
+        self.backend = backend
         self.kernel = kernel
         self.setup = setup
     }
@@ -90,7 +95,8 @@ public struct RingFeatures: Sendable, CustomStringConvertible {
 
     /// Every feature by name with whether it is there, in a fixed order.
     public var vector: [(name: String, present: Bool)] {
-        RingSetup.peelOrder.reversed().map { (name: $0.name, present: setup.contains($0.0)) } + [
+        if backend == .epoll { return [("file I/O on worker threads", true)] }
+        return RingSetup.peelOrder.reversed().map { (name: $0.name, present: setup.contains($0.0)) } + [
             ("registered ring", registeredRing), ("no iowait", noIOWait),
             ("absolute timeouts", absoluteTimeouts), ("minimum waits", minimumWaits),
             ("registered buffers", registeredBuffers),
@@ -104,6 +110,7 @@ public struct RingFeatures: Sendable, CustomStringConvertible {
     /// One line: `io_uring on Linux 6.18: submit all, single issuer, ...; without: silent sends`.
     public var description: String {
         let absent = vector.filter { !$0.present }.map { $0.name }.joined(separator: ", ")
-        return "io_uring on Linux \(kernel): \(names)" + (absent.isEmpty ? "" : "; without: \(absent)")
+        return "\(backend.rawValue) on Linux \(kernel): \(names)"
+            + (absent.isEmpty ? "" : "; without: \(absent)")
     }
 }

@@ -56,6 +56,10 @@ struct RingQueues {
             _ = Glibc.close(descriptor)
             throw RingError.setupFailed(-mapped, machine)
         }
+        // Newer versions of liburing leave these to the caller of io_uring_queue_mmap.
+        unsafe ring.ring_fd = descriptor
+        unsafe ring.enter_ring_fd = descriptor
+        unsafe ring.flags = parameters.flags
         unsafe ring.features = parameters.features
         if !setup.contains(.noIndexArray) {
             for index in 0..<parameters.sq_entries { unsafe ring.sq.array[Int(index)] = index }
@@ -113,6 +117,7 @@ struct RingQueues {
             features.noIOWait = true
         }
         features.minimumWaits = parameters.features & UInt32(coronet_feature_min_wait) != 0
+        features.sharesLockedMemory = machine.limitsRingMemory
         features.registeredBuffers = unsafe mayRegisterMemory(&ring)
         features.absoluteTimeouts = try unsafe mayWaitUntil(ring, flags, machine)
         return unsafe (RingQueues(ring, parameters, enterFlags: flags), features)

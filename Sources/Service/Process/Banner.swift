@@ -20,14 +20,17 @@ public struct Banner: Sendable {
     public var corePorts: [UInt16]
     /// This process.
     public var processID: Int32
+    /// `io_uring` or `epoll`.
+    package var backend: String
 
     /// The facts, all at once.
     public init(
         version: String, kernel: String, ringFeatures: String, cores: [(cpu: Int, numaNode: Int)],
         machineBytes: UInt64, maxMemoryBytes: UInt64, hugePages: Bool, endpoints: [String],
         corePorts: [UInt16],
-        processID: Int32
+        processID: Int32, backend: String = "io_uring"
     ) {
+        self.backend = backend
         self.version = version
         self.kernel = kernel
         self.ringFeatures = ringFeatures
@@ -48,7 +51,7 @@ public struct Banner: Sendable {
         let own = Banner.ranges(corePorts)
         return [
             "Coronet \(version), process \(processID)",
-            "kernel \(kernel), io_uring: \(ringFeatures)",
+            "kernel \(kernel), \(backend): \(ringFeatures)",
             "\(Banner.count(cores.count, "core")) on CPU \(cpus), \(Banner.count(nodes, "NUMA node"))",
             "memory \(Banner.size(machineBytes)), \(limit), huge pages \(hugePages ? "asked for" : "off")",
             "listening on \(endpoints.joined(separator: ", "))" + (own.isEmpty ? "" : "; core ports \(own)"),

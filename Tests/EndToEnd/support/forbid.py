@@ -1,4 +1,4 @@
-"""Runs a program to which the kernel refuses a system call: forbid.py io_uring_setup PROGRAM [argument ...]"""
+"""Runs a program to which the kernel refuses system calls: forbid.py CALL[,CALL...] PROGRAM [argument ...]"""
 
 import ctypes
 import errno
@@ -9,7 +9,8 @@ import sys
 
 # Numbers of x86-64, then of ARM.
 CALLS = {"io_uring_setup": (425, 425), "io_uring_enter": (426, 426), "sched_setaffinity": (203, 122),
-         "sched_setscheduler": (144, 119)}
+         "sched_setscheduler": (144, 119), "io_uring_register": (427, 427), "epoll_pwait2": (441, 441),
+         "mbind": (237, 235), "get_mempolicy": (239, 236)}
 PR_SET_NO_NEW_PRIVS, PR_SET_SECCOMP, SECCOMP_MODE_FILTER = 38, 22, 2
 LOAD_WORD, JUMP_IF_EQUAL, RETURN = 0x20, 0x15, 0x06
 ALLOW, REFUSE = 0x7FFF0000, 0x00050000
@@ -28,5 +29,6 @@ def forbid(call: str):
 
 
 if __name__ == "__main__":
-    forbid(sys.argv[1])
-    os.execv(sys.argv[2], sys.argv[2:])
+    for name in sys.argv[1].split(","):
+        forbid(name)
+    os.execvp(sys.argv[2], sys.argv[2:])

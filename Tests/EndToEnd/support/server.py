@@ -23,7 +23,7 @@ START_SECONDS = 30
 STOP_SECONDS = 20
 
 # Directives of ours that redis-server would refuse; dropped when Redis stands in.
-OURS = ("cpus", "cpu-pinning", "huge-pages", "numa", "shard-reserve", "core-ports", "core-port-base", "receive-buffers",
+OURS = ("io-backend", "cpus", "cpu-pinning", "huge-pages", "numa", "shard-reserve", "core-ports", "core-port-base", "receive-buffers",
         "receive-buffer-size", "ring-entries", "unsafe-unordered-multishard", "log-format", "aof-checksums",
         "aof-commit-method", "rdb-direct-min-size", "core-realtime")
 

@@ -70,6 +70,7 @@ struct CoreReport: Sendable {
     var ring = RingCounters()
     /// What the kernel grants, in words.
     var ringFeatures = ""
+    var ioBackend = IOBackend.ioUring
 }
 
 extension CoreState {
@@ -90,6 +91,7 @@ extension CoreState {
         report.errors = statistics.errorsByCode
         report.processorTime = ProcessReport.threadTime
         report.ring = diagnostics.ring
+        report.ioBackend = diagnostics.ringFeatures?.backend ?? .ioUring
         report.ringFeatures = diagnostics.ringFeatures?.description ?? "simulated"
         return report
     }

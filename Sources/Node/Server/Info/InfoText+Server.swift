@@ -12,7 +12,7 @@ extension InfoText {
         field("os", facts.system)
         field("arch_bits", Int.bitWidth)
         field("monotonic_clock", "POSIX clock_gettime")
-        field("multiplexing_api", "io_uring")
+        field("multiplexing_api", report.cores.first?.ioBackend.rawValue ?? "")
         field("atomicvar_api", "swift-synchronization")
         field("gcc_version", "0.0.0")
         field("process_id", facts.processID)

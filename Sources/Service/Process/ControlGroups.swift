@@ -1,15 +1,24 @@
 /// The limits that control groups set for a process, of both versions. A limit of any group above counts: the least
 /// of them is what holds.
-struct ControlGroups {
+package struct ControlGroups {
     /// Bytes of memory; nil: no limit.
-    private(set) var memoryBytes: UInt64?
+    package private(set) var memoryBytes: UInt64?
     /// Processors' worth of time; nil: no quota.
-    private(set) var processors: Double?
+    package private(set) var processors: Double?
 
     /// Version 1 writes a number of this size where there is no limit.
     private static let boundless: UInt64 = 1 << 60
 
-    init(_ files: KernelFiles, _ process: String) {
+    /// Those of this process, read now.
+    package static var current: ControlGroups { ControlGroups(KernelFiles(root: "/"), "self") }
+
+    /// The default number of cores. The quota is rounded down, because a throttled core stalls all of its clients.
+    package static func coreCount(allowed: Int, quota: Double?) -> Int {
+        guard let quota, quota < Double(allowed) else { return allowed }
+        return max(1, Int(quota))
+    }
+
+    package init(_ files: KernelFiles, _ process: String) {
         for line in files.lines("/proc/\(process)/cgroup") {
             // `number:controllers:path`; version 2 has neither number nor controllers.
             let parts = line.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false)
