@@ -152,6 +152,8 @@ let package = Package(
                 .product(name: "BasicContainers", package: "swift-collections"),
             ],
             swiftSettings: house),
+        .testTarget(
+            name: "ClusterTests", dependencies: ["Cluster", "Reactor", "Wire"], swiftSettings: house),
         .testTarget(name: "ConfigurationTests", dependencies: ["Configuration"], swiftSettings: house),
         .testTarget(
             name: "JournalTests", dependencies: ["Journal", "TestSupport", "Wire"], swiftSettings: house),

@@ -4,7 +4,7 @@ import socket
 import struct
 
 import pytest
-from support import bus, settings
+from support import bus, peers, settings
 from support.cluster import eventually
 from support.resp import Connection
 from support.server import ServerFailed
@@ -106,3 +106,29 @@ def test_a_standalone_nodes_data_loads_into_stripes(cluster, start, folder, appe
     with node.connect() as connection:
         assert [connection.ask("GET", number) for number in range(200)] == [b"%d" % number for number in range(200)]
         assert sum(connection.ask("CLUSTER", "COUNTKEYSINSLOT", slot) for slot in node.myself().slots) == 200
+
+
+def test_a_link_is_closed_at_its_send_buffer_limit(cluster):
+    node = cluster.add({"cluster-link-sendbuf-limit": 1000})
+    with Connection(bus_of(node)) as link:
+        link.send(bus.frame(bus.PING) * 8)
+        link.read_to_close()
+    assert node.cluster_info()["total_cluster_links_buffer_limit_exceeded"] == "1"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("peer", [peers.redis8, peers.valkey9])
+def test_coronet_votes_in_a_failover_between_newer_servers(cluster, peer):
+    primary = cluster.add(binary=peer())
+    voters = cluster.start(2)
+    replica = cluster.add({"cluster-announce-hostname": "new", "cluster-announce-human-nodename": "name"}, binary=peer())
+    cluster.form(3)
+    primary.run("PUBLISH", "channel", "message")
+    eventually(lambda: "cluster_stats_messages_publish_received" in voters[0].cluster_info(), "PUBLISH did not arrive")
+    primary.kill()
+    eventually(lambda: voters[0].view()[replica.id].ranges, "the replica was not elected")
+    primary.start()
+    cluster.settle()
+    assert b",new " in voters[0].run("CLUSTER", "NODES")
+    voters[0].stop()
+    assert "malformed" not in voters[0].whole_log()

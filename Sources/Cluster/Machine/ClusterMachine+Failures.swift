@@ -1,6 +1,12 @@
 // A member is suspected (PFAIL) after `cluster-node-timeout` of silence, and has failed (FAIL) once a majority of the primaries
 // suspect it.
 extension ClusterMachine {
+    /// Primaries ping each other this often, so that a frozen one is noticed as soon as one whose connections were closed.
+    static let primaryPingMillis: Int64 = 500
+
+    /// The part of the node timeout that is left once a PING is out. No shorter stall makes a member suspect.
+    var pongTimeout: Int64 { max(options.nodeTimeout / 2, options.nodeTimeout - Self.primaryPingMillis) }
+
     /// Time in which this node did not run is not held against the others.
     func allowForStall() {
         guard let tickedAt, now - tickedAt > 3 * Self.tickMillis else { return }
@@ -16,9 +22,8 @@ extension ClusterMachine {
     func detectFailures() {
         var hasNewSuspect = false
         for member in peers where !member.flags.isUnreachable {
-            // Silence counts from the last message, not from the PING, so that a frozen member is noticed as soon as a killed one.
             // A member that sends but never answers gets twice the time.
-            guard let asked = member.pingSentAt, age(asked) > options.nodeTimeout / 2,
+            guard let asked = member.pingSentAt, age(asked) > pongTimeout,
                 age(member.heardAt ?? asked) > options.nodeTimeout || age(asked) > 2 * options.nodeTimeout
             else { continue }
             member.flags.insert(.suspected)

@@ -41,6 +41,8 @@ extension ClusterMachine {
     /// Connects, pings, and replaces connections that have gone silent.
     func maintainLinks() {
         let half = options.nodeTimeout / 2
+        // At most about 50 PINGs a second, unless the timeout demands more.
+        let amongPrimaries = min(half, max(Self.primaryPingMillis, 40 * Int64(quorum)))
         let handshakeTimeout = max(options.nodeTimeout, 5000)
         for member in members.dropFirst() {
             if member.flags.has(.handshake), age(member.createdAt) > handshakeTimeout {
@@ -48,7 +50,8 @@ extension ClusterMachine {
                 remove(member)
             } else if let link = member.outbound {
                 if member.pingSentAt == nil {
-                    if age(member.pongReceivedAt) >= half - Self.tickMillis { ping(member) }
+                    let interval = myself.isVoter && member.isVoter ? amongPrimaries : half
+                    if age(member.pongReceivedAt) >= interval - Self.tickMillis { ping(member) }
                 } else if age(member.pingSentAt) > half / 2, age(links[link]?.createdAt) > max(half, 1000) {
                     close(link)
                 }

@@ -19,6 +19,7 @@ extension ClusterMachine {
         guard !sender.isReplica || sender.primaryID != primary?.id else { return }
         if sender.isVoter {
             // Sent before its promotion, and overtaken on the other link.
+            if message.currentEpoch < sender.configEpoch { return }
             if message.configEpoch < sender.configEpoch, age(sender.promotedAt) < options.nodeTimeout {
                 return
             }

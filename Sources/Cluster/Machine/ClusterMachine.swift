@@ -84,7 +84,7 @@ package final class ClusterMachine {
     /// Until when requests may be served without another tick. A primary that was frozen for longer may have been replaced.
     package var leaseEnd: Int64? {
         guard let tickedAt, myself.isVoter, !replicas(of: myself).isEmpty else { return nil }
-        return tickedAt + max(options.nodeTimeout, 5 * Self.tickMillis)
+        return tickedAt + max(pongTimeout, 5 * Self.tickMillis)
     }
 
     /// To be called every `tickMillis`, once `start` has been.

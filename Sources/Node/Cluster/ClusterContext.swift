@@ -32,6 +32,9 @@ final class ClusterContext: Sendable {
     /// Makes a simulated node repeatable.
     let seed: UInt64?
     let routes = Mutex(Routes())
+    /// Bus connections and the bytes of their buffers, for INFO; as of the last tick.
+    let linkCount = Atomic<Int>(0)
+    let linkBytes = Atomic<Int>(0)
 
     /// Reads nodes.conf, or creates it with a new node ID.
     init(_ settings: Settings, disk: any Disk, seed: UInt64? = nil) throws(Failure) {

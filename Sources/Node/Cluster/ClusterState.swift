@@ -1,6 +1,7 @@
 import Cluster
 import Configuration
 import Reactor
+import Synchronization
 import Wire
 
 /// One core's part of cluster mode.
@@ -80,6 +81,15 @@ final class ClusterBus {
         machine = ClusterMachine(
             file, options: ClusterOptions(), random: ClusterContext.generator(seed: context.seed))
         configure(from: node)
+    }
+
+    func reportLinks() {
+        var bytes = heldBytes
+        for link in links.values {
+            bytes += link.input.capacity + link.output.capacity + link.inFlight.capacity
+        }
+        context.linkCount.store(links.count, ordering: .relaxed)
+        context.linkBytes.store(bytes, ordering: .relaxed)
     }
 
     func configure(from node: NodeContext) {

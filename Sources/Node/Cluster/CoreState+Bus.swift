@@ -26,6 +26,7 @@ extension CoreState {
         if instant >= bus.nextTick {
             bus.nextTick = instant.advanced(byMillis: UInt64(ClusterMachine.tickMillis))
             if bus.machine.hasStarted { bus.machine.tick() }
+            bus.reportLinks()
         }
         if links.eventCount != bus.seenLinkEvents { readLinks(bus) }
         act(bus)

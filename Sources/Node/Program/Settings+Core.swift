@@ -57,7 +57,8 @@ extension Settings {
 
     /// Files that a node of so many cores opens when all its clients are there.
     public func descriptorsNeeded(coreCount: Int) -> UInt {
-        UInt(maxClients) + ProcessReport.descriptorsReserved(coreCount: coreCount)
+        // Two bus links for each of 128 peers; more take what clients leave.
+        UInt(maxClients) + ProcessReport.descriptorsReserved(coreCount: coreCount) + (cluster.isOn ? 256 : 0)
     }
 }
 

@@ -14,7 +14,8 @@ extension CoreState {
     var replicationProgress: ReplicationProgress {
         let coordinator = replication.coordinator
         return ReplicationProgress(
-            offset: coordinator.hasHistory ? node.journal.offset : 0, isLinkUp: replication.isLinkUp,
+            offset: coordinator.hasHistory ? node.journal.offset : 0,
+            isLinkUp: replication.isLinkUp && coordinator.session?.link.isClosed == false,
             millisSinceContact: coordinator.lastContact.map { replicationClock - $0 })
     }
 

@@ -77,6 +77,7 @@ final class SimulatedNetwork {
     func restart(_ index: Int) throws {
         var store = SettingsStore()
         store.assume("save", "")
+        store.assume("protected-mode", "no")
         store.assume("cluster-announce-ip", Self.host(index))
         store.assume("replica-announce-ip", Self.host(index))
         for (name, value) in hosts[index].directives { store.assume(name, value) }

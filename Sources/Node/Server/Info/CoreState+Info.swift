@@ -50,6 +50,8 @@ extension CoreState {
         }
         facts.log = LogFacts(node.logFigures, nowSeconds: facts.nowMicros / 1_000_000)
         if feedsAOF { facts.log.bytes = node.logBytes }
+        facts.clusterLinks = node.cluster?.linkCount.load(ordering: .relaxed) ?? 0
+        facts.clusterLinkBytes = node.cluster?.linkBytes.load(ordering: .relaxed) ?? 0
         return NodeReport(cores: cores, settings: Settings(store), facts: facts)
     }
 

@@ -57,7 +57,7 @@ extension InfoText {
         field("mem_total_replication_buffers", report.replication.memoryBytes)
         field("mem_clients_slaves", report.replication.memoryBytes - report.backlogBytes)
         field("mem_clients_normal", report.bytesOfClients)
-        zeros("mem_cluster_links")
+        field("mem_cluster_links", report.facts.clusterLinkBytes)
         field("mem_aof_buffer", report.cores.reduce(0) { $0 + $1.log.pendingBytes })
         field("mem_allocator", "arena")
         // Percent of a core's time, as in Redis.

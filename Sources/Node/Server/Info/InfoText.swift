@@ -60,7 +60,7 @@ struct InfoText {
 extension InfoText {
     private mutating func writeClients() {
         field("connected_clients", report.sum(\.clients))
-        field("cluster_connections", 0)
+        field("cluster_connections", report.facts.clusterLinks)
         field("maxclients", report.settings.maxClients)
         field("client_recent_max_input_buffer", report.largest(\.inputBufferMax))
         field("client_recent_max_output_buffer", report.largest(\.outputBufferMax))

@@ -19,6 +19,8 @@ struct NodeReport: Sendable {
         var executable = ""
         var configFile = ""
         var corePorts: [UInt16] = []
+        var clusterLinks = 0
+        var clusterLinkBytes = 0
         var residentBytes = 0
         var machineBytes = 0
         var usedBytesPeak = 0
