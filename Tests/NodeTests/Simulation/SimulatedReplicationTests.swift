@@ -45,6 +45,7 @@ struct SimulatedReplicationTests {
         network.run(millis: 4000)
         let digests = network.indices.map { network.ask($0, "DEBUG", "DIGEST") }
         #expect(Set(digests).count == 1 && digests[0].hasPrefix("+") && !digests[0].hasPrefix("+00000000"))
-        #expect(network.indices.flatMap { network[$0]?.leftOvers ?? [] }.isEmpty)
+        let leftOvers: [String] = network.indices.flatMap { network[$0]?.leftOvers ?? [] }
+        #expect(leftOvers.isEmpty)
     }
 }
