@@ -244,6 +244,10 @@ extension Directive {
             .clients,
             "longest argument a request may hold"),
         .init(
+            "pipeline-order", .choice(["parallel", "strict"]), "parallel", .live, .honoured, .clients,
+            "parallel: cores run their parts of a pipeline at the same time; strict: in Redis's order, but slower"
+        ),
+        .init(
             "tracking-table-max-keys", .large, "1000000", .live,
             .accepted("client-side caching is not built yet"), .clients,
             "keys remembered for client-side caching"),

@@ -59,6 +59,7 @@ extension Settings {
             (try? BufferLimits(store["client-output-buffer-limit"])) ?? BufferLimits.none
         queryBufferLimitBytes = store.integer("client-query-buffer-limit")
         maxBulkBytes = store.integer("proto-max-bulk-len")
+        hasStrictPipelineOrder = store["pipeline-order"] == "strict"
 
         logLevel = LogLevel(rawValue: store["loglevel"]) ?? .notice
         logFile = store["logfile"]

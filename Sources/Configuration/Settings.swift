@@ -150,6 +150,8 @@ public struct Settings: Sendable, Equatable {
     public var queryBufferLimitBytes: UInt64
     /// Longest argument.
     public var maxBulkBytes: UInt64
+    /// Whether the commands of a pipeline take effect one after the other, also across cores.
+    package var hasStrictPipelineOrder: Bool
 
     // Logs and latency.
     /// The least worth a line.

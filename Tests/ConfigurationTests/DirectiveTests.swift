@@ -123,7 +123,7 @@ import Testing
         #expect(Set(directives.compactMap { $0["name"] as? String }) == Set(Directive.all.map(\.name)))
         #expect(directives.count == Directive.all.count)
         let level = try #require(directives.first { $0["name"] as? String == "loglevel" })
-        #expect(level["values"] as? [String] == ["debug", "verbose", "notice", "warning"])
+        #expect(level["values"] as? [String] == ["debug", "verbose", "notice", "warning", "nothing"])
         #expect(level["default"] as? String == "notice" && level["change"] as? String == "live")
         #expect(level["standing"] as? String == "honoured" && level["reason"] is NSNull)
         let folder = try #require(directives.first { $0["name"] as? String == "aclfile" })

@@ -110,6 +110,10 @@ struct Connection: ~Copyable {
     var flags: Flags = []
     var database = DatabaseIndex(rawValue: 0)
     var lastCommand: StatIndex = .none
+    /// With strict pipeline order: the one core that all awaited replies come from.
+    var awaitedCore: CoreID?
+    /// Nobody will read its replies: they are dropped, while its commands still run.
+    var dropsOutput = false
     /// Seconds since 1970.
     var createdAt: UInt32
     /// Milliseconds since 1970.
@@ -138,6 +142,10 @@ struct Connection: ~Copyable {
     var transaction: Transaction?
     /// Names and totals that only CLIENT LIST and its like read.
     var identity: ConnectionIdentity?
+    /// Shared with the cores that build replies for it; made when a limit first applies.
+    var account: OutputAccount?
+    /// Its part of `ClientBudget.bytes`.
+    var countedBytes = 0
 
     init(socket: SocketID, descriptor: Int32 = -1, id: UInt64, now: Int64) {
         self.socket = socket
@@ -161,6 +169,13 @@ struct Connection: ~Copyable {
 
     /// Whether requests have come that are not executed yet.
     var hasWaiting: Bool { !carry.isEmpty || !(transaction?.later.isEmpty ?? true) }
+
+    /// Frees the replies that are not with the kernel yet; nothing more is sent.
+    mutating func dropOutput() {
+        if !dropsOutput || order.parkedBytes > 0 { order.dropReplies() }
+        dropsOutput = true
+        reply.buffer.removeAll(keepingCapacity: false)
+    }
 
     /// An awaited reply has come.
     mutating func fulfil(_ ticket: UInt32, with bytes: RawSpan) {

@@ -1,3 +1,4 @@
+import Glibc
 import BasicContainers
 import Commands
 import Keyspace
@@ -87,6 +88,7 @@ extension CoreState {
     /// A connection that waits or trickles may carry so much and no more.
     mutating func limitCarry(_ slot: Int) {
         if isPrimaryLink(slot) { return }
+        enforceLimits(slot)
         // What stands behind a transaction that is being executed waits elsewhere.
         let count = connections[slot].carry.count + (connections[slot].transaction?.later.count ?? 0)
         let flags = connections[slot].flags
@@ -136,20 +138,39 @@ extension CoreState {
         addToFlushList(slot: slot)
     }
 
-    /// The connection is broken: a client that sends, reads nothing and leaves ends like that. What it has asked is still done, if
-    /// nothing but other cores is in its way; then the connection is closed.
-    mutating func lost(_ socket: SocketID, whileSending: Bool) {
+    /// The connection is broken: a client that sends, reads nothing and leaves ends like that. Every command that arrived
+    /// whole is still executed, up to one that may block for ever; then the connection is closed.
+    mutating func lost(_ socket: SocketID, whileSending: Bool, errno code: Int32 = 0) {
         let slot = Int(socket.slot)
-        guard isCurrent(socket), connections[slot].hasWaiting,
-            connections[slot].flags.isDisjoint(with: [.throttled, .openEnded, .closing, .closingAfterReply])
+        guard isCurrent(socket),
+            connections[slot].flags.isDisjoint(with: [
+                .openEnded, .closing, .closingAfterReply, .replicationLink,
+            ])
         else { return requestClose(socket) }
-        connections[slot].flags.formUnion([.peerClosed, .replyOff])
         if whileSending {
             connections[slot].flags.remove(.sending)
             recycleBuffer(slot: slot)
         }
-        // What waits may be half a request: then it closes in this turn.
-        addToFlushList(slot: slot)
+        // After a reset the kernel still delivers what it had received, and then reports the end of the stream.
+        let mayReceiveMore = whileSending && (code == EPIPE || code == ECONNRESET)
+        if !mayReceiveMore { connections[slot].flags.insert(.peerClosed) }
+        stopReplying(slot)
+    }
+
+    /// The client has been silent for longer than `timeout`. Commands that waited for it to read run before it is closed.
+    mutating func closeForTimeout(_ index: Int) {
+        guard connections[index].flags.contains(anyOf: [.throttled, .resuming]), !connections[index].isLeaving
+        else {
+            return requestClose(connections[index].socket)
+        }
+        hearNoMore(slot: index)
+        stopReplying(index)
+    }
+
+    private mutating func stopReplying(_ index: Int) {
+        connections[index].dropOutput()
+        if connections[index].flags.contains(.throttled) { endThrottle(slot: index) }
+        addToFlushList(slot: index)
     }
 
     /// Blocks a connection until something happens that may never come. If the client leaves, it waits no longer.
@@ -183,9 +204,8 @@ extension CoreState {
     mutating func closeIfDone(slot: Int) {
         let flags = connections[slot].flags
         guard !flags.isDisjoint(with: [.closingAfterReply, .peerClosed]) else { return }
-        let isSilent =
-            connections[slot].reply.buffer.isEmpty && !flags.contains(.sending)
-            && connections[slot].order.isEmpty
+        let isSent = connections[slot].reply.buffer.isEmpty && !flags.contains(.sending)
+        let isSilent = (isSent || connections[slot].dropsOutput) && connections[slot].order.isEmpty
         let isBusy = flags.contains(anyOf: .waiting) && !flags.contains(.closingAfterReply)
         if isSilent && !isBusy { requestClose(connections[slot].socket) }
     }
@@ -213,6 +233,8 @@ extension CoreState {
         if connections[slot].flags.contains(.monitor) { forgetMonitor(socket) }
         endSubscriptions(of: slot)
         uncount(slot: slot)
+        clientBudget.bytes -= connections[slot].countedBytes
+        if connections[slot].countedBytes > 0 { publishClientBytes() }
         forgetTransaction(slot)
         connections[slot] = Connection(socket: .none, id: 0, now: 0)
         eviction.clientBytesAreStale = true
@@ -288,6 +310,7 @@ extension CoreState {
         guard isCurrent(socket) else { return }
         connections[Int(socket.slot)].takenKiB += UInt32(byteCount >> 10)
         statistics.counters.bytesSent &+= UInt64(byteCount & ~1023)
+        enforceLimits(Int(socket.slot))
         connections[Int(socket.slot)].lastActiveAt = now.rawValue
     }
 
@@ -301,6 +324,7 @@ extension CoreState {
         let rest = connections[slot].inFlight.count - Int(connections[slot].takenKiB) << 10
         statistics.counters.bytesSent &+= UInt64(rest)
         recycleBuffer(slot: slot)
+        enforceLimits(slot)
         if connections[slot].flags.contains(.throttled),
             connections[slot].outputBytes < CoreTuning.outputThrottled
         {

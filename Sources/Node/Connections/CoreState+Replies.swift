@@ -18,7 +18,11 @@ extension CoreState {
         if !connections[slot].order.isEmpty {
             connections[slot].park(since: start)
         }
-        if connections[slot].reply.buffer.count >= CoreTuning.outputWorthChecking { weighOutput(slot: slot) }
+        if connections[slot].reply.buffer.count &+ connections[slot].order.parkedBytes
+            >= CoreTuning.outputWorthChecking
+        {
+            weighOutput(slot: slot)
+        }
         addToFlushList(slot: slot)
     }
 
@@ -44,6 +48,7 @@ extension CoreState {
         let slot = Int(socket.slot)
         lendBuffer(slot: slot)
         connections[slot].fulfil(ticket, with: reply)
+        enforceLimits(slot)
         if connections[slot].order.isEmpty { connections[slot].flags.subtract(.spread) }
         if connections[slot].outputBytes >= CoreTuning.outputWorthChecking { weighOutput(slot: slot) }
         addToFlushList(slot: slot)
@@ -79,12 +84,14 @@ extension CoreState {
         if !connections[slot].order.isEmpty {
             connections[slot].park(since: start)
         }
+        enforceLimits(slot)
         addToFlushList(slot: slot)
     }
 
     /// Output has grown large: either its class has a limit, or the client is made to read before it may ask on.
     private mutating func weighOutput(slot: Int) {
         if connections[slot].flags.contains(anyOf: .replicationLink) { return }
+        if connections[slot].dropsOutput { return connections[slot].dropOutput() }
         limitOutput(slot: slot)
         let limit = tuning.outputLimit(of: connections[slot].flags)
         guard limit.hardBytes == 0, limit.softBytes == 0 else { return }
@@ -98,7 +105,7 @@ extension CoreState {
         let bytes = UInt64(connections[slot].outputBytes)
         let limit = tuning.outputLimit(of: connections[slot].flags)
         if limit.hardBytes > 0, bytes >= limit.hardBytes {
-            return closeForOutput(slot: slot)
+            return disconnect(slot, over: .outputBuffer)
         }
         guard limit.softBytes > 0, bytes >= limit.softBytes else {
             connections[slot].softLimitSince = 0
@@ -108,12 +115,8 @@ extension CoreState {
         if connections[slot].softLimitSince == 0 {
             connections[slot].softLimitSince = seconds
         } else if Int64(seconds) - Int64(connections[slot].softLimitSince) >= limit.softSeconds {
-            closeForOutput(slot: slot)
+            disconnect(slot, over: .outputBuffer)
         }
     }
 
-    private mutating func closeForOutput(slot: Int) {
-        statistics.counters.outputLimitDisconnections += 1
-        requestClose(connections[slot].socket)
-    }
 }

@@ -115,6 +115,16 @@ struct ReplyOrder: ~Copyable {
         }
     }
 
+    /// Frees the parked replies, and drops the awaited ones when they come.
+    mutating func dropReplies() {
+        for index in head..<places.count {
+            places[index].isWanted = false
+            if places[index].isReady { (places[index].start, places[index].length) = (0, 0) }
+        }
+        parked.removeAll(keepingCapacity: false)
+        parkedBytes = 0
+    }
+
     private mutating func parked(_ bytes: RawSpan) -> Place {
         let start = parked.count
         parked.append(bytes)

@@ -10,6 +10,8 @@ extension Core where Ring: ~Copyable {
         if state.replication.isInUse { flushFeeds() }
         if state.log.isOn { writeLog() }
         if state.feedsAOF { state.followAOF() }
+        // No client may see an effect of this turn before its fence.
+        if state.office.needsFence { wakePeers() }
         for index in state.flushList.indices { flush(slot: Int(state.flushList[index])) }
         state.flushList.removeAll(keepingCapacity: true)
         closeAsked()
@@ -21,6 +23,10 @@ extension Core where Ring: ~Copyable {
     private mutating func flush(slot: Int) {
         state.connections[slot].flags.remove(.inFlushList)
         if state.feedsAOF { state.settleWrittenEnd(slot: slot) }
+        if state.connections[slot].dropsOutput {
+            state.connections[slot].dropOutput()
+            return state.closeIfDone(slot: slot)
+        }
         let flags = state.connections[slot].flags
         guard flags.isDisjoint(with: [.sending, .closing, .primaryLink, .awaitsReplicas]),
             flags.contains(.open)
@@ -78,7 +84,7 @@ extension Core where Ring: ~Copyable {
             state.statistics.counters.wakesSent += 1
             ring.wake(state.peers[core.index])
         }
-        guard !state.outbox.isEmpty else { return }
+        guard !state.outbox.isEmpty || state.office.needsFence else { return }
         for core in state.publishMail() {
             state.statistics.counters.wakesSent += 1
             ring.wake(state.peers[core.index])

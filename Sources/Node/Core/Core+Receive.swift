@@ -17,7 +17,7 @@ extension Core where Ring: ~Copyable {
             case .accepted: accepted(event)
             case .peerClosed: state.peerClosed(event.socket)
             case .receiveFailed, .sendFailed:
-                state.lost(event.socket, whileSending: event.kind == .sendFailed)
+                state.lost(event.socket, whileSending: event.kind == .sendFailed, errno: event.count)
             case .closed: state.closed(event.socket)
             case .acceptFailed: state.acceptFailed(errno: event.count)
             case .connected, .connectFailed:

@@ -28,7 +28,10 @@ extension Core where Ring: ~Copyable {
         if state.awaitsStart { state.beginStartIfPrepared() }
 
         state.takeUpPostponed()
-        if state.coreCount > 1 { state.drainMail() }
+        if state.coreCount > 1 {
+            state.drainOlderMail()
+            state.drainMail()
+        }
         receive()
         executeBatch()
         state.drainMail()

@@ -160,7 +160,7 @@ extension CoreState {
         for slot in 0..<connections.count where connections[slot].flags.contains(.open) {
             limitOutput(slot: slot)
             if connections[slot].outputBytes < CoreTuning.outputThrottled { connections[slot].patience = 0 }
-            if tuning.timeoutSeconds > 0, isIdle(slot: slot) { requestClose(connections[slot].socket) }
+            if tuning.timeoutSeconds > 0, isIdle(slot: slot) { closeForTimeout(slot) }
         }
     }
 

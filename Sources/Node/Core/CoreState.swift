@@ -92,6 +92,7 @@ struct CoreState: ~Copyable {
     var monitorFeeds: MonitorFeeds
     var background = BackgroundState()
     var eviction = EvictionWork()
+    var clientBudget = ClientBudget()
     var compaction = CompactionWork()
     /// This core's writes that are not in the journal yet.
     var effects = EffectLog.batch(isOn: false)

@@ -46,6 +46,8 @@ struct CoreTuning: Sendable {
     /// Idle clients are closed after so many seconds; 0: never.
     var timeoutSeconds: Int64 = 0
     var outputLimits = BufferLimits.none
+    /// `pipeline-order strict`.
+    var hasStrictOrder = false
     var expiresActively = true
     var savePoints: [Settings.SavePoint] = []
     var stopsWritesAfterFailedSave = true
@@ -58,6 +60,9 @@ struct CoreTuning: Sendable {
     var ordersMultiShardCalls = true
 
     var passwordIsEmpty: Bool { password.isEmpty }
+
+    /// Whether replies are measured while they are built.
+    var limitsClients: Bool { clientBytesMax > 0 || outputLimits.normal.hardBytes > 0 }
 
     /// Redis's bound for clients that have not authenticated.
     static let unauthenticatedQueryBufferLimit = 1 << 20

@@ -20,6 +20,7 @@ final class NodeContext: Sendable {
     let mail: MailGrid
     let renames: CommandRenames
     let multiWrites = MultiWrites()
+    let clientMemory = ClientMemory()
     let journal = Journal()
     let replication = SharedReplication()
     let subscriptions = SubscriptionDirectory()
@@ -145,8 +146,8 @@ final class NodeContext: Sendable {
 /// Figures that one core writes once per turn and the others read when they like. Shared; one writer.
 final class CorePanel: Sendable {
     let connections = Atomic<Int>(0)
-    /// Bytes of them and their buffers; 0 where `maxmemory-clients` does not limit them.
-    let connectionBytes = Atomic<Int>(0)
+    /// Bytes of its largest client that `maxmemory-clients` may evict, or more.
+    let largestClientBytes = Atomic<Int>(0)
     /// Bytes that count toward `maxmemory`: the shard's, and the connections'.
     let usedBytes = Atomic<Int>(0)
     /// Memory behind the shard: what is used, what lies between, what is free but kept.

@@ -9,6 +9,9 @@ extension CoreState {
     mutating func execute(_ request: PendingRequest, _ arguments: Arguments) -> Progress {
         let slot = Int(request.slot)
         if request.command == nil, let progress = executeRenamed(request, arguments) { return progress }
+        if tuning.hasStrictOrder || !connections[slot].order.isEmpty, !keepsOrder(slot, request, arguments) {
+            return stopUntilAnswered(slot)
+        }
         if connections[slot].flags.contains(anyOf: .hindering),
             let progress = hinder(slot, request, arguments)
         {
@@ -47,18 +50,25 @@ extension CoreState {
             stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
             random: statistics.chance)
         let progress =
-            if cluster.isOn, let routed = routeInCluster(slot, call, profile) {
-                routed
+            if let account = replyAccount(slot) {
+                routeLimited(slot, call, profile, account)
             } else {
-                switch profile.route {
-                case .connection: performHere(slot, call, profile)
-                case .firstKey: routeByKey(slot, call, profile)
-                default: routeMany(slot, call, profile)
-                }
+                route(slot, call, profile)
             }
         // Afterwards, as Redis: SELECT shows the database it has selected; and what has to wait is not shown twice.
         if !monitors.isEmpty, progress != .stopBefore { showMonitors(slot, command, arguments) }
         return progress
+    }
+
+    /// Executes an admitted command, or sends it to the cores that own its keys.
+    @inline(__always)
+    mutating func route(_ slot: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Progress {
+        if cluster.isOn, let routed = routeInCluster(slot, call, profile) { return routed }
+        return switch profile.route {
+        case .connection: performHere(slot, call, profile)
+        case .firstKey: routeByKey(slot, call, profile)
+        default: routeMany(slot, call, profile)
+        }
     }
 
     /// The common case: one key, one shard.
@@ -113,8 +123,10 @@ extension CoreState {
         guard mayAwaitMore(slot) else { return stopUntilAnswered(slot) }
         statistics.counters.hops &+= 1
         connections[slot].lastCommand = StatIndex(call)
+        let account = replyAccount(slot)
         let asker = Asker.connection(connections[slot].socket, ticket: awaitPlace(slot: slot, for: call))
         outbox.request(call, of: asker, version: connections[slot].reply.version, from: owner)
+        outbox.chargeLast(from: owner, to: account)
         return .goOn
     }
 
@@ -125,8 +137,9 @@ extension CoreState {
             return nil
         }
         guard mayAwaitMore(slot) else { return stopUntilAnswered(slot) }
+        let account = replyAccount(slot)
         let asker = Asker.connection(connections[slot].socket, ticket: awaitPlace(slot: slot, for: call))
-        setAside(call, keys, from: asker, version: connections[slot].reply.version, of: id)
+        setAside(call, keys, from: asker, version: connections[slot].reply.version, of: id, account: account)
         return .goOn
     }
 

@@ -22,9 +22,9 @@ extension CoreState {
         return execute(resolved, copy.arguments)
     }
 
-    /// The commands of a transaction were checked and rewritten when they were queued.
+    /// The commands of a transaction were checked and rewritten when they were queued, and a primary's by the primary.
     private func usesOriginalNames(_ index: Int) -> Bool {
-        connections[index].flags.contains(.executing)
+        connections[index].flags.contains(.executing) || isPrimaryLink(index)
     }
 }
 

@@ -29,13 +29,17 @@ extension CoreState {
         if connections[slot].flags.isDisjoint(with: .spread), let owner = soleOwner(of: call, profile) {
             return owner == id ? executeInTurn(slot, call) : hop(slot, call, to: owner)
         }
+        if call.flags.contains(.holdsKeys), maySplit(slot, call, profile) {
+            return split(slot, call, profile)
+        }
         guard mayGoNow(slot, profile) else { return stopUntilAnswered(slot) }
         switch profile.route {
         case .everyShard(.cursor): return scan(slot, call)
         case .everyShard(.draw): return draw(slot, call)
         default: break
         }
-        if profile.isMultiShardCall || connections[slot].flags.contains(.ordering) {
+        let locksReads = tuning.hasStrictOrder && !call.flags.contains(.holdsKeys)
+        if profile.isMultiShardCall || locksReads || connections[slot].flags.contains(.ordering) {
             return beginMultiCall(slot: slot, call, profile)
         }
         beginGathering(slot: slot, call, profile)

@@ -17,11 +17,13 @@ extension CoreState {
             return .goOn
         }
         let shardIndex = UInt16(request.cursor % UInt64(coreCount))
+        let account = replyAccount(slot)
         var cursor = ByteBuffer()
         Decimal.append(request.cursor / UInt64(coreCount), to: &cursor)
         outbox.request(
             call, replacingFirst: cursor.bytes, of: scanner(slot: slot, shardIndex),
             version: connections[slot].reply.version, from: CoreID(rawValue: shardIndex))
+        outbox.chargeLast(from: CoreID(rawValue: shardIndex), to: account)
         return waitForAnswer(slot)
     }
 
@@ -44,12 +46,12 @@ extension CoreState {
         _ socket: SocketID, ticket: UInt32, shard: UInt16, _ index: Int, of body: borrowing HopBatch.Body
     ) {
         let reply = body.reply(index)
+        var found = scans.removeValue(forKey: socket) ?? ScanFound()
         guard case .element(let header) = ReplyElement.read(reply, at: 0), header.kind == .array,
             case .element(let cursor) = ReplyElement.read(reply, at: header.end),
             let value = Decimal.parseUnsigned(reply.extracting(cursor.payload)),
             case .element(let keys) = ReplyElement.read(reply, at: cursor.end)
         else { return fulfil(socket, ticket: ticket, with: reply) }
-        var found = scans.removeValue(forKey: socket) ?? ScanFound()
         found.count += keys.parts
         found.keys += reply.from(keys.end).copied()
         let arguments = body.arguments(of: body.requests[index])
@@ -58,12 +60,13 @@ extension CoreState {
             scans[socket] = found
             let start = [UInt8(ascii: "0")]
             let call = body.call(of: body.requests[index], at: now, tuning)
-            return outbox.request(
+            outbox.request(
                 call, replacingFirst: start.span.raw,
                 of: .scanning(
                     socket, ticket: ticket, shard: shard + 1, goesOn: true,
                     isInSlowLog: body.requests[index].asker.isInSlowLog),
                 version: body.requests[index].version, from: CoreID(rawValue: shard + 1))
+            return outbox.chargeLast(from: CoreID(rawValue: shard + 1), to: body.charge(at: index)?.account)
         }
         var writer = ReplyWriter(version: .v2)
         ScanRequest.finish(cursor: next, keys: found.keys.span.raw, found: found.count, reply: &writer)

@@ -36,6 +36,8 @@ final class Gathering {
     var follower: UInt32?
     /// One of its parts took so long that the slow log has it.
     var isInSlowLog = false
+    /// What the parts that have come back count against.
+    var charge: ReplyCharge?
 
     init(
         _ call: borrowing Call, _ profile: CommandProfile, asker: SocketID, ticket: UInt32,
@@ -66,22 +68,34 @@ struct GatheringState {
 extension CoreState {
     /// Asks each shard for its part.
     mutating func beginGathering(slot: Int, _ call: borrowing Call, _ profile: CommandProfile) {
+        let (parts, account) = (parts(of: call, profile), replyAccount(slot))
+        let gatheringID = openGathering(slot: slot, call, profile, parts, account)
+        // A write that follows one part of the read must not overtake another part.
+        if case .eachKey = profile.route { requestFence() }
+        ask(parts, for: gatheringID, call, profile, account, version: connections[slot].reply.version)
+        connections[slot].flags.insert(.gathering)
+    }
+
+    /// Takes the place of the reply, and returns the number under which the parts are expected.
+    mutating func openGathering(
+        slot: Int, _ call: borrowing Call, _ profile: CommandProfile,
+        _ parts: [(core: CoreID, keyIndices: [Int]?)], _ account: OutputAccount?
+    ) -> UInt32 {
         gatherings.begun &+= 1
         let gatheringID = gatherings.begun
-        let parts = parts(of: call, profile)
-        ask(parts, for: gatheringID, call, profile, version: connections[slot].reply.version)
         let earlier = gatherings.underWay[connections[slot].lastGathering]
         earlier?.follower = gatheringID
         gatherings.underWay[gatheringID] = Gathering(
             call, profile, asker: connections[slot].socket, ticket: awaitPlace(slot: slot, for: call),
             version: connections[slot].reply.version, parts: parts, isBehind: earlier != nil)
+        if let account { gatherings.underWay[gatheringID]?.charge = ReplyCharge(account) }
         connections[slot].lastGathering = gatheringID
-        connections[slot].flags.insert(.gathering)
+        return gatheringID
     }
 
     private mutating func ask(
         _ parts: [(core: CoreID, keyIndices: [Int]?)], for gatheringID: UInt32, _ call: borrowing Call,
-        _ profile: CommandProfile, version: RESPVersion
+        _ profile: CommandProfile, _ account: OutputAccount?, version: RESPVersion
     ) {
         let holdsKeys = call.flags.contains(.holdsKeys)
         let began = tuning.ordersMultiShardCalls && !holdsKeys ? node.multiWrites.now : .max
@@ -94,6 +108,7 @@ extension CoreState {
             } else {
                 outbox.request(call, of: asker, version: version, from: part.core)
             }
+            outbox.chargeLast(from: part.core, to: account)
             if part.core != id { statistics.counters.hops += 1 }
         }
     }
@@ -110,7 +125,8 @@ extension CoreState {
     /// A part has come back; nothing if it may be half of a write.
     mutating func gathered(_ gatheringID: UInt32, part: UInt16, reply: RawSpan) {
         guard let gathering = gatherings.underWay[gatheringID] else { return }
-        gathering.parts[Int(part)].reply = reply.copied()
+        gathering.parts[Int(part)].reply =
+            if let charge = gathering.charge { charge.keep(reply) } else { reply.copied() }
         gathering.isTorn = gathering.isTorn || reply.byteCount == 0
         gathering.partsAwaited -= 1
         if gathering.partsAwaited == 0, !gathering.isBehind { settle(gatheringID) }
@@ -125,6 +141,7 @@ extension CoreState {
             gathering.isBehind = false
             guard gathering.partsAwaited == 0 else { return }
             gatherings.underWay[id] = nil
+            gathering.charge?.release()
             isOvertaken = gathering.isTorn
             if isOvertaken { repeatInOrder(gathering) } else { answer(gathering) }
             next = gathering.follower
@@ -134,6 +151,7 @@ extension CoreState {
     private mutating func answer(_ gathering: Gathering) {
         var writer = ReplyWriter(version: gathering.version)
         ReplyMerge.write(gathering.route.merge, gathering.parts, into: &writer)
+        gathering.parts = []
         fulfil(gathering.asker, ticket: gathering.ticket, with: writer.buffer.bytes)
     }
 
@@ -145,6 +163,7 @@ extension CoreState {
         let parts = zip(gathering.cores, gathering.parts).map {
             MultiPart(core: $0, keyIndices: $1.keyIndices)
         }
+        for part in parts { part.charge(to: gathering.charge?.account) }
         launch(
             MultiCall(
                 origin: id, asker: gathering.asker, ticket: gathering.ticket,

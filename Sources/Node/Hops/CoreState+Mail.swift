@@ -8,18 +8,27 @@ extension CoreState {
 
     /// Puts the turn's messages into the mailboxes. Returns the cores to wake: those that sleep over them.
     mutating func publishMail() -> [CoreID] {
-        guard !outbox.isEmpty else { return [] }
-        var asleep: [CoreID] = []
-        for recipient in outbox.takeRecipients() where recipient != id {
-            let messages = outbox.take(for: recipient)
-            let posted = office.post(messages, to: recipient)
-            if posted < messages.count { outbox.putBack(messages[posted...], for: recipient) }
-            if office.publish(to: recipient) { asleep.append(recipient) }
+        var recipients = outbox.takeRecipients()
+        let stamp = office.stamp
+        for recipient in recipients where recipient != id {
+            office.post(outbox.take(for: recipient), to: recipient, stamp: stamp)
         }
-        return asleep
+        office.completeFence()
+        recipients.removeAll { $0 == id || !office.mustWake($0) }
+        return recipients
     }
 
     // MARK: Receiving
+
+    /// Handles the mail that must come before the requests received in this turn (`PostOffice`, rule 3).
+    mutating func drainOlderMail() {
+        let stamp = office.stamp
+        while let message = office.take(before: stamp) {
+            if awaitsStart { beginStartIfPrepared() }
+            receive(message)
+            followTime(to: Cycles.now())
+        }
+    }
 
     /// Works off what other cores, and this one itself, have said: of each so much that the replies to it stay bounded. They
     /// leave at the end of the turn; the rest has its turn after that. Nor does it take longer than a slice, but for a
@@ -40,7 +49,6 @@ extension CoreState {
 
     /// Works off what one core has said. False if there is no time left for others.
     private mutating func drainMail(of sender: CoreID) -> Bool {
-        defer { office.release(sender) }
         servedBytes = 0
         while servedBytes < Self.servedBytesMax, let message = office.take(from: sender) {
             // Whoever writes knows that the node is prepared.
@@ -106,7 +114,7 @@ extension CoreState {
             if !ordering.locks.isIdle,
                 mustWait(
                     body.call(of: request, at: now, tuning, random: statistics.chance), from: request.asker,
-                    version: request.version, of: origin)
+                    version: request.version, of: origin, account: body.charge(at: index)?.account)
             {
                 // Its reply comes later, in a batch of its own; this one has none for it.
                 body.requests[index].asker = .nobody
@@ -136,6 +144,8 @@ extension CoreState {
         swap(&replies, &body.replies)
         replies.version = request.version
         let start = replies.buffer.count
+        let charge = body.charge(at: index)
+        charge?.begin(&replies)
         let call = body.call(of: request, at: now, tuning, random: statistics.chance)
         if request.flags.contains(.checksKeys), let error = redirection(of: call) {
             replies.error(error)
@@ -145,6 +155,7 @@ extension CoreState {
             Executor.execute(call, on: &shard, reply: &replies)
         }
         let spent = noteServed(call, of: request.asker, replies, since: start)
+        charge?.end(&replies, since: start)
         if case .gathering(_, _, let began) = request.asker, mayBeTorn(call, began: began) {
             replies.buffer.truncate(to: start)
         }
@@ -160,12 +171,13 @@ extension CoreState {
         hopReplyBytes += (bytes - hopReplyBytes) / 4
         // A step to the next shard is asked for at the same time.
         let realTime = batch.timeOfHolders.map { stopTime(at: $0) }
+        for charge in batch.body.charges { charge?.release() }
         deliverAll(batch.body)
         if let realTime { letTimePass(from: realTime) }
         outbox.recycle(batch)
     }
 
-    private mutating func deliverAll(_ body: borrowing HopBatch.Body) {
+    mutating func deliverAll(_ body: borrowing HopBatch.Body) {
         for index in body.requests.indices {
             switch body.requests[index].asker {
             case .nobody: continue

@@ -66,6 +66,8 @@ final class HopBatch: @unchecked Sendable {
         var replies = ReplyWriter(version: .v2)
         /// The end of each reply in `replies`.
         var replyEnds: [Int] = []
+        /// By request, as far as any has a limit: what its reply counts against.
+        var charges: [ReplyCharge?] = []
     }
 }
 
@@ -175,9 +177,6 @@ extension HopBatch.Body {
         return replies.buffer.bytes.extracting(start..<replyEnds[index])
     }
 
-    /// Copies all requests as they came.
-    borrowing func writeRequests(to buffer: inout ByteBuffer) { buffer.append(bytes.bytes) }
-
     /// Copies the reply to request `index`.
     borrowing func writeReply(_ index: Int, to writer: inout ReplyWriter) { writer.raw(reply(index)) }
 
@@ -186,6 +185,7 @@ extension HopBatch.Body {
 
     /// Makes it ready to be filled again; memory is kept up to a bound.
     mutating func reset() {
+        if !charges.isEmpty { charges.removeAll(keepingCapacity: charges.capacity <= 1 << 12) }
         bytes.removeAll(keepingCapacity: bytes.capacity <= 1 << 18)
         ranges.removeAll(keepingCapacity: ranges.capacity <= 1 << 14)
         requests.removeAll(keepingCapacity: requests.capacity <= 1 << 12)

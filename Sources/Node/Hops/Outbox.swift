@@ -8,8 +8,7 @@ import Wire
 /// Requests for one core gather in one open batch; everything else queues behind it, so that a receiver sees a
 /// sender's messages in the order in which they were meant. Mail to oneself goes the same way without a mailbox.
 ///
-/// Bound: a mailbox that is full leaves the messages here until the next turn. What can queue up is bounded by
-/// what the connections of this core may have outstanding.
+/// Bound: what the connections of this core may have outstanding.
 struct Outbox: ~Copyable {
     let id: CoreID
     /// Per core: the batch being filled.
@@ -57,6 +56,12 @@ struct Outbox: ~Copyable {
             call, replacingFirst: replacement, from: asker, version: version)
     }
 
+    /// The reply to the latest request for `owner` counts against an account.
+    @inline(__always)
+    mutating func chargeLast(from owner: CoreID, to account: OutputAccount?) {
+        if account != nil { open[owner.index]?.body.charge(to: account) }
+    }
+
     /// A batch to fill.
     mutating func emptyBatch() -> HopBatch { pool.popLast() ?? HopBatch(origin: id) }
 
@@ -91,18 +96,12 @@ struct Outbox: ~Copyable {
         queued[recipient.index].append(.requests(batch))
     }
 
-    /// Takes all that is queued for a core; what cannot be delivered goes back with `putBack`.
+    /// Takes all that is queued for a core.
     mutating func take(for recipient: CoreID) -> [Message] {
         seal(recipient)
         var messages: [Message] = []
         swap(&messages, &queued[recipient.index])
         return messages
-    }
-
-    /// Messages that did not fit stand at the front again.
-    mutating func putBack(_ messages: ArraySlice<Message>, for recipient: CoreID) {
-        queued[recipient.index].insert(contentsOf: messages, at: 0)
-        address(recipient)
     }
 
     /// Whether something is queued for a core.

@@ -24,6 +24,7 @@ extension CoreState {
 
     /// Begins a multi-shard call for a connection. More of them may follow at once: the sequencer keeps their order.
     mutating func beginMultiCall(slot: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Progress {
+        let account = replyAccount(slot)
         let ticket = awaitPlace(slot: slot, for: call)
         let shared = MultiCall(
             origin: id, asker: connections[slot].socket, ticket: ticket,
@@ -35,6 +36,7 @@ extension CoreState {
             storesForNow: call.command == .mset && tuning.ordersMultiShardCalls)
         connections[slot].flags.insert(.ordering)
         if call.flags.contains(.holdsKeys) { shared.parent = connections[slot].transaction?.call }
+        for part in shared.parts { part.charge(to: account) }
         launch(shared)
         return .goOn
     }
@@ -100,6 +102,7 @@ extension CoreState {
 
     /// Tells the shards of a call, in the one order that this core gives to all calls.
     private mutating func order(_ call: MultiCall) {
+        if call.isWrite { requestFence() }
         for part in call.parts { outbox.post(.ordering(.lock, call), to: part.core) }
     }
 
@@ -133,6 +136,7 @@ extension CoreState {
         if let transaction = call.transaction {
             followTime(to: began)
             part.looked = now
+            part.untouchedBytes = shard.untouchedBytes
             if call.stopsExpiry { ordering.heldSince.append(now) }
             part.hasChanged = hasChanged(transaction.watched) || isRedirected(transaction)
             if call.isIndependent { executeCommands(part, at: now) }
@@ -275,23 +279,26 @@ extension CoreState {
 
     /// Whether a request of another core has to wait for a multi-shard call that holds one of its keys; if so it is set aside.
     mutating func mustWait(
-        _ call: borrowing Call, from asker: Asker, version: RESPVersion, of origin: CoreID
+        _ call: borrowing Call, from asker: Asker, version: RESPVersion, of origin: CoreID,
+        account: OutputAccount?
     ) -> Bool {
         guard !call.flags.contains(.holdsKeys) else { return false }
         let keys = lockKeys(of: call)
         guard ordering.locks.areLocked(keys) else { return false }
-        setAside(call, keys, from: asker, version: version, of: origin)
+        setAside(call, keys, from: asker, version: version, of: origin, account: account)
         return true
     }
 
     /// Lets a request wait behind the calls that hold its keys.
     mutating func setAside(
         _ call: borrowing Call, _ keys: [Locks.Key]?, from asker: Asker, version: RESPVersion,
-        of origin: CoreID
+        of origin: CoreID, account: OutputAccount?
     ) {
         let single = HopBatch(origin: origin)
         single.body.append(call, from: asker, version: version)
-        ordering.locks.wait(single, for: keys)
+        single.body.charge(to: account)
+        // Waiting for the whole shard, it cannot be overtaken by a later request for another key.
+        ordering.locks.wait(single, for: tuning.hasStrictOrder ? nil : keys)
         statistics.counters.requestsDelayedByCalls += 1
     }
 

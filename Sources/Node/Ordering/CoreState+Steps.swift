@@ -116,6 +116,7 @@ extension CoreState {
         let arguments = Arguments(bytes: request.bytes.span.raw, ranges: ranges.span)
         let hash = part.keyIndices == nil ? KeyHash.none : shard.hash(arguments[1])
         var reply = ReplyWriter(version: call.version)
+        part.charge?.begin(&reply)
         let mine = self.call(of: call, arguments, hash: hash)
         let changes = shard.changes
         if effects.isOn, part.audience.isEmpty {
@@ -126,6 +127,7 @@ extension CoreState {
         }
         // One exchange, however many shards take part.
         if call.command == .swapdb, id != call.origin, shard.changes != changes { shard.joinChanges() }
+        part.charge?.end(&reply, since: 0)
         part.reply = reply.buffer.bytes.copied()
     }
 
@@ -151,6 +153,7 @@ extension CoreState {
         } else {
             ReplyMerge.write(call.route.merge, call.parts.map { ($0.keyIndices, $0.reply) }, into: &reply)
         }
+        for part in call.parts { part.charge?.release() }
         noteMultiCall(call, reply: reply.buffer.bytes)
         fulfil(call.asker, ticket: call.ticket, with: reply.buffer.bytes)
     }

@@ -155,6 +155,8 @@ final class MultiPart: @unchecked Sendable {
     let commands: HopBatch?
     /// A key that the transaction's client watches is not what it was.
     var hasChanged = false
+    /// `Shard.untouchedBytes` when the transaction arrived here.
+    var untouchedBytes = 0
     /// When this core looked at the watched keys, by its own clock: what had not expired then does not until the keys are free.
     var looked = UnixMillis(rawValue: 0)
     /// What `gather` found, by the index of a key.
@@ -163,6 +165,8 @@ final class MultiPart: @unchecked Sendable {
     var writes: [KeyWrite] = []
     /// This shard's reply.
     var reply: [UInt8] = []
+    /// What it counts against.
+    private(set) var charge: ReplyCharge?
     /// Processor cycles that this core spent on it.
     var cycles: UInt64 = 0
     /// How many of `writes` have stored something.
@@ -182,6 +186,14 @@ final class MultiPart: @unchecked Sendable {
         self.core = core
         self.keyIndices = keyIndices
         self.commands = commands
+    }
+
+    /// The part's replies count against an account.
+    func charge(to account: OutputAccount?) {
+        guard let account else { return }
+        guard let commands else { return charge = ReplyCharge(account) }
+        let count = commands.body.requests.count
+        commands.body.charge(last: count, to: account)
     }
 }
 

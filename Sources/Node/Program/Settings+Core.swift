@@ -112,6 +112,7 @@ extension CoreTuning {
         allowsDebug = settings.debugCommand
         admitsToProtectedConfigs = settings.protectedConfigs
         outputLimits = settings.outputBufferLimits
+        hasStrictOrder = settings.hasStrictPipelineOrder
         ordersMultiShardCalls = settings.ordersMultiShardCalls
         log = LogTuning(settings)
         replication = settings.replication

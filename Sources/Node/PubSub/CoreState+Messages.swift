@@ -150,6 +150,7 @@ extension CoreState {
         connections[index].reply.buffer.append(frame)
         if !connections[index].order.isEmpty { connections[index].park(since: start) }
         if connections[index].outputBytes >= CoreTuning.outputWorthChecking { limitOutput(slot: index) }
+        enforceLimits(index)
         addToFlushList(slot: index)
     }
 

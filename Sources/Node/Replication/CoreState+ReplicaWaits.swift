@@ -140,7 +140,8 @@ extension CoreState {
         }
         // A replica's offsets may be those of another history.
         let count = replication.isReplica ? 0 : roster.count(reaching: held.offset ?? .max)
-        if count < wanted, connections[index].reply.buffer.count > held.start {
+        if count < wanted, !connections[index].dropsOutput, connections[index].reply.buffer.count > held.start
+        {
             guard replicationClock >= held.deadline ?? 0 || replication.isReplica else { return held }
             ReplyScan.fail(
                 from: held.start, in: &connections[index].reply,

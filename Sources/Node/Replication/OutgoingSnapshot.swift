@@ -73,7 +73,7 @@ extension CoreState {
             // Not 0: in elections, that offset stands for a replica without data.
             beginHistory(id: ReplicationHistory.randomID(), offset: max(1, node.journal.offset))
         }
-        let database = replication.isReplica ? Int(coordinator.streamDatabase.rawValue) : 0
+        let database = replication.isReplica ? coordinator.streamDatabase.number : 0
         sync.auxiliaryFields.withLock { $0 = [("repl-stream-db", "\(database)")] }
         for request in sync.requests {
             let start = request.options.wantsStream ? node.journal.openCursor(for: .replicas) : nil

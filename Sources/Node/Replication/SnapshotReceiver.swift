@@ -191,7 +191,7 @@ extension CoreState {
                 state.snapshotReceiver?.stage = .failed(failure)
             } else {
                 state.snapshotReceiver?.stage = .loaded(
-                    streamDatabase: DatabaseIndex(rawValue: UInt8(database)))
+                    streamDatabase: DatabaseIndex(number: database))
                 state.logger.notice("replication: full sync done, \(outcome.keysLoaded) keys loaded")
             }
             state.startWhatCameMeanwhile()

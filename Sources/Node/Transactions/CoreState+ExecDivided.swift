@@ -31,14 +31,18 @@ extension CoreState {
     mutating func execDivided(_ slot: Int, _ transaction: Transaction, on cores: [CoreID]) -> Progress {
         detachTransaction(slot)
         connections[slot].lastCommand = StatIndex(.exec)
+        let requestBytes = transaction.bytes
         let parts = divide(transaction, among: cores)
+        let account = replyAccount(slot)
+        for part in parts { part.charge(to: account) }
         let isOrdered = connections[slot].flags.contains(anyOf: .spread)
         if cores == [id], !isOrdered, !mustWait(for: parts[0], of: transaction) {
             executeHere(transaction, parts, slot)
+            enforceLimits(slot)
         } else {
             let call = MultiCall(
                 executing: transaction, origin: id, asker: connections[slot].socket,
-                ticket: awaitPlace(slot: slot, requestBytes: transaction.bytes),
+                ticket: awaitPlace(slot: slot, requestBytes: requestBytes),
                 version: connections[slot].reply.version, parts: parts,
                 now: now)
             launch(call, isDirect: cores.count == 1 && !isOrdered)
@@ -56,6 +60,10 @@ extension CoreState {
         for (index, owner) in transaction.owners.enumerated() {
             let request = transaction.commands.body.requests[index]
             parts.first { $0.core == owner }?.commands?.body.append(request, of: transaction.commands.body)
+        }
+        // In a cluster the owner of the slot still reads the keys there.
+        if !cluster.isOn, transaction.commands.body.bytes.count >= ByteBuffer.mappedMin {
+            transaction.commands.body.bytes.removeAll(keepingCapacity: false)
         }
         return parts
     }

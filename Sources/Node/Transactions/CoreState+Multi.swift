@@ -88,6 +88,7 @@ extension CoreState {
         let start = beginReply(slot: slot)
         connections[slot].reply.queued()
         endReply(slot: slot, since: start)
+        enforceLimits(slot)
         return .goOn
     }
 

@@ -42,10 +42,13 @@ final class Transaction: @unchecked Sendable {
     private(set) var usesData = false
     /// One of them may need memory.
     private(set) var needsMemory = false
+    /// They store no more than this; nil if one of them may store far more than its arguments.
+    private(set) var growthBytesMax: Int? = 0
     /// One of them concerns all keys.
     private(set) var wantsAllKeys = false
     private(set) var watched: [Watched] = []
     private var watchedNames: Set<[UInt8]> = []
+    private var watchedBytes = 0
     /// Holds the keys while the commands are executed.
     var call: MultiCall?
     /// When all keys were held, if more than one core has some (`MultiCall.stopsExpiry`): for all commands it is this time. Written
@@ -67,7 +70,13 @@ final class Transaction: @unchecked Sendable {
     /// Memory that it takes, about.
     var bytes: Int {
         commands.body.capacity + later.capacity + owners.capacity * MemoryLayout<CoreID>.stride
-            + watched.reduce(0) { $0 + 2 * $1.key.capacity + MemoryLayout<Watched>.stride }
+            + watchedBytes
+    }
+
+    /// The part of it that is in use.
+    var usedBytes: Int {
+        commands.body.bytes.count + commands.body.ranges.count * MemoryLayout<ArgumentRange>.stride + count
+            * MemoryLayout<HopRequest>.stride + later.count + watchedBytes
     }
 
     /// Whether each command can be executed by one core.
@@ -78,7 +87,12 @@ final class Transaction: @unchecked Sendable {
     func watch(_ keys: [Watched]) -> [Watched] {
         var repeated: [Watched] = []
         for key in keys {
-            if watchedNames.insert(key.name).inserted { watched.append(key) } else { repeated.append(key) }
+            if watchedNames.insert(key.name).inserted {
+                watched.append(key)
+                watchedBytes += 2 * key.key.capacity + MemoryLayout<Watched>.stride
+            } else {
+                repeated.append(key)
+            }
         }
         return repeated
     }
@@ -96,7 +110,8 @@ final class Transaction: @unchecked Sendable {
     ) {
         if profile.flags.contains(.write) { writes = true }
         if profile.route != .connection { usesData = true }
-        if profile.flags.contains(.denyOOM) { needsMemory = true }
+
+        if profile.flags.contains(.denyOOM) { noteGrowth(call) }
         if case .everyShard = profile.route { wantsAllKeys = true }
         // It may end the log, which must not be in the middle of somebody's write.
         if call.command == .config { wantsAllKeys = true }
@@ -107,6 +122,17 @@ final class Transaction: @unchecked Sendable {
     /// What EXEC answers when nothing was executed.
     func writeAbort(to reply: inout ReplyWriter) {
         if let redirect { reply.error(redirect) } else { reply.nullArray() }
+    }
+
+    private func noteGrowth(_ call: borrowing Call) {
+        needsMemory = true
+        switch call.command {
+        case .set, .setex, .psetex, .setnx, .getset, .mset, .msetnx, .incr, .incrby, .decr, .decrby,
+            .incrbyfloat:
+            growthBytesMax? +=
+                2 * call.arguments.bytes.byteCount + EvictionWork.bytesPerKey * call.arguments.count
+        default: growthBytesMax = nil
+        }
     }
 
     /// What EXEC answers when its commands were executed by the cores of `parts`.
@@ -132,11 +158,11 @@ final class Transaction: @unchecked Sendable {
     /// A request that only a connection that executes can find in front of it: what its client sends stands behind the mark.
     static let end: [UInt8] = Array("*1\r\n$4\r\n\0end\r\n".utf8)
 
-    /// All commands and the mark.
+    /// Moves all commands out, and adds the mark.
     func commandsToCarry() -> Carry {
         let end = Self.end
-        var bytes = ByteBuffer(capacity: commands.body.bytes.count + end.count)
-        commands.body.writeRequests(to: &bytes)
+        var bytes = ByteBuffer()
+        swap(&bytes, &commands.body.bytes)
         bytes.append(end.span.raw)
         return Carry(bytes, from: 0)
     }

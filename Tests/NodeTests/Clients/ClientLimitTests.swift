@@ -138,6 +138,6 @@ import Testing
     }
 
     @Test func anIdleConnectionIsSmall() {
-        #expect(MemoryLayout<Connection>.stride <= 384)
+        #expect(MemoryLayout<Connection>.stride <= 448)
     }
 }

@@ -95,8 +95,10 @@ final class NodeHarness {
 
     /// One turn of one core that has something to do. False if nobody has.
     @discardableResult
-    func step() -> Bool {
-        let runnable = (0..<cores.count).filter { world.isRunnable(core: $0) || deadlines[$0] <= world.now }
+    func step(except stalled: Int? = nil) -> Bool {
+        let runnable = (0..<cores.count).filter {
+            $0 != stalled && (world.isRunnable(core: $0) || deadlines[$0] <= world.now)
+        }
         guard !runnable.isEmpty else { return false }
         let index = runnable[world.random.below(runnable.count)]
         cores[index].turn()

@@ -1,0 +1,95 @@
+import BasicContainers
+import Synchronization
+import Wire
+
+/// What one core's clients take of `maxmemory-clients`. Lives on one core.
+struct ClientBudget {
+    /// The sum of `Connection.countedBytes`.
+    var bytes = 0
+    /// What `ClientMemory.buffered` includes of it.
+    var publishedBytes = 0
+    /// No client that may be evicted is larger.
+    var largestBytes = 0
+    /// The connection whose command is writing its reply at this moment.
+    var replying: Int?
+}
+
+// `maxmemory-clients`: as soon as the buffers of all clients together take more, the node's largest clients are disconnected.
+extension CoreState {
+    /// Counts a connection again. The node's total follows in steps that add up to a 64th of the limit.
+    mutating func weighClient(_ index: Int) {
+        recountClient(index)
+        let change = clientBudget.bytes - clientBudget.publishedBytes
+        guard abs(change) >= max(OutputAccount.granularity, tuning.clientBytesMax / 64 / coreCount) else {
+            return
+        }
+        publishClientBytes()
+        if change > 0, isOverClientMemory { evictClients() }
+    }
+
+    /// Brings `clientBudget` up to date with one connection.
+    mutating func recountClient(_ index: Int) {
+        let counts =
+            tuning.clientBytesMax > 0
+            && connections[index].flags.intersection([.open, .replicationLink]) == .open
+            && !connections[index].isDisconnected
+        let bytes = counts ? connections[index].usedBytes : 0
+        clientBudget.bytes += bytes - connections[index].countedBytes
+        connections[index].countedBytes = bytes
+        if mayEvictClient(index) { clientBudget.largestBytes = max(clientBudget.largestBytes, bytes) }
+    }
+
+    /// Shows `clientBudget` to the other cores.
+    mutating func publishClientBytes() {
+        node.clientMemory.buffered.add(clientBudget.bytes - clientBudget.publishedBytes, ordering: .relaxed)
+        clientBudget.publishedBytes = clientBudget.bytes
+        panel.largestClientBytes.store(clientBudget.largestBytes, ordering: .relaxed)
+    }
+
+    /// Counts all connections, and disconnects the largest while the node is over the limit. Where another core has a
+    /// larger one, that core continues. Also runs once a second.
+    mutating func evictClients() {
+        guard tuning.clientBytesMax > 0 || clientBudget.bytes > 0 else { return }
+        clientBudget.largestBytes = 0
+        for index in 0..<connections.count { recountClient(index) }
+        publishClientBytes()
+        guard isOverClientMemory else { return }
+        var candidates: [(bytes: Int, index: Int)] = []
+        for index in 0..<connections.count where mayEvictClient(index) {
+            candidates.append((connections[index].countedBytes, index))
+        }
+        candidates.sort { $0.bytes < $1.bytes }
+        while isOverClientMemory {
+            if let other = coreWithLargerClient() { return tell(other) { $0.evictClients() } }
+            guard let largest = candidates.popLast() else { return }
+            clientBudget.largestBytes = candidates.last?.bytes ?? 0
+            disconnect(largest.index, over: .memory)
+        }
+    }
+
+    private var isOverClientMemory: Bool {
+        tuning.clientBytesMax > 0
+            && node.clientMemory.buffered.load(ordering: .relaxed) > tuning.clientBytesMax
+    }
+
+    private func mayEvictClient(_ index: Int) -> Bool {
+        connections[index].countedBytes > 0 && !connections[index].flags.contains(.noEvict)
+    }
+
+    private func coreWithLargerClient() -> CoreID? {
+        var (core, most): (CoreID?, Int) = (nil, clientBudget.largestBytes)
+        for index in 0..<coreCount where index != id.index {
+            let bytes = node.cores[index].largestClientBytes.load(ordering: .relaxed)
+            if bytes > most { (core, most) = (CoreID(index), bytes) }
+        }
+        return core
+    }
+}
+
+extension Connection {
+    /// Bytes in use, not capacities: a client is not to blame for the size of a buffer that the pool has lent it.
+    fileprivate var usedBytes: Int {
+        MemoryLayout<Connection>.stride + carry.count + (transaction?.usedBytes ?? 0) + reply.buffer.count
+            + inFlight.count + order.parkedBytes
+    }
+}

@@ -1,0 +1,162 @@
+import Synchronization
+import Wire
+
+/// A limit for which a client is disconnected.
+enum ClientLimit: UInt8 {
+    /// `client-output-buffer-limit`
+    case outputBuffer = 1
+    /// `maxmemory-clients`
+    case memory
+}
+
+/// Bytes that all clients of the node take. Shared.
+final class ClientMemory: Sendable {
+    /// In the buffers of connections; counted only under `maxmemory-clients`.
+    let buffered = Atomic<Int>(0)
+    /// Replies that have been built and have not reached their connection.
+    let inTransit = Atomic<Int>(0)
+}
+
+/// How large the next reply to one client may be. Shared: the client's core keeps it current, and every core that builds
+/// a reply for the client consults it.
+///
+/// A reply that does not fit is abandoned where it is built, and the account is marked. The client's core looks at the mark
+/// whenever a reply arrives and disconnects the client, which therefore never receives an incomplete reply.
+final class OutputAccount: Sendable {
+    /// Smaller changes are not written to memory that other cores read.
+    static let granularity = 16 << 10
+
+    /// For replies that nobody will read: it never has room.
+    static let discarding: OutputAccount = {
+        let account = OutputAccount(ClientMemory())
+        account.mark(.outputBuffer)
+        return account
+    }()
+
+    private let memory: ClientMemory
+    private let outputMax = Atomic<Int>(0)
+    private let memoryMax = Atomic<Int>(0)
+    private let queued = Atomic<Int>(0)
+    private let inTransit = Atomic<Int>(0)
+    private let exceeded = Atomic<UInt8>(0)
+
+    init(_ memory: ClientMemory) { self.memory = memory }
+
+    /// The limit that a reply has run into.
+    var exceededLimit: ClientLimit? { ClientLimit(rawValue: exceeded.load(ordering: .relaxed)) }
+
+    /// Takes the bytes in the client's output buffer and the two limits; 0 is no limit.
+    func update(queued bytes: Int, outputMax: Int, memoryMax: Int) {
+        Self.set(queued, to: bytes - bytes % Self.granularity)
+        Self.set(self.outputMax, to: outputMax)
+        Self.set(self.memoryMax, to: min(memoryMax, Int.max / 4))
+    }
+
+    private static func set(_ atomic: borrowing Atomic<Int>, to value: Int) {
+        if atomic.load(ordering: .relaxed) != value { atomic.store(value, ordering: .relaxed) }
+    }
+
+    /// Bytes that the next reply may have, and the limit that says so.
+    var room: (bytes: Int, limit: ClientLimit) {
+        if let exceededLimit { return (0, exceededLimit) }
+        let own = queued.load(ordering: .relaxed) + inTransit.load(ordering: .relaxed)
+        let (outputMax, memoryMax) = (outputMax.load(ordering: .relaxed), memoryMax.load(ordering: .relaxed))
+        let small = CoreTuning.outputWorthChecking
+        let forOutput = min(outputMax > 0 ? max(outputMax, small) : .max, Int.max / 2) - own
+        guard memoryMax > 0 else { return (max(0, forOutput), .outputBuffer) }
+        // At the limit the largest client has to go, which need not be this one. Its core finds that out when the reply has
+        // arrived; until then all together may take twice the limit, and small replies always pass.
+        let all = memory.buffered.load(ordering: .relaxed) + memory.inTransit.load(ordering: .relaxed)
+        let forMemory = min(memoryMax - own, max(2 * memoryMax - all, small - own))
+        return (max(0, min(forOutput, forMemory)), forOutput <= forMemory ? .outputBuffer : .memory)
+    }
+
+    /// No further reply is built for the client.
+    func mark(_ limit: ClientLimit) {
+        if exceededLimit == nil { exceeded.store(limit.rawValue, ordering: .relaxed) }
+    }
+
+    fileprivate func addInTransit(_ bytes: Int) {
+        inTransit.add(bytes, ordering: .relaxed)
+        memory.inTransit.add(bytes, ordering: .relaxed)
+    }
+}
+
+/// Replies on their way to one client: they count against its account until this is released or freed. Travels with them,
+/// owned by one core at a time.
+final class ReplyCharge {
+    /// Stands in for an abandoned reply. An error, so that merging it with other cores' parts yields it again.
+    private static let placeholder = Array("-ERR reply too large\r\n".utf8)
+
+    let account: OutputAccount
+    private var charged = 0
+    private var uncharged = 0
+    private var nearestLimit = ClientLimit.outputBuffer
+
+    init(_ account: OutputAccount) { self.account = account }
+
+    deinit { release() }
+
+    /// Limits the reply that is written next.
+    func begin(_ reply: inout ReplyWriter) {
+        let room = account.room
+        reply.limit = reply.buffer.count + room.bytes
+        nearestLimit = room.limit
+    }
+
+    /// Counts the reply written since `start`, or abandons it if it did not fit.
+    func end(_ reply: inout ReplyWriter, since start: Int) {
+        let length = reply.buffer.count - start
+        if reply.isOverLimit {
+            account.mark(nearestLimit)
+            reply.buffer.truncate(to: start)
+            if length > max(start, OutputAccount.granularity) {
+                let kept = ByteBuffer(reply.buffer.bytes)
+                reply.buffer = kept
+            }
+            reply.buffer.append(Self.placeholder)
+        } else {
+            add(length)
+        }
+        reply.limit = .max
+    }
+
+    /// Copies and counts one core's part of a reply, or abandons it if it does not fit.
+    func keep(_ part: RawSpan) -> [UInt8] {
+        let room = account.room
+        guard part.byteCount <= room.bytes else {
+            account.mark(room.limit)
+            return Self.placeholder
+        }
+        add(part.byteCount)
+        return part.copied()
+    }
+
+    /// The replies are about to be counted elsewhere.
+    func release() {
+        if charged > 0 { account.addInTransit(-charged) }
+        (charged, uncharged) = (0, 0)
+    }
+
+    private func add(_ bytes: Int) {
+        uncharged += bytes
+        guard uncharged >= OutputAccount.granularity else { return }
+        account.addInTransit(uncharged)
+        (charged, uncharged) = (charged + uncharged, 0)
+    }
+}
+
+extension HopBatch.Body {
+    /// The replies to the last `count` requests count against an account.
+    mutating func charge(last count: Int = 1, to account: OutputAccount?) {
+        guard let account else { return }
+        let previous = charges.isEmpty ? nil : charges[charges.count - 1]
+        let next = previous?.account === account ? previous : ReplyCharge(account)
+        charges.append(contentsOf: repeatElement(nil, count: requests.count - count - charges.count))
+        charges.append(contentsOf: repeatElement(next, count: count))
+    }
+
+    /// What the reply to request `index` counts against.
+    @inline(__always)
+    func charge(at index: Int) -> ReplyCharge? { index < charges.count ? charges[index] : nil }
+}
