@@ -3,7 +3,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
+
+// A liburing built against old kernel headers defines this structure itself, in conflict with the definition that Swift's
+// Synchronization module imports. We do not use it.
+#define futex_waitv coronet_unused_futex_waitv
+struct futex_waitv;
 #include <liburing.h>
+#undef futex_waitv
 
 // Names newer than liburing 2.3. They carry a prefix of ours because later headers declare the same names as
 // macros or as enum members, and an #ifndef sees only the former. They may go with liburing >= 2.9.

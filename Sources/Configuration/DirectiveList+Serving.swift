@@ -62,7 +62,7 @@ extension Directive {
     static let coreDirectives: [Directive] = [
         .init(
             "cpus", .cpuList, "", .atStart, .honoured, .cores,
-            "CPUs to run on, one core each, as 0-3,8; empty: all this process may use. The kernel writes files on the others"
+            "CPUs to run on, one core each, as 0-3,8; empty: all this process may use, up to its cgroup quota. The kernel writes files on the others"
         ),
         .init(
             "io-backend", .choice(["auto", "io_uring", "epoll"]), "auto", .atStart, .honoured, .cores,

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 import redis
 
-from support import settings
+from support import sandbox, settings
 from support.append_log import (
     accepts_connections, client, contents, kill, last_increment, start_in, start_redis_in, wait_for_rewrite,
     write_everything, write_snapshot)
@@ -404,4 +404,5 @@ def test_the_kernel_syncs_beside_the_core(start):
     with server.connect() as connection:
         for number in range(100):
             connection.command("SET", f"k{number}", "v")
-        assert cpus("iou-wrk") and cpus("core-0").isdisjoint(cpus("iou-wrk"))
+        workers = cpus("iou-wrk" if sandbox.HAS_IO_URING else "file-io")
+        assert workers and cpus("core-0").isdisjoint(workers)

@@ -63,7 +63,7 @@ extension IORing {
         }
         unsafe queues.submissionTail.pointee.store(submissionNext, ordering: .releasing)
         counters.enters &+= 1
-        if features.backend == .epoll, let epoll { return epoll.enter(timeoutNanos: timeout) }
+        if case .epoll = features.backend, let epoll { return epoll.enter(timeoutNanos: timeout) }
         if wait > 1 { counters.coalescedWaits &+= 1 }
         let result = coronet_enter_and_wait(
             queues.enterDescriptor, queued, wait, wait > 1 ? coalescing.micros : 0, flags, timeout)
