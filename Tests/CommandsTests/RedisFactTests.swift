@@ -140,6 +140,29 @@ import Testing
         psetex 4 write,denyoom 1 1 1 write,string,slow -
         pttl 2 readonly,fast 1 1 1 keyspace,read,fast nondeterministic_output
         quit -1 noscript,loading,stale,fast,no_auth,allow_busy 0 0 0 fast,connection -
+        failover -1 admin,noscript,stale 0 0 0 admin,slow,dangerous -
+        psubscribe -2 pubsub,noscript,loading,stale 0 0 0 pubsub,slow -
+        psync -3 admin,noscript,no_async_loading,no_multi 0 0 0 admin,slow,dangerous -
+        publish 3 pubsub,loading,stale,fast 0 0 0 pubsub,fast -
+        pubsub -2 - 0 0 0 slow -
+        pubsub|channels -2 pubsub,loading,stale 0 0 0 pubsub,slow -
+        pubsub|help 2 loading,stale 0 0 0 slow -
+        pubsub|numpat 2 pubsub,loading,stale 0 0 0 pubsub,slow -
+        pubsub|numsub -2 pubsub,loading,stale 0 0 0 pubsub,slow -
+        pubsub|shardchannels -2 pubsub,loading,stale 0 0 0 pubsub,slow -
+        pubsub|shardnumsub -2 pubsub,loading,stale 0 0 0 pubsub,slow -
+        punsubscribe -1 pubsub,noscript,loading,stale 0 0 0 pubsub,slow -
+        replconf -1 admin,noscript,loading,stale,allow_busy 0 0 0 admin,slow,dangerous -
+        replicaof 3 admin,noscript,stale,no_async_loading 0 0 0 admin,slow,dangerous -
+        role 1 noscript,loading,stale,fast 0 0 0 admin,fast,dangerous -
+        slaveof 3 admin,noscript,stale,no_async_loading 0 0 0 admin,slow,dangerous -
+        spublish 3 pubsub,loading,stale,fast 1 1 1 pubsub,fast -
+        ssubscribe -2 pubsub,noscript,loading,stale 1 -1 1 pubsub,slow -
+        subscribe -2 pubsub,noscript,loading,stale 0 0 0 pubsub,slow -
+        sunsubscribe -1 pubsub,noscript,loading,stale 1 -1 1 pubsub,slow -
+        sync 1 admin,noscript,no_async_loading,no_multi 0 0 0 admin,slow,dangerous -
+        unsubscribe -1 pubsub,noscript,loading,stale 0 0 0 pubsub,slow -
+        wait 3 noscript 0 0 0 slow,connection request_policy:all_shards,response_policy:agg_min
         randomkey 1 readonly 0 0 0 keyspace,read,slow request_policy:all_shards,nondeterministic_output
         readonly 1 loading,stale,fast 0 0 0 fast,connection -
         readwrite 1 loading,stale,fast 0 0 0 fast,connection -

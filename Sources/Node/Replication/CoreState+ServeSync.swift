@@ -46,7 +46,7 @@ extension CoreState {
         if replication.refusesSync {
             return refuse(
                 request,
-                "NOMASTERLINK Can't SYNC: this primary has restarted and waits for a replica to take over")
+                "NOMASTERLINK Can't SYNC: this cluster node's data may be older than its replicas'")
         }
         if replication.isReplica || coordinator.target != nil, !replication.isLinkUp {
             return refuse(request, "NOMASTERLINK Can't SYNC while not connected with my master")
