@@ -31,7 +31,7 @@ import Testing
         ("latency-tracking-info-percentiles", "50 99.99 100.0", "50 99.99 100"),
         ("latency-tracking-info-percentiles", "1.123456789012345678", "1.123457"),
         ("latency-tracking-info-percentiles", "", ""), ("oom-score-adj-values", "1 2 3", "1 2 3"),
-        ("oom-score-adj-values", "+1 02 ", "1 2 0"), ("notify-keyspace-events", "KEg$lshzxetdmn", "AKEm"),
+        ("oom-score-adj-values", "+1 02 ", "1 2 0"), ("notify-keyspace-events", "KEg$lshzxetdmn", "AnKEm"),
         ("notify-keyspace-events", "mnKgE", "gnKEm"),
         ("notify-keyspace-events", "gKEx$", "g$xKE"), ("notify-keyspace-events", "AKE", "AKE"),
         ("notify-keyspace-events", "g$lshzxetdKEm", "AKEm"), ("notify-keyspace-events", "n", "n"),

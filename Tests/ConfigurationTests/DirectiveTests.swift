@@ -80,7 +80,12 @@ import Testing
                 "cluster-announce-ip": "10.0.0.1", "cluster-config-file": "x",
                 "cluster-announce-hostname": "x", "availability-zone": "x",
             ],
-            .clients: ["client-output-buffer-limit": "normal 1 1 1"], .security: ["requirepass": "x"],
+            .clients: ["client-output-buffer-limit": "normal 1 1 1", "notify-keyspace-events": "KEA"],
+            .replication: [
+                "replicaof": "localhost 1", "masterauth": "x", "masteruser": "x", "replica-announce-ip": "x",
+                "repl-diskless-load": "swapdb",
+            ],
+            .security: ["requirepass": "x"],
             .persistence: [
                 "save": "1 1", "dbfilename": "x.rdb", "appendfilename": "x", "appenddirname": "x",
             ],
