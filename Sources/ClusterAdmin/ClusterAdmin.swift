@@ -1,4 +1,4 @@
-// The `coronet cluster` commands. They run on one thread and use only the standard CLUSTER, CONFIG and INFO commands,
+// The `coronet cluster` commands. They run on one thread and need only the standard CLUSTER, CONFIG and INFO commands,
 // so they also manage redis-server nodes. Each reads the nodes (Nodes/), makes a plan as a pure value (Placement/),
 // and applies the steps that are still missing, which makes it safe to repeat.
 

@@ -2,7 +2,7 @@
 /// those that they have rewritten, are accepted too.
 extension Directive {
     private enum Later {
-        static let slots = "slots do not move between nodes yet"
+        static let slots = "slot migration has fixed limits"
         static let defaults = "there is nothing to choose here"
         static let stored = "the slow log keeps what Redis 7.0 kept"
     }

@@ -28,6 +28,8 @@ package final class Journal: Sendable {
         package static var aof: Audience { Audience(rawValue: 1) }
         package static var replicas: Audience { Audience(rawValue: 2) }
         package static var all: Audience { [.aof, .replicas] }
+        /// The source of a slot migration.
+        package static var migration: Audience { Audience(rawValue: 4) }
     }
 
     /// One consumer's place. Valid until it is closed.

@@ -5,8 +5,12 @@ import Service
 /// `coronet cluster`: the administration commands.
 struct ClusterCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "cluster", abstract: "Create, inspect or try out a cluster.",
-        subcommands: [ClusterCreateCommand.self, ClusterStatusCommand.self, ClusterLocalCommand.self])
+        commandName: "cluster", abstract: "Create, inspect, resize or try out a cluster.",
+        subcommands: [
+            ClusterCreateCommand.self, ClusterStatusCommand.self, ClusterCheckCommand.self,
+            ClusterAddCommand.self, ClusterRemoveCommand.self, ClusterRebalanceCommand.self,
+            ClusterReplaceCommand.self, ClusterLocalCommand.self,
+        ])
 
     /// Runs a subcommand. An error is printed, and the exit status is 1.
     static func perform<Value>(_ body: () throws -> Value) -> Value {

@@ -54,7 +54,7 @@ import Wire
 
     @Test func keySpecsAgreeWithArityAndRoute() {
         for spec in CommandTable.specs + CommandTable.subcommandSpecs {
-            for keys in spec.keySpecs {
+            for keys in spec.keySpecs where spec.id != .migrate || keys.first > 0 {
                 #expect(
                     keys.first >= 1 && keys.first < abs(spec.arity), "\(spec.name)'s first key always exists")
                 #expect(keys.step >= 1 && keys.last >= -1)
@@ -71,7 +71,8 @@ import Wire
                 let holdsKeys = !spec.keySpecs.isEmpty || spec.subcommands.contains { !$0.keySpecs.isEmpty }
                 #expect(holdsKeys, "\(spec.name)")
             // WATCH only notes what its keys are.
-            case .connection: #expect(spec.keySpecs.isEmpty || spec.id == .watch, "\(spec.name)")
+            case .connection:
+                #expect(spec.keySpecs.isEmpty || spec.id == .watch || spec.id == .migrate, "\(spec.name)")
             }
         }
     }

@@ -170,6 +170,7 @@ import Testing
         renamenx 3 write,fast 1 2 1 keyspace,write,fast -
         reset 1 noscript,loading,stale,fast,no_auth,allow_busy 0 0 0 fast,connection -
         restore -4 write,denyoom 1 1 1 keyspace,write,slow,dangerous -
+        migrate -6 write,movablekeys 3 3 1 keyspace,write,slow,dangerous nondeterministic_output
         restore-asking -4 write,denyoom,asking 1 1 1 keyspace,write,slow,dangerous -
         save 1 admin,noscript,no_async_loading,no_multi 0 0 0 admin,slow,dangerous -
         scan -2 readonly 0 0 0 keyspace,read,slow nondeterministic_output,request_policy:special
@@ -198,7 +199,10 @@ import Testing
         """
 
     /// Ours: unknown to that server.
-    static let own: Set<String> = ["cas", "gets", "client|setinfo", "client|no-touch", "waitaof"]
+    static let own: Set<String> = [
+        "cas", "gets", "client|setinfo", "client|no-touch", "waitaof", "cluster|migrateslots",
+        "cluster|getslotmigrations", "cluster|cancelslotmigrations", "cluster|syncslots",
+    ]
 
     @Test func tableAgreesWithTheServer() {
         let specs = CommandTable.specs + CommandTable.subcommandSpecs

@@ -32,7 +32,7 @@ def test_verdicts(scenario, metric, values, verdict):
 @pytest.mark.skipif(not os.path.exists(GENERATOR), reason=f"there is no release build; build: {servers.BUILDS}")
 def test_every_target_is_measured(tmp_path):
     redis, out = shutil.which("redis-server"), tmp_path / "result.json"
-    sizes = "--repeats 1 --seconds 0.4 --keys 1000 --rate 2000 --sync-mb 5 --node-timeout 1000".split()
+    sizes = "--repeats 1 --seconds 0.4 --keys 1000 --rate 2000 --sync-mb 5 --moved-keys 1000 --node-timeout 1000".split()
     programs = ["--coronet", redis, "--redis", redis, "--baseline", GENERATOR, "--generator", GENERATOR]
     command = [sys.executable, servers.ROOT / "perf/distributed", *sizes, *programs, "--out", out]
     done = subprocess.run(command, capture_output=True, text=True)

@@ -7,6 +7,8 @@ package struct ClusterCommand: Sendable {
     package let arguments: [String]
     /// The core whose own port the client called; nil for the main port.
     package var core: Int?
+    /// The connection's client ID.
+    package var client: UInt64 = 0
     /// The address that the client called.
     package var localIP = "127.0.0.1"
     /// Whether the node has keys; for SETSLOT, in that slot. Needed only if `dependsOnKeys`.
@@ -44,6 +46,7 @@ extension ClusterMachine {
                     "CLUSTER \(command.name.uppercased()) is not allowed on a core port; use port \(myself.address.port)"
                 )
             }
+            if try migrations.execute(command, reply: &reply) { return }
             reply.status(try change(command))
             hasNews = true
         } catch {
@@ -189,6 +192,7 @@ extension ClusterMachine {
             (config.currentEpoch, config.lastVoteEpoch, myself.configEpoch) = (0, 0, 0)
             rename(myself, to: NodeID(using: &random))
         }
+        config.discardsStrayKeys = false
         assign(.all, to: nil)
         notice("cluster configuration reset; this node's ID is \(id)")
     }

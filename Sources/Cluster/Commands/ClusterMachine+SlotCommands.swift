@@ -57,6 +57,7 @@ extension ClusterMachine {
             guard !isMine else { throw CommandFailure("I'm already the owner of hash slot \(slot)") }
             let source = try otherPrimary(named: arguments[2])
             config.importing[slot] = source.id
+            setDiscardsStrayKeys(false)
         case ("stable", 2):
             config.migrating[slot] = nil
             config.importing[slot] = nil

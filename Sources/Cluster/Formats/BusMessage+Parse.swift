@@ -110,7 +110,9 @@ private struct FrameReader {
         let extensionCount = Int(try short(bytes))
         try take(25)
         message.isCoronet = try number(bytes, 4) == BusMessage.coronetMark
-        message.hasLostData = try number(bytes, 1) & 1 != 0 && message.isCoronet
+        let coronetFlags = try number(bytes, 1)
+        message.hasLostData = coronetFlags & 1 != 0 && message.isCoronet
+        message.discardsStrayKeys = coronetFlags & 2 != 0 && message.isCoronet
         try take(2)
         message.address.busPort = try short(bytes)
         message.flags = MemberFlags(rawValue: try short(bytes))

@@ -70,6 +70,7 @@ package struct BusMessage: Equatable, Sendable {
     var isForced = false
     var isCoronet = true
     var hasLostData = false
+    var discardsStrayKeys = false
     var body = Body.empty
 
     package func encoded() -> [UInt8] {
@@ -92,7 +93,7 @@ package struct BusMessage: Equatable, Sendable {
         frame.number(UInt64(counts.extensions), 2)
         frame.padded("", 25)
         frame.number(isCoronet ? Self.coronetMark : 0, 4)
-        frame.number(hasLostData ? 1 : 0, 1)
+        frame.number((hasLostData ? 1 : 0) | (discardsStrayKeys ? 2 : 0), 1)
         frame.number(0, 2)
         frame.number(UInt64(address.busPort), 2)
         frame.number(UInt64(flags.rawValue), 2)

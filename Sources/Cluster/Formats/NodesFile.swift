@@ -14,6 +14,10 @@ package struct NodesFile {
     var lastVoteEpoch: UInt64 = 0
     var migrating: [Int: NodeID] = [:]
     var importing: [Int: NodeID] = [:]
+    /// Keys in other nodes' slots are left over from an atomic migration.
+    var discardsStrayKeys = false
+    /// The target of an atomic migration that may have claimed some of this node's slots.
+    var committingTo: NodeID?
 
     package var text: String {
         var text = ""
@@ -21,7 +25,10 @@ package struct NodesFile {
             text += Self.line(of: member, configEpoch: member.configEpoch, wallOffset: nil)
             text += member.flags.has(.myself) ? openSlots + "\n" : "\n"
         }
-        return text + "vars currentEpoch \(currentEpoch) lastVoteEpoch \(lastVoteEpoch)\n"
+        text += "vars currentEpoch \(currentEpoch) lastVoteEpoch \(lastVoteEpoch)"
+        if discardsStrayKeys { text += " discardStrayKeys 1" }
+        if let committingTo { text += " committingTo \(committingTo)" }
+        return text + "\n"
     }
 
     /// The end of this node's own line.
@@ -108,6 +115,13 @@ private struct NodesFileParser {
         }
         file.currentEpoch = try require(UInt64(words[2]), "epoch", words[2])
         file.lastVoteEpoch = try require(UInt64(words[4]), "epoch", words[4])
+        for index in stride(from: 6, to: words.count, by: 2) {
+            let (name, value) = (words[index - 1], words[index])
+            if name == "discardStrayKeys" { file.discardsStrayKeys = value == "1" }
+            if name == "committingTo" {
+                file.committingTo = try require(NodeID(value), "node ID", value) as NodeID
+            }
+        }
         hasEpochs = true
     }
 

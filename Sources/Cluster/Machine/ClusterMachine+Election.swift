@@ -99,6 +99,7 @@ extension ClusterMachine {
         notice("promoted to primary in place of node \(head.id), with config epoch \(myself.configEpoch)")
         stopReplicating()
         assign(head.slots, to: myself)
+        discardStrayKeys(in: .all)
         updateState()
         announce()
     }

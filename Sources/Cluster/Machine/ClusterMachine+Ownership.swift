@@ -10,7 +10,7 @@ extension ClusterMachine {
         guard message.slots != (primary(of: sender) ?? sender).slots else { return }
         for owner in members where owner !== sender && owner.configEpoch > message.configEpoch {
             let owned = owner.slots.subtracting(owner.disowned)
-            if owned.intersection(message.slots).isEmpty { continue }
+            if owned.intersection(message.slots).isEmpty, owner.id != message.primaryID { continue }
             send(self.message(.update, .update(owner.id, configEpoch: owner.configEpoch, owned)), on: link)
         }
     }
@@ -57,7 +57,10 @@ extension ClusterMachine {
         let lost = head.slots.intersection(won)
         assign(won, to: claimant)
         guard !lost.isEmpty else { return }
-        if head.slots.isEmpty, options.allowsReplicaMigration || isOfMyGroup || lost.count == claimed.count {
+        // A node that an atomic migration leaves without slots stays a primary: a full sync would be wasted on it.
+        if head.slots.isEmpty, migrations.isIdle || isOfMyGroup,
+            options.allowsReplicaMigration || isOfMyGroup || lost.count == claimed.count
+        {
             replicate(claimant, keepsHistory: isOfMyGroup && myself.isReplica)
         } else if head === myself {
             actions.append(.deleteKeys(lost))

@@ -84,6 +84,7 @@ extension ClusterMachine {
         (sender.isCoronet, sender.hasLostData) = (message.isCoronet, message.hasLostData)
         if (sender.offset == 0) != (message.offset == 0) { viewVersion += 1 }
         sender.offset = message.offset
+        if sender.id == myself.primaryID { setDiscardsStrayKeys(message.discardsStrayKeys) }
         if message.currentEpoch > config.currentEpoch {
             config.currentEpoch = message.currentEpoch
             changed(isDurable: true)

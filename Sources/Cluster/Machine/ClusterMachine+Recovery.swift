@@ -21,7 +21,8 @@ extension ClusterMachine {
         if recovery != nil { rejoinAt = now + 2000 }
         recovery?.isEmpty = occupied.isEmpty
         if isDurable, !occupied.isEmpty { recovery = nil }
-        if myself.isPrimary { adopt(occupied.subtracting(myself.slots)) }
+        if myself.isPrimary { adopt(discardStrayKeys(in: occupied.subtracting(myself.slots))) }
+        migrations.resumeCommit()
     }
 
     /// Keys outside this node's slots are kept: it takes the slots that have no owner, and marks the others as importing.

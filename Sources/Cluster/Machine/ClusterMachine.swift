@@ -19,7 +19,7 @@ package final class ClusterMachine {
     /// Grows with every change to nodes.conf.
     package private(set) var fileVersion = 0
     /// The last `fileVersion` that changed an epoch, a vote, a role or a slot.
-    private(set) var durableVersion = 0
+    package private(set) var durableVersion = 0
     /// Grows with every change that clients can see.
     package internal(set) var viewVersion = 0
 
@@ -54,6 +54,7 @@ package final class ClusterMachine {
     var receivedCounts: [BusMessage.Kind: Int] = [:]
     package var linksOverLimit = 0
     var slotsReplies = SlotsReplyCache()
+    package private(set) lazy var migrations = SlotMigrations(self)
 
     package init(_ file: NodesFile, options: ClusterOptions, random: any RandomNumberGenerator) {
         config = file
@@ -107,6 +108,7 @@ package final class ClusterMachine {
             followPrimary()
             continueElection()
             updateState()
+            migrations.advance()
         }
         defer { actions = [] }
         return actions

@@ -66,7 +66,14 @@ package final class AdminClient {
 
     func disconnect() { connections.removeAll() }
 
-    private func request(_ words: [String], on node: NodeAddress) throws -> Reply {
+    /// The options with which MIGRATE logs in to another node.
+    var migrateLogin: [String] { password.map { ["AUTH2", user ?? "default", $0] } ?? [] }
+
+    func pipeline(_ commands: [[[UInt8]]], on node: NodeAddress) throws -> [Reply] {
+        try withConnection(to: node) { try $0.pipeline(commands) }
+    }
+
+    func request(_ words: [String], on node: NodeAddress) throws -> Reply {
         try withConnection(to: node) { try $0.request(words) }
     }
 

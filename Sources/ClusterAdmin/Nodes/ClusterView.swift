@@ -12,7 +12,9 @@ struct ClusterView {
         var configEpoch: UInt64
         var slots: [ClosedRange<Int>] = []
         /// Slots that are being imported or migrated. A node reports only its own.
-        var openSlotCount = 0
+        var openSlots: [SlotMove] = []
+
+        var openSlotCount: Int { openSlots.count }
 
         var slotCount: Int { slots.reduce(0) { $0 + $1.count } }
     }
@@ -60,7 +62,11 @@ struct ClusterView {
             primaryID: words[3] == "-" ? nil : String(words[3]), configEpoch: epoch)
         for word in words[8...] {
             if word.first == "[" {
-                member.openSlotCount += 1
+                // `[slot->-target]` or `[slot-<-source]`
+                let parts = word.dropFirst().dropLast().split(separator: "-").map { String($0) }
+                guard parts.count == 3, let slot = Int(parts[0]), slot < Slot.count else { return nil }
+                let (source, target) = parts[1] == ">" ? (member.id, parts[2]) : (parts[2], member.id)
+                member.openSlots.append(SlotMove(source: source, target: target, slots: [slot], isOpen: true))
                 continue
             }
             let ends = word.split(separator: "-", maxSplits: 1, omittingEmptySubsequences: false)

@@ -24,17 +24,26 @@ final class NodeConnection {
 
     /// Sends one command. An error reply is returned, not thrown.
     func request(_ words: [String]) throws -> Reply {
-        let text = "*\(words.count)\r\n" + words.map { "$\($0.utf8.count)\r\n\($0)\r\n" }.joined()
-        var rest = Array(text.utf8)
+        try pipeline([words.map { Array($0.utf8) }])[0]
+    }
+
+    /// Sends all commands, then reads their replies.
+    func pipeline(_ commands: [[[UInt8]]]) throws -> [Reply] {
+        var rest: [UInt8] = []
+        for words in commands {
+            rest += "*\(words.count)\r\n".utf8
+            for word in words { rest += Array("$\(word.count)\r\n".utf8) + word + [13, 10] }
+        }
         while !rest.isEmpty {
             // Safe: send reads the array during the call only.
             let count = unsafe send(descriptor, rest, rest.count, Int32(MSG_NOSIGNAL))
             if count >= 0 { rest.removeFirst(count) } else if errno != EINTR { throw Self.failure(errno) }
         }
-        return try receiveReply()
+        return try receiveReplies(commands.count)
     }
 
-    private func receiveReply() throws -> Reply {
+    private func receiveReplies(_ wanted: Int) throws -> [Reply] {
+        var replies: [Reply] = []
         let deadline = SystemClock.monotonic.advanced(byMillis: UInt64(Self.timeoutSeconds) * 1000)
         let notRESP = AdminError("the reply is not in the Redis protocol; is this the node's client port?")
         var received = ByteBuffer()
@@ -50,11 +59,15 @@ final class NodeConnection {
             guard received.count <= Self.replyBytesMax else {
                 throw AdminError("the reply is larger than \(Self.replyBytesMax >> 20) MB")
             }
-            switch parser.next(received.bytes) {
-            case .incomplete: continue
-            case .failure: throw notRESP
-            case .reply:
-                do { return try Reply(received.bytes) } catch { throw notRESP }
+            while true {
+                let outcome = parser.next(received.bytes)
+                if case .failure = outcome { throw notRESP }
+                guard case .reply(_, let length) = outcome else { break }
+                do { replies.append(try Reply(received.bytes.extracting(0..<length))) } catch {
+                    throw notRESP
+                }
+                if replies.count == wanted { return replies }
+                received.removePrefix(length)
             }
         }
         throw Self.failure(EAGAIN)

@@ -50,10 +50,16 @@ extension CommandReply {
         reply.bulk("begin_search" as StaticString)
         reply.map(2)
         reply.bulk("type" as StaticString)
-        reply.bulk("index" as StaticString)
-        reply.bulk("spec" as StaticString)
-        reply.map(1)
-        reply.bulk("index" as StaticString)
+        if let keyword = keys.keyword {
+            for word in ["keyword", "spec"] { reply.bulk(word) }
+            reply.map(2)
+            for word in ["keyword", keyword, "startfrom"] { reply.bulk(word) }
+        } else {
+            reply.bulk("index" as StaticString)
+            reply.bulk("spec" as StaticString)
+            reply.map(1)
+            reply.bulk("index" as StaticString)
+        }
         reply.integer(keys.first)
 
         reply.bulk("find_keys" as StaticString)

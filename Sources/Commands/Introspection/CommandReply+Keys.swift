@@ -25,7 +25,7 @@ extension CommandReply {
         }
         let place = reply.place()
         var found = 0
-        for keys in spec.keySpecs {
+        for keys in id == .migrate ? keySpecs(ofMigrate: arguments) : spec.keySpecs {
             let last = keys.last < 0 ? count + keys.last : keys.first + keys.last
             for index in stride(from: keys.first, through: last, by: keys.step) {
                 if withFlags { reply.array(2) }
@@ -35,6 +35,10 @@ extension CommandReply {
             }
         }
         reply.makeArray(of: found, from: place)
+    }
+
+    private static func keySpecs(ofMigrate arguments: borrowing Arguments) -> [KeySpec] {
+        MigrateRequest(arguments, from: 2).keys.map { .at($0 - 2, [.readWrite, .access, .delete]) }
     }
 
     /// What happens to a key when the arguments decide: SET reads only where it is told to, BITFIELD writes only

@@ -4,7 +4,7 @@ import Wire
 extension Keys {
     /// DBSIZE
     static func dbsize(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter) {
-        reply.integer(shard.count(in: call.database))
+        reply.integer(shard.count(in: call.database) - shard.hiddenKeyCount)
     }
 
     /// FLUSHDB [ASYNC | SYNC]

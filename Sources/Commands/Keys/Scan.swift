@@ -81,7 +81,7 @@ public struct ScanRequest: BitwiseCopyable {
         repeat {
             ids.removeAll(keepingCapacity: true)
             next = shard.scan(in: call.database, from: next, into: &ids)
-            for id in ids where !shard.isExpired(id, at: call.now) {
+            for id in ids where shard.isListed(id, at: call.now) {
                 looked += 1
                 guard patternIndex == 0 || pattern.matches(shard.key(of: id)) else { continue }
                 guard typeIndex == 0 || call.arguments[typeIndex].spells(shard.kind(of: id).name) else {

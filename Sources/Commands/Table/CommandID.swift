@@ -28,6 +28,8 @@ public enum CommandID: UInt16, CaseIterable, BitwiseCopyable, Sendable {
     case replicaof, slaveof, psync, sync, replconf, role, wait, failover
     // Publish/subscribe
     case subscribe, unsubscribe, psubscribe, punsubscribe, ssubscribe, sunsubscribe, publish, spublish, pubsub
+    // Migration
+    case migrate
 
     /// Gives a key another name.
     public var isRename: Bool { self == .rename || self == .renamenx }

@@ -54,7 +54,7 @@ package struct CommandRenames: Sendable {
         geosearch geosearchstore hdel hexists hexpire hexpireat hexpiretime hget hgetall hgetdel hgetex hincrby
         hincrbyfloat hkeys hlen hmget hmset hpersist hpexpire hpexpireat hpexpiretime hpttl hrandfield hscan hset
         hsetex hsetnx hstrlen httl hvals lindex linsert llen lmove lmpop lpop lpos lpush lpushx lrange lrem lset
-        ltrim migrate module pfadd pfcount pfdebug pfmerge pfselftest psubscribe psync publish pubsub punsubscribe
+        ltrim module pfadd pfcount pfdebug pfmerge pfselftest psubscribe psync publish pubsub punsubscribe
         replconf replicaof role rpop rpoplpush rpush rpushx sadd scard script sdiff sdiffstore sinter sintercard
         sinterstore sismember slaveof smembers smismember smove sort sort_ro spop spublish srandmember srem sscan
         ssubscribe stralgo subscribe sunion sunionstore sunsubscribe sync unsubscribe wait xack xadd xautoclaim

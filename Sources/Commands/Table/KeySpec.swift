@@ -24,6 +24,8 @@ public struct KeyFlags: OptionSet, Hashable, Sendable {
     @inlinable public static var delete: KeyFlags { KeyFlags(rawValue: 1 << 7) }
     /// The arguments decide which of the flags hold for one call (`CommandReply+Keys`).
     @inlinable public static var variable: KeyFlags { KeyFlags(rawValue: 1 << 8) }
+    /// The spec may miss keys; COMMAND GETKEYS finds all.
+    static var incomplete: KeyFlags { KeyFlags(rawValue: 1 << 10) }
 
     /// Not a key, but routed like one: a shard channel.
     static var notKey: KeyFlags { KeyFlags(rawValue: 1 << 9) }
@@ -31,7 +33,7 @@ public struct KeyFlags: OptionSet, Hashable, Sendable {
     static let names: [(KeyFlags, StaticString)] = [
         (.readOnly, "RO"), (.readWrite, "RW"), (.overwrite, "OW"), (.remove, "RM"), (.access, "access"),
         (.update, "update"), (.insert, "insert"), (.delete, "delete"), (.variable, "variable_flags"),
-        (.notKey, "not_key"),
+        (.notKey, "not_key"), (.incomplete, "incomplete"),
     ]
 }
 
@@ -50,6 +52,13 @@ public struct KeySpec: Hashable, Sendable {
     public var flags: KeyFlags
     /// A remark for readers of COMMAND INFO.
     public var notes: String?
+    /// If set, the keys follow this word, which is searched for from index `first`.
+    var keyword: String?
+
+    /// All arguments after a keyword.
+    static func after(_ keyword: String, _ flags: KeyFlags) -> KeySpec {
+        KeySpec(first: -2, last: -1, step: 1, flags: flags, notes: nil, keyword: keyword)
+    }
 
     /// One key.
     static func at(_ index: Int, _ flags: KeyFlags, notes: String? = nil) -> KeySpec {
@@ -87,7 +96,7 @@ public struct KeyRange: Hashable, BitwiseCopyable, Sendable {
 
     /// The smallest range that holds every key of the specs, which stand in argument order.
     init(covering specs: [KeySpec]) {
-        guard let head = specs.first, let tail = specs.last else {
+        guard let head = specs.first, let tail = specs.last(where: { $0.keyword == nil }) else {
             self = .none
             return
         }

@@ -18,6 +18,7 @@ public enum SubcommandID: UInt16, CaseIterable, BitwiseCopyable, Sendable {
         clusterReplicate, clusterReplicas, clusterSlaves, clusterFailover, clusterReset, clusterBumpEpoch,
         clusterSetConfigEpoch, clusterSaveConfig, clusterCountFailureReports, clusterLinks
     case pubsubChannels, pubsubNumSub, pubsubNumPat, pubsubShardChannels, pubsubShardNumSub, pubsubHelp
+    case clusterMigrateSlots, clusterGetSlotMigrations, clusterCancelSlotMigrations, clusterSyncSlots
 
     /// The command it belongs to.
     public var container: CommandID {
@@ -45,7 +46,8 @@ public enum SubcommandID: UInt16, CaseIterable, BitwiseCopyable, Sendable {
             .clusterFlushSlots, .clusterSetSlot, .clusterCountKeysInSlot, .clusterGetKeysInSlot, .clusterMeet,
             .clusterForget, .clusterReplicate, .clusterReplicas, .clusterSlaves, .clusterFailover,
             .clusterReset, .clusterBumpEpoch, .clusterSetConfigEpoch, .clusterSaveConfig,
-            .clusterCountFailureReports, .clusterLinks:
+            .clusterCountFailureReports, .clusterLinks,
+            .clusterMigrateSlots, .clusterGetSlotMigrations, .clusterCancelSlotMigrations, .clusterSyncSlots:
             .cluster
         case .functionFlush, .functionHelp:
             .function

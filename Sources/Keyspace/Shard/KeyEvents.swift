@@ -47,7 +47,7 @@ extension Shard {
     package mutating func notify(
         _ name: StaticString, _ kind: KeyEventClasses, of id: EntryID, in database: Int
     ) {
-        guard eventClasses.contains(kind) else { return }
+        guard eventClasses.contains(kind), !isHidden(self.key(of: id)) else { return }
         // Unsafe: the key is copied at once.
         let key = unsafe Array(Entry(id.handle, arena.addresses).keyBytes)
         events.append(KeyEvent(name: name, key: key, database: database))
@@ -55,6 +55,7 @@ extension Shard {
 
     @inline(never)
     private mutating func record(_ name: StaticString, _ key: RawSpan, _ database: Int) {
+        if isHidden(key) { return }
         // Unsafe: the key is copied within the closure.
         let copy = unsafe key.withUnsafeBytes { unsafe Array($0) }
         events.append(KeyEvent(name: name, key: copy, database: database))

@@ -5,11 +5,15 @@ extension Shard {
     /// the kernel in the slices that follow (`expire`).
     public mutating func flush(in index: DatabaseIndex) {
         changes &+= UInt64(databases[index].table.count)
+        groups.flushCount += 1
         clear(index.number)
     }
 
     /// Removes every key of every database, to load them anew: that is no change of the data.
-    public mutating func empty() { for database in 0..<databases.count { clear(database) } }
+    public mutating func empty() {
+        groups.flushCount += 1
+        for database in 0..<databases.count { clear(database) }
+    }
 
     mutating func clear(_ database: Int) {
         if database == 0 { groups.reset() }

@@ -2,6 +2,9 @@
 struct KeyGroupCounts {
     var classify: ((RawSpan) -> Int)?
     var counts: [Int] = []
+    /// By group; empty if none is hidden.
+    var isHidden: [Bool] = []
+    var flushCount = 0
 
     mutating func reset() { counts = Array(repeating: 0, count: counts.count) }
 }
@@ -15,6 +18,29 @@ extension Shard {
 
     /// Includes expired keys that have not been removed yet.
     package func keyCount(inGroup group: Int) -> Int { groups.counts[group] }
+
+    /// How often the shard has been flushed or emptied.
+    package var flushCount: Int { groups.flushCount }
+
+    /// Leaves the keys of exactly these groups out of KEYS, SCAN, RANDOMKEY, DBSIZE and notifications.
+    package mutating func hideGroups(_ ranges: [ClosedRange<Int>]) {
+        groups.isHidden = Array(repeating: false, count: ranges.isEmpty ? 0 : groups.counts.count)
+        for group in ranges.joined() { groups.isHidden[group] = true }
+    }
+
+    package var hiddenKeyCount: Int {
+        zip(groups.isHidden, groups.counts).reduce(0) { $1.0 ? $0 + $1.1 : $0 }
+    }
+
+    /// Whether an entry is neither expired nor hidden.
+    package func isListed(_ id: EntryID, at now: UnixMillis) -> Bool {
+        !isExpired(id, at: now) && !isHidden(key(of: id))
+    }
+
+    func isHidden(_ key: RawSpan) -> Bool {
+        guard !groups.isHidden.isEmpty, let classify = groups.classify else { return false }
+        return groups.isHidden[classify(key)]
+    }
 
     /// Removes an entry of database 0 that no command has named. Like an eviction, it is reported by `takeRemovals`.
     package mutating func drop(_ id: EntryID) {

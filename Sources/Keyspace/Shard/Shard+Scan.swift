@@ -19,8 +19,8 @@ extension Shard {
         var random = random
         for _ in 0..<100 {
             guard let id = databases[database].table.randomEntry(random, arena.addresses) else { return nil }
-            if !isExpired(id, at: now) { return id }
-            if !keepsExpired { expire(id, database) }
+            if isListed(id, at: now) { return id }
+            if !keepsExpired, isExpired(id, at: now) { expire(id, database) }
             random = (random &+ 0x9E37_79B9_7F4A_7C15) &* 0xD6E8_FEB8_6659_FD93
         }
         return nil

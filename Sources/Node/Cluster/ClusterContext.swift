@@ -12,6 +12,10 @@ final class ClusterContext: Sendable {
         var table = RoutingTable()
         /// Requests that would be served in these slots wait: a promotion or the deletion of old keys is in progress.
         var waiting = SlotSet.empty
+        /// Slots whose keys are being imported or deleted.
+        var hidden = SlotSet.empty
+        /// The client ID of the source of a slot migration. Its writes are not redirected.
+        var importClient: UInt64?
         var version = 0
         /// Nothing is served after this time unless core 0 extends it.
         var leaseEnd = Instant(nanoseconds: .max)

@@ -24,6 +24,8 @@ struct ClusterState: ~Copyable {
     var readableWords: [UInt64] = []
     var routes = ClusterContext.Routes()
     var keyJobs = SlotKeyJobs()
+    /// The open connections that have sent CLUSTER SYNCSLOTS, by client ID.
+    var importConnections: [UInt64: SocketID] = [:]
     /// On core 0 only.
     let bus: ClusterBus?
 
@@ -72,6 +74,7 @@ final class ClusterBus {
     var purging = SlotSet.empty { didSet { publishedVersion = nil } }
     var toPurge = SlotSet.empty { didSet { publishedVersion = nil } }
     var coresPurging = 0
+    var sender: SlotSender?
 
     init(_ context: ClusterContext, node: NodeContext) {
         guard let file = try? NodesFile(parsing: context.initialText) else {

@@ -17,6 +17,8 @@ extension CoreState {
     @inline(never)
     mutating func runCluster() {
         if cluster.keyJobs.isActive { continueKeyJobs() }
+        if !cluster.importConnections.isEmpty { reportClosedImports() }
+        if let bus = cluster.bus, let sender = bus.sender { continueSending(sender, bus) }
         guard let bus = cluster.bus,
             bus.hasEvents || instant >= bus.nextTick || links.eventCount != bus.seenLinkEvents
         else { return }
@@ -35,7 +37,9 @@ extension CoreState {
     var clusterDeadline: Instant {
         let jobs = cluster.keyJobs.deadline(at: instant)
         guard let bus = cluster.bus else { return jobs }
-        return bus.hasEvents ? .past : min(jobs, bus.nextTick)
+        // Other cores append to the journal without waking a sender.
+        let next = bus.sender == nil ? bus.nextTick : instant.advanced(byMillis: 1)
+        return bus.hasEvents ? .past : min(jobs, next)
     }
 
     /// Sends a pub/sub message to the other members. From any core.
@@ -56,6 +60,7 @@ extension CoreState {
         machine.replication.offset = progress.offset
         machine.replication.isLinkUp = progress.isLinkUp
         machine.replication.millisSinceContact = progress.millisSinceContact
+        updateMigrationInputs(bus)
         bus.hasEvents = true
     }
 
@@ -171,6 +176,7 @@ extension CoreState {
         publishRoutes(bus)
         replication.refusesSync = !bus.machine.hasStarted || bus.machine.refusesSync
         for action in actions { carryOut(action, bus) }
+        for action in bus.machine.migrations.takeActions() { carryOut(migration: action, bus) }
         beginPurgeIfDue(bus)
         saveAndRelease(bus)
     }
@@ -219,7 +225,11 @@ extension CoreState {
         if bus.publishedVersion != bus.machine.viewVersion {
             bus.publishedVersion = bus.machine.viewVersion
             routes.table = bus.machine.routingTable()
-            routes.waiting = bus.isPromoting ? .all : bus.purging.union(bus.toPurge)
+            let (migrations, purged) = (bus.machine.migrations, bus.purging.union(bus.toPurge))
+            routes.waiting = bus.isPromoting ? .all : purged.union(migrations.blockedSlots)
+            (routes.hidden, routes.importClient) = (
+                purged.union(migrations.hiddenSlots), migrations.importClient
+            )
             routes.version += 1
             tellAllCores { $0.refreshRoutes() }
         }

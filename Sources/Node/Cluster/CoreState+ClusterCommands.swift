@@ -37,6 +37,10 @@ extension CoreState {
         var command = ClusterCommand(name: call.arguments[1].text.lowercased(), arguments: arguments)
         command.core = flags.contains(.corePort) ? id.index : nil
         command.localIP = clusterAddress(connection)
+        command.client = connections[connection].id
+        if subcommand == .clusterSyncSlots {
+            cluster.importConnections[command.client] = connections[connection].socket
+        }
         var pending = awaitClusterReply(connection)
         pending.isReset = subcommand == .clusterReset
         tell(Self.director) { [command, pending] in $0.countKeysAndRun(command, for: pending) }

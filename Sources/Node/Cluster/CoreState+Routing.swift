@@ -27,6 +27,7 @@ extension CoreState {
         guard let routes = node.cluster?.routes.withLock({ $0 }) else { return }
         if routes.version != cluster.routes.version {
             (pubsub.routesHaveChanged, pubsub.hasWork) = (true, true)
+            applyMigration(routes)
             cluster.servedWords = routes.table.served.subtracting(routes.waiting).words
             cluster.readableWords = routes.table.readable.subtracting(routes.waiting).words
         }
@@ -62,7 +63,7 @@ extension CoreState {
     /// Other refusals come first, and what has been admitted as a whole, or comes from the primary, is not checked again.
     private func isExempt(_ connection: Int) -> Bool {
         connections[connection].flags.intersection([.authenticated, .executing]) != .authenticated
-            || isPrimaryLink(connection)
+            || isPrimaryLink(connection) || connections[connection].id == cluster.routes.importClient
     }
 
     /// WATCH, MEMORY USAGE and shard channels have slots, although they begin on the connection's core.
@@ -118,7 +119,7 @@ extension CoreState {
         return nil
     }
 
-    private func request(_ connection: Int, _ slot: Slot, isWrite: Bool) -> RoutingTable.Request {
+    func request(_ connection: Int, _ slot: Slot, isWrite: Bool) -> RoutingTable.Request {
         let flags = connections[connection].flags
         var request = RoutingTable.Request(slot: Int(slot.rawValue))
         request.isWrite = isWrite
@@ -130,7 +131,7 @@ extension CoreState {
     }
 
     /// Nil if the request has to wait. An expired lease ends with core 0's next turn, which decides whether the node still serves.
-    private mutating func verdict(on request: RoutingTable.Request) -> RoutingTable.Verdict? {
+    mutating func verdict(on request: RoutingTable.Request) -> RoutingTable.Verdict? {
         if instant >= cluster.routes.leaseEnd { refreshRoutes() }
         let verdict = cluster.routes.table.verdict(on: request)
         if case .refuse = verdict { return verdict }

@@ -128,6 +128,8 @@ extension CoreState {
     /// On core 0. The cores begin once all of them have stopped admitting requests for the slots.
     mutating func beginPurgeIfDue(_ bus: ClusterBus) {
         guard !bus.toPurge.isEmpty, bus.purging.isEmpty, !bus.isPromoting else { return }
+        // After a crash, nodes.conf must not claim slots whose keys are gone.
+        guard bus.savedVersion >= bus.machine.durableVersion else { return }
         let purge = SlotKeyJobs.Purge(slots: bus.toPurge, roleChange: bus.roleChanges)
         (bus.purging, bus.toPurge, bus.coresPurging) = (purge.slots, .empty, coreCount)
         collectFromCores {

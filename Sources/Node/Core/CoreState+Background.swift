@@ -51,6 +51,7 @@ extension CoreState {
         if !logWaits.isEmpty { endLogWaits() }
         if !diskWaits.isEmpty { endDiskWaits() }
         if cluster.isOn { runCluster() }
+        if keyTransfers.isInUse { continueKeyTransfers() }
         if feedsAOF || logRefusal != 0 { lookAtLogs() }
         if log.awaitsFullSync { restartAOFIfSynced() }
         if snapshots.isWalking {
@@ -226,7 +227,9 @@ extension CoreState {
                 if let due = wait.deadline { deadline = min(deadline, due) }
             }
         }
-        if !diskWaits.isEmpty { deadline = min(deadline, instant.advanced(byMillis: 1)) }
+        if !diskWaits.isEmpty || !keyTransfers.active.isEmpty {
+            deadline = min(deadline, instant.advanced(byMillis: 1))
+        }
         // Other cores make room for them.
         if !postponed.isEmpty { deadline = min(deadline, instant.advanced(byNanoseconds: 100_000)) }
         if isStopping { deadline = min(deadline, instant.advanced(byMillis: 10)) }

@@ -29,6 +29,7 @@ struct CoreState: ~Copyable {
     var replication = ReplicationState()
     var pubsub = PubSubState()
     var cluster: ClusterState
+    var keyTransfers = KeyTransfers()
 
     /// Set once per turn, right after the wait, and followed where something took milliseconds (`followTime`).
     var now = UnixMillis(rawValue: 0)

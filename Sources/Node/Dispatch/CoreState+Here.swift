@@ -54,6 +54,7 @@ extension CoreState {
         case .readonly: setReadOnly(slot, true)
         case .readwrite: setReadOnly(slot, false)
         case .asking: asking(slot)
+        case .migrate: return migrate(slot, call)
         case .multi: multi(slot)
         case .exec: return exec(slot)
         case .discard: discard(slot)

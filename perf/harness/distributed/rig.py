@@ -12,7 +12,7 @@ from support.resp import ErrorReply
 from support.settings import REDIS8, is_redis
 from support.waiting import wait_for
 
-__all__ = ["REDIS8", "Metrics", "Rig", "ask", "caught_up", "follow", "form_cluster", "node", "wait_for"]
+__all__ = ["REDIS8", "Metrics", "Rig", "ask", "caught_up", "follow", "form_cluster", "is_redis", "node", "wait_for"]
 
 Metrics = dict[str, float]
 
@@ -32,6 +32,7 @@ class Rig:
     rate: int
     sync_megabytes: int
     node_timeout_millis: int
+    moved_keys: int = 1_000_000
 
     @property
     def generator(self) -> Generator:

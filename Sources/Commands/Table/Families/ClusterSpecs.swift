@@ -160,6 +160,42 @@ extension CommandTable {
                 subcommand(.clusterLinks, "cluster|links", 2, [.stale], .cluster, since: "7.0.0")
                     .summary("Lists this node's cluster bus connections.", "O(N) in the number of nodes")
                     .tips("nondeterministic_output")
+                subcommand(
+                    .clusterMigrateSlots, "cluster|migrateslots", -7, [.admin, .stale], .cluster,
+                    since: "7.0.0"
+                )
+                .summary(
+                    "Starts moving slots and their keys to other nodes, atomically.",
+                    "O(N) in the number of slots"
+                )
+                .arguments(
+                    .block(
+                        "migration",
+                        .block("range", .integer("start-slot"), .integer("end-slot")).after("SLOTSRANGE")
+                            .multiple, .string("node-id").after("NODE")
+                    ).multiple, .integer("bytes-per-second").after("MAXRATE").optional)
+                subcommand(
+                    .clusterGetSlotMigrations, "cluster|getslotmigrations", 2, [.admin, .stale], .cluster,
+                    since: "7.0.0"
+                )
+                .summary(
+                    "Lists this node's running and recent slot migrations.",
+                    "O(N) in the number of migrations"
+                )
+                .tips("nondeterministic_output")
+                subcommand(
+                    .clusterCancelSlotMigrations, "cluster|cancelslotmigrations", 2, [.admin, .stale],
+                    .cluster, since: "7.0.0"
+                )
+                .summary("Cancels this node's slot migrations.", "O(N) in the number of migrations")
+                subcommand(
+                    .clusterSyncSlots, "cluster|syncslots", -3, [.admin, .stale], .cluster, since: "7.0.0"
+                )
+                .summary(
+                    "Sent by the source of a slot migration to its target.", "O(N) in the number of slots"
+                )
+                .arguments(.string("argument").multiple)
+                .forSystem
                 subcommand(.clusterHelp, "cluster|help", 2, [.loading, .stale], .cluster, since: "5.0.0")
                     .summary("Lists the subcommands.", "O(1)")
             }

@@ -110,6 +110,27 @@ extension CommandTable {
         .summary("RESTORE as the node of a cluster sends it.", "O(N) in the size of the value")
         .forSystem
 
+        CommandSpec(
+            .migrate, "migrate", -6, [.write, .movableKeys], .generic, since: "2.6.0", propagates: .never
+        )
+        .summary("Moves keys to another server.", "O(N) in the size of the values")
+        .keys(
+            .at(3, [.readWrite, .access, .delete]),
+            .after("KEYS", [.readWrite, .access, .delete, .incomplete])
+        )
+        .route(.connection)
+        .also(.dangerous)
+        .tips("nondeterministic_output")
+        .arguments(
+            .string("host"), .integer("port"),
+            .oneOf("key-selector", .key(), .word("", named: "empty-string")), .integer("destination-db"),
+            .integer("timeout"), .word("COPY").optional, .word("REPLACE").optional,
+            .oneOf(
+                "authentication", .string("password").after("AUTH"),
+                .block("login", .string("username"), .string("password")).after("AUTH2")
+            ).optional,
+            .key(spec: 1).after("KEYS").optional.multiple)
+
         CommandSpec(.scan, "scan", -2, [.readonly], .generic, since: "2.8.0")
             .summary(
                 "Walks through the keys step by step.",

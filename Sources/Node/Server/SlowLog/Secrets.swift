@@ -10,6 +10,8 @@ struct Secrets: Equatable {
         switch command {
         case .auth: indices = Array(1..<max(1, arguments.count))
         case .hello: indices = Self.passwords(ofHello: arguments)
+        case .migrate:
+            indices = Array(MigrateRequest(arguments).logins.joined())
         case .config:
             guard arguments.count > 3, Self.spells(arguments[1], "set") else { return }
             for index in stride(from: 3, to: arguments.count, by: 2)

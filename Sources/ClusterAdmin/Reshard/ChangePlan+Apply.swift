@@ -1,0 +1,151 @@
+import Wire
+
+extension ChangePlan {
+    package func lines() throws -> [String] {
+        var lines = ["Plan:"]
+        for (index, step) in steps.enumerated() {
+            lines.append("  \(index + 1). \(title(of: step))")
+            guard case .move(let moves) = step else { continue }
+            let rows = try moves.map { move -> [String] in
+                let (source, target) = (try node(move.source), try node(move.target))
+                let method = SlotMover.isAtomic(move, source, target) ? "atomic" : "key by key"
+                return [
+                    "\(source.address)", "\(target.address)", "\(move.slots.count)",
+                    "~\(source.estimatedKeys(inSlots: move.slots.count))",
+                    survey.unfinished.contains(move) ? "\(method), already begun" : method,
+                ]
+            }
+            lines += tableLines([["FROM", "TO", "SLOTS", "KEYS", "METHOD"]] + rows).map { "       " + $0 }
+        }
+        return lines + warnings.map { "Warning: \($0)." }
+    }
+
+    private func title(of step: Step) -> String {
+        switch step {
+        case .join(let node): return "Join \(node.address) to the cluster"
+        case .move(let moves):
+            let count = moves.reduce(0) { $0 + $1.slots.count }
+            return "Move \(counted(count, "slot")) (\((count * 100 + Slot.count / 2) / Slot.count)% of all)"
+        case .replicate(let node, let primary): return "Make \(node.address) a replica of \(primary.address)"
+        case .adopt(let node, let dead):
+            return "Assign \(counted(dead.slotCount, "slot")) of \(dead.address) to \(node.address)"
+        case .forget(let member):
+            return "Remove \(member.address) (\(member.id.prefix(8))) from every member's node list"
+        case .reset(let node): return "Reset \(node.address) to an empty node"
+        }
+    }
+
+    /// - Parameters:
+    ///   - bytesPerSecond: 0 for no limit.
+    ///   - timeoutSeconds: for each wait, other than for a running migration.
+    ///   - progress: receives a line often while slots move, and whether it is the last.
+    package func apply(
+        bytesPerSecond: Int, timeoutSeconds: Int, say: (String) -> Void,
+        progress: @escaping (String, Bool) -> Void
+    ) throws {
+        var members = nodes
+        for step in steps {
+            say(title(of: step) + "...")
+            switch step {
+            case .join(let new):
+                try client.persist(for: "\(new.address) to join", seconds: timeoutSeconds) {
+                    try introduce(new)
+                }
+            case .move(let moves):
+                try waitForAgreement(among: members, isUp: true, seconds: timeoutSeconds)
+                try SlotMover(
+                    self, bytesPerSecond: bytesPerSecond, timeoutSeconds: timeoutSeconds, report: progress
+                ).run(moves)
+                try waitForAgreement(among: members, seconds: timeoutSeconds)
+            case .replicate(let node, let primary):
+                try client.persist(for: "\(node.address) to sync", seconds: timeoutSeconds) {
+                    let state = try client.state(of: node.address)
+                    if state.view.myself.primaryID == primary.id {
+                        return state.isLinkUp ? nil : "its link to the primary is not up"
+                    }
+                    try client.run(["CLUSTER", "REPLICATE", primary.id], on: node.address)
+                    return "it is not a replica yet"
+                }
+            case .adopt(let node, let dead):
+                try forget(dead.id, on: node)
+                try client.run(["CLUSTER", "BUMPEPOCH"], on: node.address)
+                let missing = Set(dead.slots.joined()).subtracting(node.member.slots.joined()).sorted()
+                if !missing.isEmpty {
+                    try client.run(["CLUSTER", "ADDSLOTSRANGE"] + missing.rangeArguments, on: node.address)
+                }
+            case .forget(let member):
+                members.removeAll { $0.id == member.id }
+                // The member that was asked comes last, so that a second run still finds the node there.
+                let asked = survey.status.view.myself.id
+                for node in members.filter({ $0.id != asked }) + members.filter({ $0.id == asked }) {
+                    try client.retry(for: "\(node.address) to forget it", seconds: timeoutSeconds) {
+                        try forget(member.id, on: node)
+                    }
+                }
+            case .reset(let node):
+                // A primary refuses until it has deleted the keys that it has handed over.
+                try client.retry(for: "\(node.address) to reset", seconds: timeoutSeconds) {
+                    try client.run(["CLUSTER", "RESET", "HARD"], on: node.address)
+                }
+            }
+        }
+        try waitForAgreement(among: members, seconds: timeoutSeconds)
+        say("Done.")
+    }
+
+    private func introduce(_ new: Candidate) throws -> String? {
+        var obstacle: String?
+        let known = try client.view(from: new.address)
+        for peer in nodes where peer.id != new.id {
+            guard try known[peer.id] == nil || client.view(from: peer.address)[new.id] == nil else {
+                continue
+            }
+            let (from, to) = known[peer.id] == nil ? (new, peer) : (peer, new)
+            try client.run(
+                ["CLUSTER", "MEET", to.announced.host, "\(to.announced.port)", "\(to.member.busPort)"],
+                on: from.address)
+            obstacle = "\(from.address) has not reached the cluster bus of \(to.address)"
+        }
+        return obstacle
+    }
+
+    private func forget(_ id: String, on node: Candidate) throws {
+        if try client.view(from: node.address)[id] != nil {
+            try client.run(["CLUSTER", "FORGET", id], on: node.address)
+        }
+    }
+
+    /// Until each of the nodes sees the others' roles and slots as they do themselves.
+    private func waitForAgreement(among members: [Candidate], isUp: Bool = false, seconds: Int) throws {
+        try client.persist(for: "the nodes to agree", seconds: seconds) {
+            let views = try members.map { try client.view(from: $0.address) }
+            for (node, view) in zip(members, views) {
+                for actual in views.map(\.myself)
+                where view[actual.id]?.slots != actual.slots || view[actual.id]?.primaryID != actual.primaryID
+                {
+                    return "\(node.address) has an outdated view of \(actual.address)"
+                }
+                if isUp, try !client.state(of: node.address).isClusterUp {
+                    return "\(node.address) reports the cluster as down"
+                }
+            }
+            return nil
+        }
+    }
+}
+
+extension AdminClient {
+    /// Like `wait`, with errors as obstacles: a node refuses most commands while it loads a full sync.
+    func persist(for goal: String, seconds: Int, obstacle: () throws -> String?) throws {
+        try wait(for: goal, seconds: seconds) {
+            do { return try obstacle() } catch { return "\(error)" }
+        }
+    }
+
+    func retry(for goal: String, seconds: Int, _ action: () throws -> Void) throws {
+        try persist(for: goal, seconds: seconds) {
+            try action()
+            return nil
+        }
+    }
+}

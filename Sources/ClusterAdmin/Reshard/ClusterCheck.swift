@@ -1,0 +1,49 @@
+import Wire
+
+/// `coronet cluster check`: the problems of `status`, unfinished migrations, misplaced keys and imbalance.
+package struct ClusterCheck {
+    private var problems: [String]
+    private var notes: [String] = []
+
+    package init(asking member: NodeAddress, client: AdminClient) throws {
+        let survey = try ClusterSurvey(asking: member, client: client)
+        let (owners, primaries) = (survey.owners, survey.primaries)
+        let totalWeight = primaries.reduce(0) { $0 + $1.capacity.weight }
+        problems = survey.status.problems
+        for node in primaries {
+            let leaving = Set(survey.unfinished.filter { $0.source == node.id }.flatMap(\.slots))
+            if !leaving.isEmpty {
+                notes.append("\(node.address) is moving \(counted(leaving.count, "slot"))")
+            }
+            let foreign = owners.indices.filter { owners[$0] != node.id && !leaving.contains($0) }
+            // The node's own slots are fewer. The others are counted only if those do not account for all its keys.
+            let own = try client.keyCounts(in: Array(node.member.slots.joined()), on: node.address).reduce(
+                0, +)
+            let total = try client.request(["DBSIZE"], on: node.address).text
+            let strays = try client.keyCounts(in: total == String(own) ? [] : foreign, on: node.address)
+                .reduce(0, +)
+            if strays > 0 {
+                problems.append(
+                    "\(node.address) holds \(counted(strays, "key")) in slots that it does not own")
+            }
+            let (owned, share) = (node.member.slotCount, Slot.count * node.capacity.weight / totalWeight)
+            if abs(owned - share) > max(node.capacity.stripeWidth, share / 20) {
+                notes.append(
+                    "\(node.address) owns \(counted(owned, "slot")); its share by weight is \(share)")
+            }
+            if owned > 0, survey.replicas(of: node.id).isEmpty {
+                notes.append("\(node.address) has no replica")
+            }
+        }
+    }
+
+    package var hasPassed: Bool { problems.isEmpty }
+
+    package var lines: [String] {
+        let verdict =
+            hasPassed
+            ? "OK: all nodes agree, and every slot has one owner."
+            : "Found \(counted(problems.count, "problem"))."
+        return notes.map { "Note: \($0)" } + problems.map { "Problem: \($0)" } + [verdict]
+    }
+}

@@ -1,0 +1,212 @@
+import Cluster
+import Commands
+import Keyspace
+import Reactor
+import Wire
+
+// MIGRATE locks its keys, sends them as RESTORE commands, deletes those that the target has stored, and unlocks. Requests for
+// other keys are served meanwhile.
+extension CoreState {
+    mutating func migrate(_ connection: Int, _ call: borrowing Call) -> Progress {
+        guard connections[connection].order.isEmpty else { return stopUntilAnswered(connection) }
+        let options = MigrateRequest(call.arguments)
+        if let error = options.error { return refuseMigrate(connection, error) }
+        guard let port = Decimal.parse(call.arguments[2]).flatMap({ UInt16(exactly: $0) }),
+            let database = Decimal.parse(call.arguments[4]), let timeout = Decimal.parse(call.arguments[5])
+        else { return refuseMigrate(connection, "ERR value is not an integer or out of range") }
+        guard !options.keys.isEmpty else {
+            connections[connection].reply.simple("NOKEY")
+            return .goOn
+        }
+        if cluster.isOn, let progress = checkSlot(connection, ofMigrating: options.keys, call.arguments) {
+            return progress
+        }
+        var login: [[UInt8]] = []
+        for index in options.logins.last ?? 0..<0 { login.append(call.arguments[index].copied()) }
+        keyTransfers.begun += 1
+        let transfer = KeyTransfer(
+            socket: connections[connection].socket, ticket: awaitPlace(slot: connection),
+            to: .init(host: call.arguments[1].text, port: port, database: database, login: login),
+            timeoutMillis: timeout > 0 ? min(timeout, 1 << 40) : 1000, keepsKeys: options.keepsKeys,
+            call: lockingCall(for: call, options, number: keyTransfers.begun))
+        keyTransfers.active[keyTransfers.begun] = transfer
+        launch(transfer.call)
+        block(slot: connection)
+        return .stopAfter
+    }
+
+    private mutating func refuseMigrate(_ connection: Int, _ error: String) -> Progress {
+        connections[connection].reply.error(error)
+        return .goOn
+    }
+
+    /// In a slot that is migrating or importing, MIGRATE runs here whether or not the keys exist.
+    private mutating func checkSlot(_ connection: Int, ofMigrating keys: Range<Int>, _ arguments: Arguments)
+        -> Progress?
+    {
+        let slot = Slot.of(key: arguments[keys.lowerBound])
+        for index in keys where Slot.of(key: arguments[index]) != slot {
+            return refuseMigrate(connection, RoutingTable.crossSlot)
+        }
+        var request = request(connection, slot, isWrite: true)
+        request.isAsking = true
+        switch verdict(on: request) {
+        case nil: return postpone(connection)
+        case .refuse(let error): return refuseMigrate(connection, error)
+        case .serve, .checkKeys: return nil
+        }
+    }
+
+    /// A call that serializes the keys on their cores and keeps them locked until it is released.
+    private func lockingCall(for call: borrowing Call, _ options: MigrateRequest, number: UInt64) -> MultiCall
+    {
+        let (request, database, origin) = (RequestCopy(call.arguments), call.database, id)
+        var byCore: [[Int]] = Array(repeating: [], count: coreCount)
+        for index in options.keys { byCore[owner(of: call.arguments[index]).index].append(index) }
+        let step = WholeNodeStep(
+            body: { [byCore] state in
+                var writer = ReplyWriter()
+                var found: [Int] = []
+                for index in byCore[state.id.index]
+                where state.writeRestore(
+                    of: index, request, in: database, replaces: options.replaces, to: &writer)
+                {
+                    found.append(index)
+                }
+                let commands = writer.buffer.bytes.copied()
+                state.tell(origin) { [found] state in
+                    state.keyTransfers.active[number]?.commands += commands
+                    state.keyTransfers.active[number]?.keys += found
+                }
+            }, whileHeld: { _ in }, finish: { $0.connectTransfer(number) }, keepsShards: true)
+        let parts = byCore.indices.filter { !byCore[$0].isEmpty }.map {
+            MultiPart(core: CoreID($0), keyIndices: byCore[$0])
+        }
+        return MultiCall(
+            origin: id, asker: .none, ticket: 0, command: .migrate, route: .everyShard(.ok), step: 1,
+            database: database,
+            flags: [], version: .v2, request: request, parts: parts, isWrite: false, now: now,
+            wholeNodeStep: step)
+    }
+
+    /// Returns false if the key does not exist.
+    private mutating func writeRestore(
+        of index: Int, _ request: RequestCopy, in database: DatabaseIndex, replaces: Bool,
+        to writer: inout ReplyWriter
+    ) -> Bool {
+        let dump = RequestCopy(bytes: request.bytes, ranges: [request.ranges[0], request.ranges[index]])
+        let arguments = dump.arguments
+        let hash = shard.hash(arguments[1])
+        guard let entry = shard.find(arguments[1], hash, in: database, at: now, .peek) else { return false }
+        let time = now
+        writer.array(replaces ? 5 : 4)
+        writer.bulk((cluster.isOn ? "RESTORE-ASKING" : "RESTORE") as StaticString)
+        writer.bulk(arguments[1])
+        writer.bulk(integer: shard.expiry(of: entry).map { max(1, $0.rawValue - time.rawValue) } ?? 0)
+        Executor.execute(
+            Call(.dump, arguments, hash: hash, database: database, now: time), on: &shard, reply: &writer)
+        if replaces { writer.bulk("REPLACE" as StaticString) }
+        return true
+    }
+
+    private mutating func connectTransfer(_ number: UInt64) {
+        guard let transfer = keyTransfers.active[number] else { return }
+        guard !transfer.keys.isEmpty else { return endTransfer(number) }
+        let destination = transfer.destination
+        transfer.deadline = replicationClock + transfer.timeoutMillis
+        closeIdleLinks()
+        if let index = keyTransfers.idleLinks.lastIndex(where: { $0.destination == destination }) {
+            return transfer.link = keyTransfers.idleLinks.remove(at: index).link
+        }
+        let link = openLink(host: destination.host, port: destination.port)
+        var writer = ReplyWriter()
+        if !destination.login.isEmpty {
+            writer.array(1 + destination.login.count)
+            writer.bulk("AUTH" as StaticString)
+            for word in destination.login { writer.bulk(word.span.raw) }
+        }
+        writer.array(2)
+        writer.bulk("SELECT" as StaticString)
+        writer.bulk(integer: destination.database)
+        links.send(writer.buffer.bytes, on: link)
+        (transfer.link, transfer.setupReplies) = (link, destination.login.isEmpty ? 1 : 2)
+    }
+
+    @inline(never)
+    mutating func continueKeyTransfers() {
+        closeIdleLinks()
+        for number in keyTransfers.active.keys.sorted() {
+            guard let transfer = keyTransfers.active[number], let link = transfer.link else { continue }
+            if !transfer.takeReplies(&link.input, now: replicationClock) {
+                links.close(link, reason: "unexpected reply")
+            }
+            if replicationClock > transfer.deadline { links.close(link, reason: "timeout") }
+            if isStopping { links.close(link, reason: "this node is stopping") }
+            if transfer.isAnswered {
+                keyTransfers.idleLinks.append(
+                    (transfer.destination, link, replicationClock + KeyTransfers.idleMillis))
+                endTransfer(number)
+            } else if case .closed(let reason) = link.state {
+                transfer.error =
+                    transfer.error ?? "IOERR error or timeout talking to the target instance: \(reason)"
+                endTransfer(number)
+            } else if transfer.setupReplies == 0 {
+                sendPiece(of: transfer, on: link)
+            }
+        }
+    }
+
+    /// In pieces, because the timeout bounds each wait for progress and not the whole transfer.
+    private mutating func sendPiece(of transfer: KeyTransfer, on link: Link) {
+        let (commands, pieceBytes) = (transfer.commands, 512 << 10)
+        guard transfer.sentBytes < commands.count, link.unsentBytes <= pieceBytes else { return }
+        let end = min(commands.count, transfer.sentBytes + pieceBytes)
+        links.send(commands.span.raw.extracting(transfer.sentBytes..<end), on: link)
+        (transfer.sentBytes, transfer.deadline) = (end, replicationClock + transfer.timeoutMillis)
+    }
+
+    private mutating func closeIdleLinks() {
+        let excess = keyTransfers.idleLinks.count - KeyTransfers.idleLinksMax
+        for (index, idle) in keyTransfers.idleLinks.enumerated()
+        where index < excess || replicationClock >= idle.end || !idle.link.input.isEmpty {
+            links.close(idle.link, reason: "idle")
+        }
+        keyTransfers.idleLinks.removeAll { $0.link.isClosed }
+    }
+
+    /// Replies once the deletions are in the journal.
+    private mutating func endTransfer(_ number: UInt64) {
+        guard let transfer = keyTransfers.active.removeValue(forKey: number) else { return }
+        let (call, socket, ticket) = (transfer.call, transfer.socket, transfer.ticket)
+        let moved = transfer.keepsKeys ? [] : transfer.stored
+        var writer = ReplyWriter()
+        if let error = transfer.error {
+            writer.error(error)
+        } else {
+            writer.status(transfer.keys.isEmpty ? "NOKEY" : "OK")
+        }
+        let reply = writer.buffer.bytes.copied()
+        collectFromCores { state in
+            state.deleteMigrated(moved, of: call.request, in: call.database)
+        } then: { state, _ in
+            state.tell(call, .release)
+            state.noteWrite(of: socket)
+            state.fulfil(socket, ticket: ticket, with: reply.span.raw)
+            state.unblock(socket)
+        }
+    }
+
+    private mutating func deleteMigrated(
+        _ indices: [Int], of request: RequestCopy, in database: DatabaseIndex
+    ) {
+        let arguments = request.arguments
+        if effects.isOn { effects.noteRemovals(of: &shard, at: now) }
+        for index in indices where owner(of: arguments[index]) == id {
+            guard let entry = shard.locate(arguments[index], shard.hash(arguments[index]), in: database)
+            else { continue }
+            shard.remove(entry, in: database)
+            shard.notify("del", .generic, key: arguments[index], in: database.number)
+            if effects.isOn { effects.remove(arguments[index], in: database, at: now) }
+        }
+    }
+}
