@@ -11,20 +11,6 @@ package struct StatIndex: Hashable, Sendable {
         rawValue = UInt16(CommandID.allCases.count) + subcommand.rawValue
     }
 
-    /// Of a call on keys: OBJECT and MEMORY (USAGE) have subcommands, which count for themselves.
-    @inline(__always)
-    package init(_ call: borrowing Call) {
-        self =
-            call.command == .object || call.command == .memory
-            ? Self.ofSubcommand(call) : StatIndex(call.command)
-    }
-
-    @inline(never)
-    private static func ofSubcommand(_ call: borrowing Call) -> StatIndex {
-        CommandTable.findSubcommand(of: call.command, call.arguments[1]).map { StatIndex($0) }
-            ?? StatIndex(call.command)
-    }
-
     private init(rawValue: UInt16) { self.rawValue = rawValue }
 
     /// No command we know.
@@ -74,12 +60,6 @@ package struct CoreStatistics: ~Copyable {
     static let errorCodesMax = 128
     /// Replies by error code: "ERR", "WRONGTYPE", ...
     package var errorsByCode: [String: UInt64] = [:]
-    /// Bits by chance, good enough to pick a key: the time at which the last command ended, spread over the word.
-    package var chance: UInt64 {
-        let bits = cyclesMark &* 0x9E37_79B9_7F4A_7C15
-        return bits ^ (bits &>> 32)
-    }
-
     /// Where the cycles of the next command begin.
     package var cyclesMark: UInt64 = 0
     package var rates = RateSampler()

@@ -9,7 +9,7 @@ public struct CommandIndex: ~Copyable, Sendable {
 
     private let slots: [CommandID?]
     private let names: [PackedName]
-    private let profiles: [CommandProfile]
+    @usableFromInline let profiles: [CommandProfile]
 
     /// The index of all commands.
     public init() { self.init(hiding: []) }
@@ -44,5 +44,5 @@ public struct CommandIndex: ~Copyable, Sendable {
     }
 
     /// The profile of a command.
-    public func profile(of id: CommandID) -> CommandProfile { profiles[Int(id.rawValue)] }
+    @inlinable public func profile(of id: CommandID) -> CommandProfile { profiles[Int(id.rawValue)] }
 }

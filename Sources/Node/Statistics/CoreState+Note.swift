@@ -95,7 +95,30 @@ extension Asker {
     }
 }
 
+// What every request runs is declared here and not in Statistics, so that it is inlined.
+extension StatIndex {
+    /// Of a call on keys: OBJECT and MEMORY (USAGE) have subcommands, which count for themselves.
+    @inline(__always)
+    init(_ call: borrowing Call) {
+        self =
+            call.command == .object || call.command == .memory
+            ? Self.ofSubcommand(call) : StatIndex(call.command)
+    }
+
+    @inline(never)
+    private static func ofSubcommand(_ call: borrowing Call) -> StatIndex {
+        CommandTable.findSubcommand(of: call.command, call.arguments[1]).map { StatIndex($0) }
+            ?? StatIndex(call.command)
+    }
+}
+
 extension CoreStatistics {
+    /// Bits by chance, good enough to pick a key: the time at which the last command ended, spread over the word.
+    var chance: UInt64 {
+        let bits = cyclesMark &* 0x9E37_79B9_7F4A_7C15
+        return bits ^ (bits &>> 32)
+    }
+
     /// Counts a call that has just ended, from the mark on, and sets the mark anew. Returns the time.
     @inline(__always)
     mutating func noteCall(_ index: StatIndex, tracksLatency: Bool) -> UInt64 {
