@@ -19,9 +19,9 @@ public struct CommandLineOptions: Equatable, Sendable {
         /// One line of help.
         package var help: String {
             switch self {
-            case .checkConfig: "read the configuration, say what is wrong or without effect, and exit"
+            case .checkConfig: "validate the configuration, list ignored directives, and exit"
             case .version: "print the version and exit"
-            case .help: "print this and exit"
+            case .help: "print this help and exit"
             case .describe: "print all directives as JSON and exit"
             }
         }
@@ -68,7 +68,9 @@ public struct CommandLineOptions: Equatable, Sendable {
                 guard !options.isEmpty else {
                     throw ConfigError(
                         place: "command line",
-                        text: "'\(argument)' stands after the file, before any --directive")
+                        text:
+                            "'\(argument)' is unexpected: give one configuration file, then --directive value"
+                    )
                 }
                 options[options.count - 1].values.append(argument)
                 needsValue = false

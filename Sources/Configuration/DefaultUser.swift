@@ -32,7 +32,7 @@ struct DefaultUser {
         throw ConfigError(
             place: place,
             text: hasPassword
-                ? "user: the password of 'default' stands here as a hash only; say it with requirepass"
+                ? "user: the password of 'default' is given only as a hash; set it with requirepass"
                 : "user: 'default' has no password here, but requirepass gives it one; leave out one of them")
     }
 }

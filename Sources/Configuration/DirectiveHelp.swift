@@ -6,38 +6,61 @@ public enum DirectiveHelp {
             "usage: coronet node [redis.conf | -] [--directive value ...]",
             "",
             "Runs a cache node. The configuration file has redis.conf's syntax; '-' reads it from standard input.",
-            "Every directive may also be given as --directive value ..., which then wins over the file.",
+            "Every directive may also be given as --directive value ..., which overrides the file.",
             "",
         ]
         lines += CommandLineOptions.Switch.allCases.map { padded("  --\($0.rawValue)", to: 19) + $0.help }
-        lines += ["", "Directives, with [default]; * can be changed by CONFIG SET while the node runs."]
+        lines += [
+            "",
+            "Each directive is shown with its values and [default]; * means that CONFIG SET can change it.",
+        ]
         for group in Directive.Group.allCases {
             let members = Directive.all.filter { $0.group == group && $0.standing == .honoured }
             guard !members.isEmpty else { continue }
             lines += ["", "\(group.rawValue):"]
-            lines += members.map(line)
+            lines += members.flatMap(entry)
         }
-        lines += ["", "Known directives of Redis that have no effect here (yet); they are checked and kept:"]
-        lines += wrapped(Directive.all.filter { $0.standing != .honoured }.map(\.name))
+        lines += ["", "Ignored Redis directives (validated and shown by CONFIG GET, but without effect):"]
+        lines += wrapped(
+            Directive.all.filter { $0.standing.word == "accepted" }.map(\.name).joined(separator: " "),
+            indent: 2)
+        lines += ["", "Refused Redis directives (any value but the default is an error):"]
+        for directive in Directive.all {
+            guard case .refused(let reason) = directive.standing else { continue }
+            lines += ["  \(directive.name)"] + wrapped(reason, indent: 6)
+        }
         return lines.joined(separator: "\n")
     }
 
-    private static func line(_ directive: Directive) -> String {
-        let name = "  \(directive.name)\(directive.change == .live ? " *" : "")"
-        return padded(name, to: 38) + "\(directive.help) [\(directive.shownDefault)]"
+    private static func entry(_ directive: Directive) -> [String] {
+        let shown = directive.shownDefault.isEmpty ? "\"\"" : directive.shownDefault
+        let mark = directive.change == .live ? " *" : ""
+        return wrapped("\(directive.name) \(values(directive.kind)) [\(shown)]\(mark)", indent: 2)
+            + wrapped(directive.help, indent: 6)
+    }
+
+    /// The allowed values: every choice, a range that is narrow enough to matter, or a placeholder.
+    private static func values(_ kind: Directive.Kind) -> String {
+        switch kind {
+        case .integer(let range, _) where range.upperBound < Int64(Int32.max):
+            "<\(range.lowerBound)..\(range.upperBound)>"
+        case .powerOfTwo(let range): "<power of two, \(range.lowerBound)..\(range.upperBound)>"
+        default: kind.words.isEmpty ? "<\(kind.word)>" : kind.words.joined(separator: " | ")
+        }
     }
 
     private static func padded(_ text: String, to width: Int) -> String {
         text + String(repeating: " ", count: max(1, width - text.utf8.count))
     }
 
-    private static func wrapped(_ words: [String]) -> [String] {
+    private static func wrapped(_ text: String, indent: Int) -> [String] {
+        let margin = String(repeating: " ", count: indent - 1)
         var lines: [String] = []
-        var line = " "
-        for word in words {
+        var line = margin
+        for word in text.split(separator: " ") {
             if line.utf8.count + word.utf8.count > 98 {
                 lines.append(line)
-                line = " "
+                line = margin
             }
             line += " \(word)"
         }

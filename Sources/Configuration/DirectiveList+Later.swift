@@ -3,7 +3,7 @@
 extension Directive {
     private enum Later {
         static let slots = "slot migration has fixed limits"
-        static let defaults = "there is nothing to choose here"
+        static let defaults = "this is not configurable in Coronet"
         static let stored = "the slow log keeps what Redis 7.0 kept"
     }
 
@@ -168,7 +168,7 @@ extension Directive {
             "keys fetched ahead"),
         .init(
             "rdb-version-check", .choice(["strict", "relaxed"]), "strict", .live,
-            .accepted("which versions are read is fixed"), .persistence, "read versions of the future"),
+            .accepted("the supported RDB versions are fixed"), .persistence, "read versions of the future"),
         .init(
             "rdma-port", .port, "0", .atStart,
             .refused("RDMA is not supported: this port would not be served"), .network,

@@ -3,65 +3,69 @@ extension Directive {
     static let persistenceDirectives: [Directive] = [
         .init(
             "save", .savePoints, "3600 1 300 100 60 10000", .live, .honoured, .persistence,
-            "snapshot after so many seconds with so many changes; \"\" never"),
+            "save points: write a snapshot after this many seconds and changes; \"\" disables them"),
         .init(
-            "appendonly", .flag, "no", .live, .honoured, .persistence, "log every write",
+            "appendonly", .flag, "no", .live, .honoured, .persistence,
+            "record every write in the append-only file (AOF)",
             staysWhileLoading: true),
         .init(
             "appendfsync", .choice(["everysec", "always", "no"]), "everysec", .live, .honoured,
-            .persistence, "when the log is forced to disk"),
+            .persistence, "when to sync the AOF to disk"),
         .init(
             "appendfilename", .logName, "appendonly.aof", .atStart, .honoured, .persistence,
-            "first part of the log files' names"),
+            "prefix of the AOF file names"),
         .init(
             "appenddirname", .fileName, "appendonlydir", .atStart, .honoured, .persistence,
-            "folder of the log files"),
+            "AOF directory, inside dir"),
         .init(
             "no-appendfsync-on-rewrite", .flag, "no", .live, .honoured, .persistence,
-            "no forcing to disk during a rewrite"),
+            "suspend AOF syncs during a rewrite"),
         .init(
             "auto-aof-rewrite-percentage", .natural, "100", .live, .honoured, .persistence,
-            "growth that starts a rewrite"),
+            "AOF growth in percent that starts a rewrite; 0: never"),
         .init(
             "auto-aof-rewrite-min-size", .bytes, "67108864", .live, .honoured, .persistence,
-            "size below which no rewrite starts"),
+            "minimum AOF size for an automatic rewrite"),
         .init(
-            "aof-load-truncated", .flag, "yes", .live, .honoured, .persistence, "load a torn log"
+            "aof-load-truncated", .flag, "yes", .live, .honoured, .persistence,
+            "truncate an incomplete AOF tail instead of refusing to start"
         ),
         .init(
             "aof-use-rdb-preamble", .flag, "yes", .live, .honoured, .persistence,
-            "snapshot as base of a rewritten log, not commands"),
+            "write the AOF base in RDB format instead of as commands"),
         .init(
             "aof-commit-method", .choice(["probe", "fdatasync", "o_dsync"]), "probe", .atStart, .honoured,
-            .persistence, "how appendfsync always commits; probe: what this disk does faster"),
+            .persistence, "how appendfsync always syncs; probe: choose the faster method at startup"),
         .init(
             "aof-timestamp-enabled", .flag, "no", .live, .honoured, .persistence,
-            "times in the log"),
+            "add timestamps to the AOF"),
         .init(
             "aof-checksums", .flag, "yes", .live, .honoured, .persistence,
-            "a checksum behind each batch of the log; redis-server passes over it"),
+            "add checksums to the AOF, as comments that Redis skips"),
         .init(
-            "aof-disable-auto-gc", .flag, "no", .live, .accepted("replaced log files are removed at once"),
+            "aof-disable-auto-gc", .flag, "no", .live, .accepted("replaced AOF files are removed at once"),
             .persistence,
             "keep old log files"),
         .init(
             "aof-rewrite-incremental-fsync", .flag, "yes", .live,
-            .accepted("rdb-save-incremental-fsync decides for the base of the log too"), .persistence,
+            .accepted("rdb-save-incremental-fsync also applies to the AOF base"), .persistence,
             "force to disk in steps"),
         .init(
             "dbfilename", .fileName, "dump.rdb", .guarded, .honoured, .persistence,
             "snapshot file"),
         .init(
-            "rdbcompression", .flag, "yes", .live, .honoured, .persistence, "compress strings"),
+            "rdbcompression", .flag, "yes", .live, .honoured, .persistence,
+            "compress strings in snapshots with LZF"),
         .init(
-            "rdbchecksum", .flag, "yes", .atStart, .honoured, .persistence, "checksum at the end"
+            "rdbchecksum", .flag, "yes", .atStart, .honoured, .persistence,
+            "end snapshots with a CRC-64 checksum"
         ),
         .init(
             "rdb-save-incremental-fsync", .flag, "yes", .live, .honoured, .persistence,
-            "force to disk in steps"),
+            "sync snapshots in steps while they are written"),
         .init(
             "rdb-direct-min-size", .bytes, "33554432", .live, .honoured, .persistence,
-            "snapshots of at least so much data are written past the page cache"),
+            "data size from which snapshots use direct I/O"),
         .init(
             "rdb-key-save-delay", .integer(Int64(Int32.min)...Int64(Int32.max)), "0", .live, .honoured,
             .persistence,

@@ -5,9 +5,9 @@ extension Directive {
     static let networkDirectives: [Directive] = [
         .init(
             "bind", .words, "* -::*", .afterRestart, .honoured, .network,
-            "addresses to listen on; '-' before one: skip it when it is not there"),
+            "addresses to listen on; a leading '-' makes an address optional"),
         .init(
-            "port", .port, "6379", .afterRestart, .honoured, .network, "TCP port; 0 listens on no TCP port"),
+            "port", .port, "6379", .afterRestart, .honoured, .network, "TCP port; 0 disables TCP"),
         .init(
             "unixsocket", .text, "", .atStart, .honoured, .network,
             "path of a Unix socket to listen on as well"),
@@ -19,10 +19,10 @@ extension Directive {
             "connections the kernel may queue before they are accepted"),
         .init(
             "tcp-keepalive", .natural, "300", .live, .honoured, .network,
-            "seconds of silence after which the kernel probes a client; 0 never"),
+            "idle seconds before TCP keepalive probes; 0 disables them"),
         .init(
             "timeout", .natural, "0", .live, .honoured, .network,
-            "seconds after which an idle client is disconnected; 0 never"),
+            "idle seconds before a client is disconnected; 0: never"),
         .init(
             "bind-source-addr", .text, "", .live, .accepted(Reason.replication), .network,
             "address to connect from"),
@@ -39,10 +39,10 @@ extension Directive {
             "without a password, refuse clients from other machines"),
         .init(
             "enable-protected-configs", .choice(["no", "yes", "local"]), "no", .atStart, .honoured, .security,
-            "who may CONFIG SET dir and dbfilename: nobody, everybody, this machine"),
+            "allow CONFIG SET of dir and dbfilename; local: only from this machine"),
         .init(
             "enable-debug-command", .choice(["no", "yes", "local"]), "no", .atStart, .honoured, .security,
-            "who may use DEBUG: nobody, everybody, clients of this machine"),
+            "allow DEBUG; local: only from this machine"),
         .init(
             "enable-module-command", .choice(["no", "yes", "local"]), "no", .atStart,
             .accepted(Reason.modules), .security, "who may use MODULE"),
@@ -62,46 +62,45 @@ extension Directive {
     static let coreDirectives: [Directive] = [
         .init(
             "cpus", .cpuList, "", .atStart, .honoured, .cores,
-            "CPUs to run on, one core each, as 0-3,8; empty: all this process may use, up to its cgroup quota. The kernel writes files on the others"
+            "CPUs to run shards on, such as 0-3,8; empty: all available, up to the cgroup quota. Kernel file I/O uses the others"
         ),
         .init(
             "io-backend", .choice(["auto", "io_uring", "epoll"]), "auto", .atStart, .honoured, .cores,
             "kernel interface for I/O; auto uses io_uring if it is available, otherwise epoll"),
         .init(
-            "cpu-pinning", .flag, "yes", .atStart, .honoured, .cores, "keep every core's thread on its CPU"),
+            "cpu-pinning", .flag, "yes", .atStart, .honoured, .cores, "pin each core's thread to its CPU"),
         .init(
             "core-realtime", .choice(Settings.Realtime.allCases.map(\.rawValue)), "saving", .atStart,
             .honoured, .cores,
-            "when cores run before all else on their CPUs, of which they leave a tenth: always (yes), or while files of data are "
-                + "written (saving); needs CAP_SYS_NICE"
+            "run core threads under SCHED_FIFO; saving: only during snapshots and AOF rewrites. Needs CAP_SYS_NICE"
         ),
         .init(
             "core-ports", .flag, "no", .atStart, .honoured, .cores,
-            "give every core a port of its own; cluster clients then reach each key without a hop"),
+            "give each core its own port, so that cluster clients reach a key's core directly"),
         .init(
             "core-port-base", .port, "0", .atStart, .honoured, .cores,
             "port of the first core, the others follow; 0: port + 1"),
         .init(
             "coalesce-usecs", .integer(0...1000), "50", .live, .honoured, .cores,
-            "how long a busy core may let a request wait for others, to take them up together; 0: not at all"),
+            "microseconds that a busy core may wait to batch requests; 0 disables the wait"),
         .init(
             "ring-entries", .powerOfTwo(64...32768), "1024", .atStart, .honoured, .cores,
-            "submission queue entries of each ring"),
+            "size of each core's io_uring submission queue"),
         .init(
             "receive-buffers", .powerOfTwo(16...32768), "1024", .atStart, .honoured, .cores,
-            "receive buffers of each core at most, shared by its connections"),
+            "maximum number of receive buffers per core"),
         .init(
             "receive-buffer-size", .memory(1024...1_048_576), "32768", .atStart, .honoured, .cores,
             "size of one receive buffer"),
         .init(
             "huge-pages", .flag, "yes", .atStart, .honoured, .cores,
-            "ask the kernel for huge pages under the shards' memory"),
+            "use transparent huge pages for data; the kernel's mode must be madvise or always"),
         .init(
             "numa", .flag, "yes", .atStart, .honoured, .cores,
-            "keep a core's memory on its own NUMA node, where there are several"),
+            "allocate each shard's memory on its core's NUMA node"),
         .init(
             "shard-reserve", .memory(0...274_877_906_944), "0", .atStart, .honoured, .cores,
-            "the most that each shard can hold, for which twice the address space is reserved; 0: 30gb, or what maxmemory needs"
+            "maximum size of a shard, which reserves up to twice as much address space; 0: 30gb, or more if maxmemory needs it"
         ),
         .init(
             "unsafe-unordered-multishard", .flag, "no", .atStart, unorderedStanding, .cores,
@@ -142,42 +141,42 @@ extension Directive {
             "number of databases for SELECT"),
         .init(
             "maxmemory", .memory(0...UInt64.max), "0", .live, .honoured, .memory,
-            "bytes of data a node may hold; 0: no limit"),
+            "memory limit for data, hash tables and client buffers; 0: no limit"),
         .init(
             "maxmemory-policy",
             .choice([
                 "volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl", "allkeys-lru",
                 "allkeys-lfu",
                 "allkeys-random", "noeviction", "allkeys-s3fifo",
-            ]), "noeviction", .live, .honoured, .memory, "what to evict at the limit"),
+            ]), "noeviction", .live, .honoured, .memory, "which keys to evict at maxmemory"),
         .init(
             "maxmemory-samples", .integer(1...Int64(Int32.max)), "5", .live, .honoured,
             .memory,
-            "keys looked at to choose one to evict"),
+            "keys sampled per eviction; values above 64 act as 64"),
         .init(
             "maxmemory-eviction-tenacity", .integer(0...100), "10", .live, .honoured,
             .memory,
-            "how long one eviction may take"),
+            "higher values evict for longer at a time, at the cost of latency"),
         .init(
             "maxmemory-clients", .memoryOrPercent, "0", .live, .honoured, .memory,
-            "bytes all clients' buffers may take, or their part of maxmemory; 0: no limit"),
+            "limit for all client buffers, in bytes or as a percentage of maxmemory; 0: no limit"),
         .init(
             "lfu-log-factor", .natural, "10", .live, .honoured, .memory,
-            "how fast a key's access counter saturates"),
+            "higher values make the LFU counter grow more slowly"),
         .init(
             "lfu-decay-time", .natural, "1", .live, .honoured, .memory,
-            "minutes after which a key's access counter is lowered"),
+            "idle minutes per decrement of the LFU counter"),
         .init(
             "active-expire-effort", .integer(1...10), "1", .live,
-            .accepted("keys whose time is over are removed at once, in slices of each turn"), .memory,
+            .accepted("expired keys are always removed promptly"), .memory,
             "share of each turn spent on keys whose time is over"),
         .init(
             "hz", .integer(0...Int64(Int32.max), clamp: 1...500), "10", .live,
-            .accepted("what is due has its turn when it is due"), .memory,
+            .accepted("background tasks run on their own timers"), .memory,
             "background rounds a second (client timeouts, statistics)"),
         .init(
             "dynamic-hz", .flag, "yes", .live,
-            .accepted("background rounds do not depend on the clients' number"),
+            .accepted("background tasks run on their own timers"),
             .memory, "more rounds with more clients"),
         .init(
             "activerehashing", .flag, "yes", .live, .accepted(Reason.table), .memory, "rehash in idle time"),
@@ -198,16 +197,16 @@ extension Directive {
             "let FLUSHALL free in the background"),
         .init(
             "activedefrag", .flag, "no", .live, .honoured, .memory,
-            "defragment while serving"),
+            "defragment memory in the background"),
         .init(
             "active-defrag-cycle-max", .integer(1...99), "25", .live, .honoured, .memory,
-            "most CPU percent for defragmenting"),
+            "maximum CPU percentage for defragmentation"),
         .init(
             "active-defrag-cycle-min", .integer(1...99), "1", .live, .honoured, .memory,
-            "least CPU percent for defragmenting"),
+            "minimum CPU percentage for defragmentation"),
         .init(
             "active-defrag-ignore-bytes", .memory(1...UInt64(Int64.max)), "10485760", .live,
-            .honoured, .memory, "waste below which nothing is defragmented"),
+            .honoured, .memory, "fragmented bytes needed to start defragmentation"),
         .init(
             "active-defrag-max-scan-fields", .integer(1...Int64.max), "1000", .live,
             .accepted(Reason.types),
@@ -215,10 +214,10 @@ extension Directive {
         .init(
             "active-defrag-threshold-lower", .integer(0...1000), "10", .live, .honoured,
             .memory,
-            "waste percent at which defragmenting starts"),
+            "fragmentation percentage that starts defragmentation"),
         .init(
             "active-defrag-threshold-upper", .integer(0...1000), "100", .live, .honoured,
-            .memory, "waste percent at which it works hardest"),
+            .memory, "fragmentation percentage for maximum effort"),
         .init(
             "jemalloc-bg-thread", .flag, "yes", .live, .accepted(Reason.allocator), .memory,
             "allocator's thread"),
@@ -230,19 +229,20 @@ extension Directive {
     static let clientDirectives: [Directive] = [
         .init(
             "maxclients", .integer(1...4_294_967_295), "10000", .live, .honoured, .clients,
-            "connections served at a time"),
+            "maximum number of client connections"),
         .init(
             "client-output-buffer-limit", .bufferLimits,
             "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60", .live, .honoured, .clients,
-            "class, hard bytes, soft bytes, seconds above soft, before a slow reader is cut; 0: no limit"),
+            "disconnect a client whose unread replies exceed the hard limit, or the soft limit for that many seconds; 0: no limit"
+        ),
         .init(
             "client-query-buffer-limit", .memory(1_048_576...UInt64(Int64.max)), "1073741824", .live,
             .honoured,
-            .clients, "bytes of one client's unfinished request"),
+            .clients, "limit for one client's unprocessed input"),
         .init(
             "proto-max-bulk-len", .memory(1_048_576...UInt64(Int64.max)), "536870912", .live, .honoured,
             .clients,
-            "longest argument a request may hold"),
+            "maximum size of one request argument"),
         .init(
             "pipeline-order", .choice(["parallel", "strict"]), "parallel", .live, .honoured, .clients,
             "parallel: cores run their parts of a pipeline at the same time; strict: in Redis's order, but slower"
@@ -260,21 +260,21 @@ extension Directive {
         .init(
             "loglevel", .choice(["debug", "verbose", "notice", "warning", "nothing"]), "notice", .live,
             .honoured, .logs,
-            "the least that is worth a line"),
+            "minimum severity to log"),
         .init("logfile", .text, "", .atStart, .honoured, .logs, "file to log to; empty: standard output"),
         .init(
             "log-format", .choice(["plain", "json"]), "plain", .atStart, .honoured, .logs,
-            "lines for people or for programs"),
+            "format of log lines"),
         .init(
             "slowlog-log-slower-than", alias: "commandlog-execution-slower-than", .integer(-1...Int64.max),
             "10000", .live, .honoured, .logs,
-            "microseconds from which a command enters the slow log; -1 never"),
+            "slow log threshold in microseconds; -1 disables it"),
         .init(
             "slowlog-max-len", alias: "commandlog-slow-execution-max-len", .large, "128", .live, .honoured,
             .logs, "entries the slow log keeps"),
         .init(
             "latency-monitor-threshold", .large, "0", .live, .honoured, .logs,
-            "milliseconds from which a delay enters LATENCY HISTORY; 0 off"),
+            "LATENCY event threshold in milliseconds; 0 disables it"),
         .init("latency-tracking", .flag, "yes", .live, .honoured, .logs, "measure every command's latency"),
         .init(
             "latency-tracking-info-percentiles", .percentiles, "50 99 99.9", .live, .honoured, .logs,
@@ -295,9 +295,10 @@ extension Directive {
     static let processDirectives: [Directive] = [
         .init(
             "shutdown-timeout", .natural, "10", .live, .honoured, .process,
-            "seconds that replies still on their way get at a shutdown"),
+            "seconds that a shutdown waits for pending output"),
         .init(
-            "dir", .folder, "", .guarded, .honoured, .process, "working folder", staysWhileLoading: true),
+            "dir", .folder, "", .guarded, .honoured, .process,
+            "directory for data files; by default the current directory", staysWhileLoading: true),
         .init(
             "pidfile", .text, "", .atStart, .accepted(Reason.manager), .process, "file to hold the process id"
         ),
@@ -316,11 +317,11 @@ extension Directive {
         .init(
             "shutdown-on-sigint", .someOf(["default", "save", "nosave", "now", "force"]), "default", .live,
             .honoured, .process,
-            "whether SIGINT writes a snapshot: by default where there are save points; now and force change nothing"
+            "whether SIGINT saves a snapshot; default: only with save points. now and force have no effect"
         ),
         .init(
             "shutdown-on-sigterm", .someOf(["default", "save", "nosave", "now", "force"]), "default", .live,
-            .honoured, .process, "the same for SIGTERM"),
+            .honoured, .process, "whether SIGTERM saves a snapshot; see shutdown-on-sigint"),
         .init(
             "oom-score-adj", .choice(["no", "yes", "relative", "absolute"]), "no", .live,
             .accepted(Reason.manager), .process, "tell the kernel whom to kill first"),

@@ -52,7 +52,7 @@ extension Directive {
 
 /// Why a Redis directive has no effect here: said once, so that the notes at the start can be grouped.
 enum Reason {
-    static let disk = "it makes no difference to the files that are written here"
+    static let disk = "it does not affect Coronet's files"
     static let replication = "a full sync starts at once, without a file, on the replica's one TCP connection"
     static let cluster = "this cluster feature is not implemented"
     static let types = "strings are the only value type so far"
@@ -60,12 +60,12 @@ enum Reason {
     static let users = "there are no users besides the default one yet"
     static let tls = "TLS is not built yet"
     static let noFork = "Coronet never forks"
-    static let cores = "every core runs its own ring; see cpus"
+    static let cores = "every core does its own I/O; see cpus"
     static let table = "tables grow in small steps on every write"
-    static let freeing = "memory is given back in small steps"
+    static let freeing = "memory is always freed incrementally"
     static let allocator = "each core has its own arena; jemalloc is not used"
-    static let manager = "the service manager's business: a node runs in the foreground"
-    static let crash = "a crash leaves its report to the operating system"
+    static let manager = "a node runs in the foreground; configure this in the service manager"
+    static let crash = "crash reports are left to the operating system"
     static let modules = "modules are not supported"
     static let syslog = "logs go to the log file; journald or a collector reads them from there"
 }

@@ -59,11 +59,11 @@ public struct SettingsStore: Sendable {
         let settings = Settings(self)
         if let problem = clusterProblem(settings) { return problem }
         if settings.corePorts, settings.port == 0, integer("core-port-base") == 0 {
-            return complaint(about: "core-ports", "without a port there must be a core-port-base")
+            return complaint(about: "core-ports", "set core-port-base, because port is 0")
         }
         if settings.corePorts, settings.port == .max, integer("core-port-base") == 0 {
             return complaint(
-                about: "core-ports", "there is no port behind \(settings.port): give a core-port-base")
+                about: "core-ports", "there is no port above \(settings.port): set core-port-base")
         }
         guard settings.port == 0 || settings.bind.isEmpty, !settings.corePorts, settings.unixSocket.isEmpty
         else { return nil }

@@ -40,6 +40,8 @@ public struct Surroundings: Sendable {
 
     // Limits.
     var lockedMemory: Limit?
+    /// Whether all of a node's rings could be opened under that limit; nil if it was not tried.
+    var ringsFit: Bool?
     var openFiles: Limit?
     /// fs.nr_open: what nobody may exceed.
     var openFilesMax: UInt64?

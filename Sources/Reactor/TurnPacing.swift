@@ -2,7 +2,7 @@
 /// busy, many clients take turns in asking it, and no other core waits for it. Looks back every few milliseconds. Lives on one core.
 ///
 /// With 50 clients at pipeline 1 nearly every turn finds a single request otherwise, and pays for a sleep, a wake-up and cold
-/// caches: a fifth of the CPU time (perf/README).
+/// caches: a fifth of the CPU time (docs/performance.md).
 public struct TurnPacing: Sendable {
     private static let epochNanos: UInt64 = 8_000_000
     /// The parts of its time that a core works when it begins to wait for company, and when it ceases to.

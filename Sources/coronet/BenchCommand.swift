@@ -10,73 +10,73 @@ private let defaults = BenchOptions()
 struct BenchCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "bench",
-        abstract: "Offer load to a Redis or Memcached server and measure its answers.",
+        abstract: "Measure the throughput and latency of a Redis-compatible or Memcached server.",
         discussion: """
-            Without --rate the loop is closed: each connection sends a pipeline and awaits all of its answers before the \
-            next. With --rate it is open: pipelines are due at fixed moments, whatever the server does, and latency \
-            counts from the moment, so that a stall is seen by everybody it would have kept waiting.
+            Without --rate the loop is closed: each connection sends a pipeline and waits for all its replies. \
+            With --rate the loop is open: pipelines follow a fixed schedule, and latency counts from the scheduled \
+            time, so a server stall shows in every request that it delays.
             """)
 
     @Option(help: "Name or address of the server.")
     var host = defaults.host
-    @Option(help: "Its TCP port.")
+    @Option(help: "TCP port of the server.")
     var port = defaults.port
-    @Option(help: "Path of its Unix socket, in place of host and port.", completion: .file())
+    @Option(help: "Unix socket path, instead of host and port.", completion: .file())
     var socket: String?
     @Option(name: .customLong("protocol"), help: "resp2, resp3 or memcached.")
     var wire = defaults.wire
     @Flag(help: "Send each key to the endpoint that CLUSTER SLOTS names for it; follow MOVED and ASK.")
     var cluster = defaults.cluster
-    @Option(help: "For AUTH.")
+    @Option(help: "Password for AUTH.")
     var password: String?
     @Option(
-        help: "Processors, as 1,2 or 0-3: one generator core on each. (default: one that is not pinned)",
+        help: "CPUs for the load threads, such as 1,2 or 0-3. (default: one unpinned thread)",
         transform: { text in
             guard let cpus = CPUList.parse(text), !cpus.isEmpty else {
-                throw ValidationError("--cpus is a list of processors, as 1,2 or 0-3")
+                throw ValidationError("--cpus must be a CPU list, such as 1,2 or 0-3")
             }
             return cpus
         })
     var cpus = defaults.cpus
 
-    @Option(help: "Connections over all cores; with --cluster to each endpoint.")
+    @Option(help: "Total connections; with --cluster, per endpoint.")
     var connections = defaults.connections
-    @Option(help: "Requests that a connection sends together before it awaits their answers.")
+    @Option(help: "Requests per pipeline.")
     var pipeline = defaults.pipeline
-    @Option(help: "Operations a second over all cores: an open loop. (default: a closed loop)")
+    @Option(help: "Total operations per second, in an open loop. (default: a closed loop)")
     var rate: Double?
-    @Flag(help: "With --rate: pipelines are due at random moments (Poisson), not at equal distances.")
+    @Flag(help: "With --rate: use Poisson arrivals instead of equal intervals.")
     var poisson = defaults.poisson
-    @Flag(help: "With --rate: spin until the next moment in place of sleeping.")
+    @Flag(help: "With --rate: busy-wait between requests instead of sleeping.")
     var spin = defaults.spin
-    @Option(help: "Seconds that are measured.")
+    @Option(help: "Seconds to measure.")
     var duration = defaults.duration
-    @Option(help: "Operations that are measured, in place of --duration.")
+    @Option(help: "Operations to measure, instead of --duration.")
     var requests: Int?
-    @Option(help: "Seconds of load before, which do not count.")
+    @Option(help: "Seconds of unmeasured warm-up.")
     var warmup = defaults.warmup
 
-    @Option(help: "How many keys there are.")
+    @Option(help: "Number of distinct keys.")
     var keys = defaults.keys
-    @Option(help: "What each key begins with.")
+    @Option(help: "Prefix of every key.")
     var keyPrefix = defaults.keyPrefix
-    @Option(help: "Bytes of a key. (default: the prefix and twelve digits)")
+    @Option(help: "Key size in bytes. (default: the prefix and twelve digits)")
     var keySize: Int?
     @Option(
         help:
-            "uniform, zipf:THETA, hot:SHARE:COUNT (a share of the draws for so many keys) or sequential. (default: uniform)",
+            "uniform, zipf:THETA, hot:SHARE:COUNT (COUNT keys get SHARE of the requests) or sequential. (default: uniform)",
         transform: { try reading { try KeyDistribution(parsing: $0) }($0) })
     var distribution = defaults.distribution
     @Option(
         help:
-            "Bytes of a value: 64, 16-1024 (drawn uniformly) or 16:50,1024:40,65536:10 (by weight). (default: 64)",
+            "Value size in bytes: 64, 16-1024 (drawn uniformly) or 16:50,1024:40,65536:10 (by weight). (default: 64)",
         transform: { try reading { try ValueSizes(parsing: $0) }($0) })
     var valueSize = defaults.valueSizes
     @Option(
         help: "Commands by weight: get, set, setex, mget, incr, del. (default: get=95,set=5)",
         transform: { try reading { try CommandMix(parsing: $0) }($0) })
     var mix = defaults.mix
-    @Option(help: "Keys of one mget.")
+    @Option(help: "Keys per mget.")
     var mgetKeys = defaults.mgetKeys
     @Option(help: "Seconds until a setex expires.")
     var ttl = defaults.ttl
@@ -92,11 +92,11 @@ struct BenchCommand: ParsableCommand {
     var populate = defaults.populate
     @Flag(help: "Values carry key and sequence; a wrong or stale answer is reported and ends in exit code 1.")
     var verify = defaults.verify
-    @Option(help: "Where chance begins: the same seed, the same requests.")
+    @Option(help: "Random seed; the same seed gives the same requests.")
     var seed = defaults.seed
     @Option(help: "File for the result as JSON; - for standard output.")
     var json: String?
-    @Flag(help: "Print nothing but what went wrong.")
+    @Flag(help: "Print only errors.")
     var quiet = defaults.quiet
 
     func run() throws {

@@ -5,21 +5,22 @@ import Node
 /// `coronet check`: looks at the files that a node leaves behind, while no node uses them.
 struct CheckCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "check", abstract: "Look at the files of a stopped node, and repair them.",
+        commandName: "check", abstract: "Check and repair the data files of a stopped node.",
         subcommands: [CheckRDBCommand.self, CheckAOFCommand.self])
 }
 
 /// `coronet check rdb FILE [--fix]`
 struct CheckRDBCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "rdb", abstract: "Look through a snapshot file.",
+        commandName: "rdb", abstract: "Check an RDB snapshot.",
         discussion: """
-            Says what the file holds and where it is damaged. With --fix, what is whole takes its place; the file as it was \
-            stays beside it. Exits 0 when the file is whole, or has been repaired.
+            Reports the contents of the file and the offset of any damage. --fix rewrites the file with its valid \
+            entries and keeps the original beside it. Exit status: 0 if the file is valid or was repaired, 1 \
+            otherwise.
             """)
 
-    @Argument(help: "The file.") var file: String
-    @Flag(help: "Keep what is whole.") var fix = false
+    @Argument(help: "The RDB file.") var file: String
+    @Flag(help: "Rewrite the file with its valid entries, keeping a backup.") var fix = false
 
     func run() throws {
         try CheckCommand.perform(fix) { () throws(CheckFailure) in try SnapshotCheck(file) }

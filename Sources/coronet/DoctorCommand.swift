@@ -8,12 +8,11 @@ import Node
 struct DoctorCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "doctor",
-        abstract: "Check what a node needs of this machine.",
+        abstract: "Check whether this machine is ready to run a node.",
         discussion: """
-            Looks at the kernel, limits, memory, processors and network that a node with this configuration would find \
-            here, and says of each whether it is well, why it matters, and what to do. Changes nothing. Run it as the \
-            user, and in the container or service, that the node is to run in. Exit status: 0 when nothing fails, 1 \
-            otherwise.
+            Checks the kernel, resource limits, memory, CPUs and network against a configuration, and prints a fix \
+            for each problem. Changes nothing. Run it as the user, and in the container or service, that will run \
+            the node. Exit status: 1 if a check fails, 0 otherwise.
             """)
 
     @Argument(help: "The node's configuration; without it, the defaults.", completion: .file())
@@ -22,11 +21,11 @@ struct DoctorCommand: ParsableCommand {
     @Flag(help: "Print one JSON object.")
     var json = false
 
-    @Flag(help: "Say why it matters also where all is well.")
+    @Flag(help: "Also explain the checks that pass.")
     var explain = false
 
     @Option(
-        help: ArgumentHelp("Look at the limits of a running process instead of our own.", valueName: "pid"))
+        help: ArgumentHelp("Check the limits of a running process.", valueName: "pid"))
     var process: Int?
 
     func run() throws {
@@ -39,7 +38,8 @@ struct DoctorCommand: ParsableCommand {
         if let process, kill(pid_t(clamping: process), 0) != 0, errno == ESRCH {
             Terminal.fail("there is no process \(process)")
         }
-        let surroundings = Surroundings.read(process: process.map(String.init) ?? "self")
+        var surroundings = Surroundings.read(process: process.map(String.init) ?? "self")
+        if process == nil { surroundings.tryRings(for: Settings(store)) }
         let report = Report(Doctor.examine(surroundings, for: Settings(store)))
         Terminal.say(json ? report.json : report.text(explained: explain))
         throw ExitCode(report.exitCode)

@@ -101,7 +101,7 @@ func files(_ contents: [String: String]) -> ConfigFiles {
     @Test func corePortsNeedAPlaceToBegin() {
         #expect(
             error("port 0\ncore-ports yes")
-                == "configuration: t.conf:2: core-ports: without a port there must be a core-port-base")
+                == "configuration: t.conf:2: core-ports: set core-port-base, because port is 0")
         #expect(error("port 0\ncore-ports yes\ncore-port-base 7000") == "no error")
     }
 
@@ -116,7 +116,8 @@ func files(_ contents: [String: String]) -> ConfigFiles {
         #expect(error(nil, "--nosuchthing", "3") == "command line: unknown directive '--nosuchthing'")
         #expect(error(nil, "--timeout") == "command line: --timeout: wrong number of arguments")
         #expect(
-            error("hz 1", "hz", "2") == "command line: 'hz' stands after the file, before any --directive")
+            error("hz 1", "hz", "2")
+                == "command line: 'hz' is unexpected: give one configuration file, then --directive value")
         #expect(
             error(nil, "gone.conf")
                 == "gone.conf: can't open config file 'gone.conf': No such file or directory")
@@ -156,8 +157,7 @@ func files(_ contents: [String: String]) -> ConfigFiles {
             "appendonly yes\nappendfsync always\nreplica-priority 5\nhz 11\nrdbchecksum yes\n")
         #expect(
             store.notes() == [
-                "accepted without effect (what is due has its turn when it is due): hz",
-                "accepted without effect (replication is not built yet): replica-priority",
+                "accepted without effect (background tasks run on their own timers): hz"
             ])
     }
 
@@ -188,7 +188,7 @@ func files(_ contents: [String: String]) -> ConfigFiles {
         #expect(try load("user default on nopass sanitize-payload ~* &* +@all\n")["port"] == "6379")
         let guarded = try load("user default on \(hash) ~* &* +@all\nrequirepass secret\n")
         #expect(guarded["requirepass"] == "secret")
-        #expect(error("user default on \(hash) ~* &* +@all\n").contains("say it with requirepass"))
+        #expect(error("user default on \(hash) ~* &* +@all\n").contains("set it with requirepass"))
         #expect(error("user default on nopass ~* &* +@all\nrequirepass x\n").contains("leave out one"))
         for line in [
             "user default on nopass ~cache:* &* +@all", "user default off nopass ~* &* +@all",

@@ -144,5 +144,9 @@ import Testing
         for directive in Directive.all { #expect(help.contains(directive.name), "\(directive.name)") }
         #expect(help.contains("Cores and rings:"))
         #expect(help.contains("[32kb]"))
+        #expect(help.contains("log-format plain | json [plain]"))
+        #expect(help.contains("coalesce-usecs <0..1000> [50] *"))
+        let parts = help.split(separator: "Refused Redis directives")
+        #expect(parts.map { $0.contains(" aclfile") } == [false, true])
     }
 }

@@ -96,7 +96,13 @@ import Testing
     @Test func lockedMemory() {
         let needed = UInt64(settings.lockedBytesPerCore) * 4
         #expect(state("locked memory") { $0.lockedMemory = .init(soft: needed, hard: needed) } == .ok)
-        #expect(state("locked memory") { $0.lockedMemory = .init(soft: needed - 1, hard: nil) } == .fail)
+        for (fit, expected) in [(true, .ok), (false, .fail), (nil, .warn)] as [(Bool?, Finding.State)] {
+            let found = state("locked memory") {
+                $0.lockedMemory = .init(soft: needed - 1, hard: nil)
+                $0.ringsFit = fit
+            }
+            #expect(found == expected)
+        }
         #expect(state("locked memory") { $0.lockedMemory = .init(soft: 8192, hard: nil) } == .ok)
         #expect(
             state("locked memory") {

@@ -231,7 +231,7 @@ def test_both_ways_of_committing(method, folder):
     assert connection.info("everything")["log_commit_method"] == method
     for index in range(50):
         connection.set(f"k{index}", index)
-    server.wait_for_log(f"commits by {method}, as aof-commit-method says")
+    server.wait_for_log(f"commits by {method}, set by aof-commit-method")
     kill(server)
     server = start_in(folder, cores=2)
     assert [client(server).get(f"k{index}") for index in range(50)] == [b"%d" % index for index in range(50)]

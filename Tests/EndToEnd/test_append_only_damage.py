@@ -118,7 +118,7 @@ def test_a_damaged_word_is_no_command_of_another_version(folder):
     data[data.index(b"SET", data.index(b"value 2"))] ^= 1
     path.write_bytes(data)
     checked = run_check(path.parent)
-    assert checked.returncode == 1 and "--fix" in checked.stdout and "no node of this version" not in checked.stdout
+    assert checked.returncode == 1 and "--fix" in checked.stdout and "cannot load it" not in checked.stdout
     assert run_check(path.parent, "--fix").returncode == 0
     server = start_in(folder, cores=1)
     assert client(server).get("k2") == b"value 2"
@@ -137,7 +137,7 @@ def test_a_damaged_base_of_commands_is_refused_and_repaired(folder):
     base.write_bytes(whole.replace(b"value 50", b"value 51"))
     assert "row J" in refuses_to_start(folder)
     repaired = run_check(folder / "appendonlydir", "--fix")
-    assert repaired.returncode == 0 and "beware" in repaired.stdout
+    assert repaired.returncode == 0 and "corruption that cannot be located" in repaired.stdout
     server = start_in(folder, cores=1)
     assert client(server).get("k50") == b"value 51" and client(server).dbsize() == 100
     server.stop()
@@ -262,7 +262,7 @@ def test_an_emptied_base_is_no_empty_base(folder):
     base = next((folder / "appendonlydir").glob("*.base.rdb"))
     data = base.read_bytes()
     base.write_bytes(b"")
-    assert "never empty" in refuses_to_start(folder)
+    assert "the RDB file is empty" in refuses_to_start(folder)
     base.write_bytes(data)
     server = start_in(folder, cores=1)
     assert client(server).get("k") == b"v"
@@ -294,7 +294,7 @@ def test_a_snapshot_that_cannot_be_looked_at_is_not_taken_for_none(folder, appen
     """A name that leads in circles: what lies behind it nobody can say."""
     (folder / "dump.rdb").symlink_to("dump.rdb")
     text = refuses_to_start(folder, appendonly=appendonly)
-    assert "row O" in text and "dump.rdb cannot be looked at: Too many levels of symbolic links" in text
+    assert "row O" in text and "dump.rdb cannot be accessed: Too many levels of symbolic links" in text
     assert not (folder / "appendonlydir").exists(), "nothing has been begun"
     (folder / "dump.rdb").unlink()
     server = start_in(folder, cores=1, appendonly=appendonly)
@@ -305,7 +305,7 @@ def test_a_snapshot_that_cannot_be_looked_at_is_not_taken_for_none(folder, appen
 def test_a_single_file_of_old_that_cannot_be_looked_at_is_not_taken_for_none(folder):
     (folder / "appendonly.aof").symlink_to("appendonly.aof")
     text = refuses_to_start(folder)
-    assert "row G" in text and "appendonly.aof cannot be looked at" in text
+    assert "row G" in text and "appendonly.aof cannot be accessed" in text
 
 
 def test_left_overs_go_and_what_cannot_go_is_named(folder):

@@ -32,7 +32,7 @@ def test_a_failed_sync_under_always_ends_the_node_with_the_reason(disk, method, 
         redis.Redis(port=server.port, socket_timeout=10).set("bad", "1")
     assert server.process.wait(20) == 1
     server.process = None
-    assert step in server.whole_log() and "nothing more is acknowledged" in server.whole_log()
+    assert step in server.whole_log() and "writes since the last sync may be lost" in server.whole_log()
     disk.heal()
     server = start_in(disk.path, cores=2)
     assert client(server).get("good") == b"1"

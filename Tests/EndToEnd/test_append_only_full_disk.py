@@ -138,7 +138,7 @@ def test_a_stop_says_that_the_log_could_not_begin(mount):
     _fill(mount / "filler")
     client(server).config_set("appendonly", "yes")
     assert server.stop() == 1
-    assert "stopping although it could not begin (No space left on device" in server.whole_log()
+    assert "stopping although the initial AOF could not be written (No space left on device" in server.whole_log()
 
 
 def test_whoever_gives_up_a_log_that_is_beginning_writes_on(mount):

@@ -145,7 +145,7 @@ def test_a_folder_belongs_to_one_node(folder):
         file.write(b"?")
     repair = subprocess.run(
         [settings.CORONET, "check", "aof", manifest, "--fix"], capture_output=True, text=True)
-    assert repair.returncode != 0 and "a running node writes there" in repair.stdout + repair.stderr
+    assert repair.returncode != 0 and "a running node is using this AOF" in repair.stdout + repair.stderr
     with open(newest, "r+b") as file:
         file.write(b"*")
     kill(first)

@@ -171,7 +171,7 @@ def test_a_line_of_our_own_that_cannot_be_followed_is_named(tmp_path, line):
 def test_no_core_port_behind_the_last_port():
     _ours_only()
     code, said = _node("--port", "65535", "--core-ports", "yes")
-    assert code == 1 and "give a core-port-base" in said, said
+    assert code == 1 and "set core-port-base" in said, said
 
 
 def test_port_in_use_by_ipv6_alone():

@@ -8,6 +8,8 @@ import subprocess
 import pytest
 
 from support import sandbox, settings
+from support.ports import free_port
+from support.waiting import wait_for
 
 
 def doctor(*arguments, **options):
@@ -82,3 +84,28 @@ def test_locked_memory_of_an_ordinary_user():
         hard = resource.getrlimit(resource.RLIMIT_MEMLOCK)[1]
         if hard == resource.RLIM_INFINITY or hard >= enough << 10:
             assert verdict(binary.fileno(), enough) == ("ok", "ok")
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can become an ordinary user")
+@sandbox.needs_io_uring
+@pytest.mark.parametrize("kibibytes", [4, 128])
+def test_the_locked_memory_verdict_agrees_with_a_real_start(tmp_path, kibibytes):
+    configuration = f'port {free_port()}\nbind 127.0.0.1\nsave ""\nio-backend io_uring\n'
+    log = tmp_path / "log"
+    with open(settings.CORONET, "rb") as binary, open(log, "w") as output:
+        # The kernel counts locked memory per user and frees it late, so each process gets a user of its own.
+        def command(user: int, *words) -> list:
+            return ["prlimit", f"--memlock={kibibytes << 10}", "setpriv", "--reuid", str(user + kibibytes), "--clear-groups",
+                    f"/proc/self/fd/{binary.fileno()}", *words, "-"]
+
+        options = {"pass_fds": [binary.fileno()], "cwd": "/", "text": True}
+        report = subprocess.run(command(60000, "doctor", "--json"), input=configuration, capture_output=True, timeout=60, **options)
+        with subprocess.Popen(command(60001, "node"), stdin=subprocess.PIPE, stdout=output, stderr=output, **options) as node:
+            try:
+                node.stdin.write(configuration)
+                node.stdin.close()
+                wait_for(lambda: node.poll() is not None or "listening on" in log.read_text())
+            finally:
+                node.kill()
+    states = {finding["check"]: finding["state"] for finding in json.loads(report.stdout)["findings"]}
+    assert states["locked memory"] == ("ok" if "listening on" in log.read_text() else "fail"), log.read_text()

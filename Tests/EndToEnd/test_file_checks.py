@@ -108,7 +108,7 @@ def test_records_that_no_longer_fit_a_repaired_base_are_passed_over(folder, core
     assert client(server).mget("kez", "other", "more", "new") == [b"v", b"w", b"x", None]
     server.stop()
     text = server.whole_log()
-    assert text.count("passed over: ") == 1 and "'RENAME' answers: ERR no such key" in text
+    assert text.count("skipped: ") == 1 and "'RENAME' answers: ERR no such key" in text
     assert "records that could not be executed: 1" in text
 
 
@@ -200,7 +200,7 @@ def test_a_base_whose_first_byte_is_damaged_is_still_a_snapshot(folder):
 def test_a_log_that_is_being_written_is_not_called_damaged_without_a_word(folder):
     server = start_in(folder, cores=1)
     client(server).set("k", "v")
-    note = "a running node writes here"
+    note = "a running node is using this AOF"
     assert run_check(folder / "appendonlydir").stdout.startswith(note)
     newest = last_increment(folder)
     with open(newest, "r+b") as file:
@@ -242,7 +242,7 @@ def test_functions_are_named_and_survive_a_repair(folder):
     path = folder / "dump.rdb"
     checked = subprocess.run([settings.CORONET, "check", "rdb", str(path)], capture_output=True, text=True)
     assert checked.returncode == 1
-    assert "no node of this version starts with it: it holds libraries of functions" in checked.stdout
+    assert "this version of Coronet cannot load it: it holds libraries of functions" in checked.stdout
     assert f"coronet check rdb {path}" in refuses_to_start(folder, appendonly="no")
     spoil(path)
     assert _check("rdb", path, "--fix") == 1, "repaired, and still nothing for a node"

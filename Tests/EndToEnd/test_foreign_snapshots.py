@@ -25,7 +25,7 @@ NEW = {
 @pytest.mark.parametrize("name", NAMES)
 def test_a_check_follows_every_value(name):
     found = subprocess.run([settings.CORONET, "check", "rdb", str(FOLDER / f"{name}.rdb")], capture_output=True, text=True).stdout
-    assert "whole: every item can be read and the checksum is right" in found
+    assert "valid: every entry is readable and the checksum matches" in found
     assert NEW[name] <= set(re.findall(r"^(.+): \d+ keys$", found, re.M))
 
 

@@ -72,7 +72,7 @@ def test_the_manager_waits_for_the_last_snapshot(manager, folder):
             connection.read_many(100)
         server.process.send_signal(signal.SIGTERM)
         lines = manager.wait_for("STOPPING=1")
-        assert any(line.startswith("EXTEND_TIMEOUT_USEC=") for line in lines[lines.index("STATUS=writing the data before the end"):])
+        assert any(line.startswith("EXTEND_TIMEOUT_USEC=") for line in lines[lines.index("STATUS=saving data before shutdown"):])
         assert server.process.wait(WAIT_SECONDS) == 0
     finally:
         server.kill()
@@ -82,7 +82,7 @@ def test_a_manager_that_reads_nothing_keeps_nobody_waiting(manager, cores):
     environment = {"NOTIFY_SOCKET": manager.address, "WATCHDOG_USEC": "2000"}
     server = Server(cores=cores, environment=environment).start()
     try:
-        server.wait_for_log("cannot be told")  # the manager's queue is full
+        server.wait_for_log("cannot notify the service manager")  # the manager's queue is full
         server.process.send_signal(signal.SIGTERM)
         assert server.process.wait(WAIT_SECONDS) == 0
     finally:

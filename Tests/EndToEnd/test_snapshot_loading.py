@@ -101,7 +101,7 @@ def test_a_file_with_more_databases_than_configured_names_the_directive():
 
 @pytest.mark.parametrize("content, name", [
     (b"REDIS0015\xff" + bytes(8), "it has version 15; versions 1 to 14 of Redis and 80 of Valkey can be read"),
-    (b"some text", "this is no snapshot file"),
+    (b"some text", "this is not an RDB file"),
     (b"", "the file ends"),
     (encode("SET", "k", "v"), "it is an append-only file: coronet check aof"),
 ])
@@ -126,7 +126,7 @@ def test_a_file_without_permission_names_the_permission(tmp_path):
     found = subprocess.run(line + node.arguments(), capture_output=True, text=True, timeout=20)
     assert found.returncode == 1
     text = found.stdout + found.stderr
-    assert "the user that runs this node may not" in text and f"Let that user read {file}" in text
+    assert "permission denied for the user that runs this node" in text and f"Let that user read {file}" in text
 
 
 @CORES

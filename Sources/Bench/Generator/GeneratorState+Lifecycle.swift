@@ -87,7 +87,7 @@ extension GeneratorState {
         case .down, .closing: return
         case .connecting, .greeting: connectingCount -= 1
         case .free: leaveFreeList(lane)
-        case .busy: loseBatch(lane, reason ?? "given up after an answer that made no sense")
+        case .busy: loseBatch(lane, reason ?? "closed after an invalid reply")
         }
         if let reason, lanes[lane].state != .busy { tally.fail(reason) }
         tally.connectionsFailed += 1

@@ -136,7 +136,7 @@ extension GeneratorState {
     /// An answer outside of a batch: to the greeting, or to nothing at all.
     private mutating func answeredOutOfBatch(_ lane: Int) -> Bool {
         guard lanes[lane].state == .greeting, lanes[lane].greetings > 0 else {
-            tally.fail("an answer to nothing that was asked")
+            tally.fail("a reply without a request")
             return false
         }
         guard lanes[lane].skimmer.kind != .error else {

@@ -16,7 +16,7 @@ struct Pacer {
     /// `perSecond` moments a second from `start` on; the first lies `phase` (0 to 1) of an interval behind it.
     /// With a seed they come at random.
     init(start: Instant, perSecond: Double, phase: Double = 0, seed: UInt64? = nil) {
-        precondition(perSecond > 0, "a pace is above 0")
+        precondition(perSecond > 0, "a pace must be above 0")
         interval = 1e9 / perSecond
         next = Double(start.nanoseconds) + phase * interval
         chance = seed.map { Chance(seed: $0) }

@@ -44,7 +44,7 @@ public struct CommandMix: Equatable, Sendable, CustomStringConvertible {
                 let weight = words.count == 1 ? 1 : Double(words[1]), weight >= 0, weight.isFinite
             else {
                 throw OptionError(
-                    "--mix is COMMAND=WEIGHT,... of get, set, setex, mget, incr, del; not \(part)")
+                    "--mix must be COMMAND=WEIGHT,... of get, set, setex, mget, incr, del; not \(part)")
             }
             guard !entries.contains(where: { $0.kind == kind }) else {
                 throw OptionError("--mix names \(kind.rawValue) twice")
@@ -77,7 +77,7 @@ public struct CommandText: Equatable, Sendable, CustomStringConvertible {
         weight = 1
         if let colon = text.firstIndex(of: ":"), let number = Double(text[..<colon]) {
             guard number > 0, number.isFinite else {
-                throw OptionError("--command WEIGHT:...: the weight is above 0")
+                throw OptionError("--command WEIGHT:...: the weight must be above 0")
             }
             weight = number
             rest = text[text.index(after: colon)...]

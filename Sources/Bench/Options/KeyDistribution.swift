@@ -18,19 +18,19 @@ public enum KeyDistribution: Equatable, Sendable, CustomStringConvertible {
         case ("zipf", 1): self = .zipf(theta: 0.99)
         case ("zipf", 2):
             guard let theta = Double(parts[1]), theta > 0, theta <= 10 else {
-                throw OptionError("--distribution zipf:THETA: THETA is a number above 0 and up to 10")
+                throw OptionError("--distribution zipf:THETA: THETA must be above 0 and up to 10")
             }
             self = .zipf(theta: theta)
         case ("hot", 3):
             guard let share = Double(parts[1]), share >= 0, share <= 1, let count = Int(parts[2]), count > 0
             else {
                 throw OptionError(
-                    "--distribution hot:SHARE:COUNT: SHARE lies between 0 and 1, COUNT is above 0")
+                    "--distribution hot:SHARE:COUNT: SHARE must be between 0 and 1, and COUNT above 0")
             }
             self = .hot(share: share, count: count)
         default:
             throw OptionError(
-                "--distribution is uniform, zipf:THETA, hot:SHARE:COUNT or sequential, not \(text)")
+                "--distribution must be uniform, zipf:THETA, hot:SHARE:COUNT or sequential, not \(text)")
         }
     }
 

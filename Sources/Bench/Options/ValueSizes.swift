@@ -35,7 +35,7 @@ public enum ValueSizes: Equatable, Sendable, CustomStringConvertible {
             guard words.count == 2, let bytes = Self.bytes(words[0]), let weight = Double(words[1]),
                 weight > 0, weight.isFinite
             else {
-                throw OptionError("--value-size is BYTES, LOW-HIGH or BYTES:WEIGHT,..., not \(text)")
+                throw OptionError("--value-size must be BYTES, LOW-HIGH or BYTES:WEIGHT,..., not \(text)")
             }
             list.append(Weighted(bytes: bytes, weight: weight))
         }

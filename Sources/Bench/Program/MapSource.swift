@@ -54,7 +54,7 @@ struct MapSource {
             try Self.address(endpoint), greeting: greeting, greetings: greetings,
             question: ["CLUSTER", "SLOTS"], millis: millis)
         guard let table = SlotTable(reply, asked: endpoint.host) else {
-            throw OptionError("\(endpoint.host):\(endpoint.port): the answer to CLUSTER SLOTS makes no sense")
+            throw OptionError("\(endpoint.host):\(endpoint.port): invalid reply to CLUSTER SLOTS")
         }
         return table
     }

@@ -36,7 +36,7 @@ extension Summary {
         var lines: [String] = []
         if tally.moved + tally.asked > 0 {
             lines.append(
-                "sent elsewhere: \(grouped(tally.moved)) for good (MOVED), \(grouped(tally.asked)) for once (ASK)"
+                "redirects: \(grouped(tally.moved)) MOVED, \(grouped(tally.asked)) ASK"
             )
         }
         if tally.connectionsFailed > 0 {

@@ -124,24 +124,24 @@ extension BenchOptions {
             if !condition { throw OptionError(sentence) }
         }
         try require(connections >= cores, "--connections must be \(cores) or more: one for each core")
-        try require(connections <= 1_000_000, "--connections is a million at most")
-        try require((1...100_000).contains(pipeline), "--pipeline lies between 1 and 100000")
-        try require((1...Int(UInt32.max)).contains(keys), "--keys lies between 1 and \(UInt32.max)")
-        try require((1...10_000).contains(mgetKeys), "--mget-keys lies between 1 and 10000")
+        try require(connections <= 1_000_000, "--connections must be at most 1000000")
+        try require((1...100_000).contains(pipeline), "--pipeline must be between 1 and 100000")
+        try require((1...Int(UInt32.max)).contains(keys), "--keys must be between 1 and \(UInt32.max)")
+        try require((1...10_000).contains(mgetKeys), "--mget-keys must be between 1 and 10000")
         try require(
-            keySize.map { (1...1 << 20).contains($0) } ?? true, "--key-size lies between 1 and \(1 << 20)")
-        try require(ttl > 0 && ttl <= 1 << 30, "--ttl is above 0 seconds")
-        try require(requests.map { $0 > 0 } ?? true, "--requests is above 0")
-        try require(duration > 0 && duration <= 1e7, "--duration is above 0 seconds")
-        try require(warmup >= 0 && warmup <= 1e6, "--warmup is 0 seconds or more")
-        try require(rate.map { $0 > 0 && $0 <= 1e10 } ?? true, "--rate is above 0 operations a second")
+            keySize.map { (1...1 << 20).contains($0) } ?? true, "--key-size must be between 1 and \(1 << 20)")
+        try require(ttl > 0 && ttl <= 1 << 30, "--ttl must be above 0 seconds")
+        try require(requests.map { $0 > 0 } ?? true, "--requests must be above 0")
+        try require(duration > 0 && duration <= 1e7, "--duration must be above 0 seconds")
+        try require(warmup >= 0 && warmup <= 1e6, "--warmup must be 0 seconds or more")
+        try require(rate.map { $0 > 0 && $0 <= 1e10 } ?? true, "--rate must be above 0 operations a second")
         try require(
             !(rate == nil && (poisson || spin)), "--poisson and --spin belong to an open loop: give a --rate")
         let readsMany = commands.isEmpty && mix.entries.contains { $0.kind == .mget }
         if wire == .memcached {
-            try require(!cluster, "--cluster is Redis's: it does not go with --protocol memcached")
-            try require(commands.isEmpty, "--command is Redis's: it does not go with --protocol memcached")
-            try require(password == nil, "--password is Redis's: it does not go with --protocol memcached")
+            try require(!cluster, "--cluster cannot be used with --protocol memcached")
+            try require(commands.isEmpty, "--command cannot be used with --protocol memcached")
+            try require(password == nil, "--password cannot be used with --protocol memcached")
             try require(
                 ttl <= 30 * 86_400, "--ttl is 30 days at most: Memcached reads more seconds as a date")
         }
@@ -155,7 +155,8 @@ extension BenchOptions {
             try require(commands.isEmpty, "--verify knows the commands of --mix only")
             try require(
                 valueSizes.bounds.lowerBound >= ValueText.headSize,
-                "--verify needs values of \(ValueText.headSize) bytes or more: they say whose they are")
+                "--verify needs values of \(ValueText.headSize) bytes or more, to hold the key number and sequence"
+            )
             try require(
                 !(wire == .memcached && readsMany),
                 "--verify does not know Memcached's answer to several keys")

@@ -6,10 +6,11 @@ extension Doctor {
     static let limitChecks: [Check] = [
         Check(
             name: "locked memory", isForIOUring: true,
-            why: "from Linux 6.14 on, the queues of all rings of a user count as locked memory",
+            why: "some kernels from 6.14 on count a user's io_uring queues against the memlock limit",
             look: lockedMemory),
         Check(
-            name: "open files", why: "each client is an open file; those beyond the limit are turned away",
+            name: "open files",
+            why: "each client needs a file descriptor; clients beyond the limit are refused",
             look: openFiles),
     ]
 
@@ -23,15 +24,19 @@ extension Doctor {
         let needed = UInt64(settings.lockedBytesPerCore) * UInt64(cores)
         let need = "\(cores) rings take \(amount(needed))"
         guard let soft = limit.soft else { return .ok("no limit; \(need)") }
-        if found.has(.lockMemory) { return .ok("\(amount(soft)), which does not bind this user; \(need)") }
+        if found.has(.lockMemory) {
+            return .ok("\(amount(soft)), not enforced for this user (CAP_IPC_LOCK); \(need)")
+        }
         if case .works = found.ring, soft < smallestRingBytes {
             return .ok("\(amount(soft)); not counted by this kernel")
         }
-        return soft >= needed
-            ? .ok("\(amount(soft)); \(need)")
-            : .fail(
-                "\(amount(soft)), but \(need)",
-                remedy: "ulimit -l \(needed >> 10 + 1), or LimitMEMLOCK=infinity in the unit")
+        if soft >= needed { return .ok("\(amount(soft)); \(need)") }
+        let remedy = "ulimit -l \(needed >> 10 + 1), or LimitMEMLOCK=infinity in the systemd unit"
+        switch found.ringsFit {
+        case true?: return .ok("\(amount(soft)); enough for \(cores) rings on this kernel")
+        case false?: return .fail("\(amount(soft)), but \(need)", remedy: remedy)
+        case nil: return .warn("\(amount(soft)); \(need) if this kernel counts their queues", remedy: remedy)
+        }
     }
 
     /// Three pages. Where a ring can be had with less, the kernel does not count.
@@ -50,7 +55,7 @@ extension Doctor {
         let reachable = found.has(.raiseLimits) ? nil : limit.hard
         guard let reachable, reachable < needed else { return .ok("enough; \(need)") }
         return .warn(
-            "\(reachable) may be open; \(need)",
+            "the limit is \(reachable); \(need)",
             remedy: "ulimit -Hn \(needed), or LimitNOFILE=\(needed) in the unit; or maxclients "
                 + "\(reachable > needed - UInt64(settings.maxClients) ? reachable - (needed - UInt64(settings.maxClients)) : 1)"
         )

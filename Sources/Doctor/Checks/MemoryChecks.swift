@@ -6,25 +6,25 @@ extension Doctor {
         Check(
             name: "memory limit",
             why:
-                "data beyond the memory there is ends with the kernel killing the node; maxmemory stops before that",
+                "maxmemory must leave headroom, or the OOM killer ends the node when memory runs out",
             look: memoryLimit),
         Check(
             name: "overcommit",
             why:
-                "each shard reserves address space that it may never use; with vm.overcommit_memory = 2 that counts",
+                "vm.overcommit_memory = 2 counts the shards' reserved address space as used memory",
             look: overcommit),
         Check(
-            name: "swap", why: "a page of data that lies on a disk stops its whole core until it is back",
+            name: "swap", why: "reading a page back from swap blocks a core and all its clients",
             look: swap),
         Check(
             name: "huge pages",
             why:
-                "a node asks for huge pages under its data: lookups among millions of keys then cost a third less",
+                "transparent huge pages reduce TLB misses, which speeds up lookups in large data sets",
             look: hugePages),
         Check(
             name: "NUMA balancing",
             why:
-                "a node keeps each core's memory near by itself; the kernel's balancing unmaps pages to learn who uses them",
+                "shard memory is already NUMA-local, so automatic balancing only adds page faults",
             look: numaBalancing),
     ]
 
@@ -34,15 +34,16 @@ extension Doctor {
     private static func memoryLimit(_ found: Surroundings, _ settings: Settings) -> Verdict {
         guard let machine = found.memoryBytes else { return .unknown("the memory's size cannot be read") }
         let limit = min(machine, found.groupMemoryBytes ?? machine)
-        let whose = limit < machine ? "the control group allows" : "the machine has"
+        let whose = limit < machine ? "the cgroup allows" : "the machine has"
         let said = "\(whose) \(amount(limit))"
         let wanted = settings.maxMemoryBytes
         let fitting = UInt64(Double(limit) * shareForData)
         let remedy = "coronet node --maxmemory \(fitting >> 20)mb, or that line in redis.conf"
-        if wanted == 0 { return .warn("\(said), and there is no maxmemory", remedy: remedy) }
+        if wanted == 0 { return .warn("\(said), and maxmemory is not set", remedy: remedy) }
         if wanted > limit { return .fail("\(said), maxmemory is \(amount(wanted))", remedy: remedy) }
         if wanted > fitting {
-            return .warn("\(said), maxmemory \(amount(wanted)) leaves little for the rest", remedy: remedy)
+            return .warn(
+                "\(said), maxmemory \(amount(wanted)) leaves less than 10 % headroom", remedy: remedy)
         }
         return .ok("\(said), maxmemory is \(amount(wanted))")
     }
@@ -51,7 +52,7 @@ extension Doctor {
         guard let mode = found.overcommit else { return .unknown("vm.overcommit_memory cannot be read") }
         guard mode == 2 else { return .ok("vm.overcommit_memory = \(mode)") }
         guard let left = found.commitBytesLeft, let cores = found.cores(settings) else {
-            return .unknown("vm.overcommit_memory = 2; what is left cannot be read")
+            return .unknown("vm.overcommit_memory = 2; the commit limit cannot be read")
         }
         let (needed, overflow) = settings.reservedBytes(coreCount: cores).multipliedReportingOverflow(
             by: UInt64(cores))
@@ -66,7 +67,7 @@ extension Doctor {
 
     private static func swap(_ found: Surroundings, _: Settings) -> Verdict {
         guard let bytes = found.swapBytes else { return .unknown("the size of the swap cannot be read") }
-        if bytes == 0 { return .ok("there is none") }
+        if bytes == 0 { return .ok("no swap") }
         guard let swappiness = found.swappiness else {
             return .unknown("\(amount(bytes)); vm.swappiness cannot be read")
         }
@@ -79,11 +80,14 @@ extension Doctor {
         guard let mode = found.hugePages else { return .unknown("this kernel has no transparent huge pages") }
         let remedy = "echo madvise > /sys/kernel/mm/transparent_hugepage/enabled"
         switch (mode, settings.hugePages) {
-        case ("madvise", _): return .ok("madvise: whoever asks has them")
-        case ("never", true): return .warn("never, though huge-pages is yes", remedy: remedy)
-        case ("always", false): return .warn("always, though huge-pages is no", remedy: remedy)
+        case ("madvise", _): return .ok("transparent huge pages: madvise")
+        case ("never", true):
+            return .warn("transparent huge pages: never, so huge-pages yes has no effect", remedy: remedy)
+        case ("always", false):
+            return .warn("transparent huge pages: always, although huge-pages is no", remedy: remedy)
         case ("always", true):
-            return .warn("always: memory that is barely used takes whole huge pages too", remedy: remedy)
+            return .warn(
+                "transparent huge pages: always, which wastes memory on stacks and buffers", remedy: remedy)
         default: return .ok(mode)
         }
     }

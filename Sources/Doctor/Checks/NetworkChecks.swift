@@ -6,12 +6,12 @@ extension Doctor {
         Check(
             name: "accept queue",
             why:
-                "net.core.somaxconn cuts tcp-backlog short; connections of a burst beyond it are retried a second later",
+                "net.core.somaxconn caps tcp-backlog; connections that overflow the queue are delayed by a second",
             look: acceptQueue),
         Check(
             name: "NIC queues",
             why:
-                "packets of one receive queue are all handled by one CPU, which a node's cores then wait for",
+                "one CPU handles all packets of a receive queue, so too few queues become a bottleneck",
             look: queues),
     ]
 
@@ -26,15 +26,17 @@ extension Doctor {
         guard let devices = found.devices, let cores = found.cores(settings) else {
             return .unknown("the network devices cannot be read")
         }
-        if devices.isEmpty { return .unknown("no network device with hardware behind it") }
-        let said = devices.map { "\($0.name) has \($0.receiveQueues)\($0.spreadsPackets ? " and RPS" : "")" }
-            .joined(separator: ", ")
+        if devices.isEmpty { return .unknown("no physical NIC found") }
+        let said = devices.map {
+            "\($0.name) has \($0.receiveQueues) RX queue(s)\($0.spreadsPackets ? " and RPS" : "")"
+        }
+        .joined(separator: ", ")
         let narrow = devices.filter { $0.receiveQueues < cores && !$0.spreadsPackets }
         guard let first = narrow.first else { return .ok("\(said); \(cores) cores") }
         return .warn(
             "\(said); \(cores) cores",
             remedy:
-                "ethtool -L \(first.name) combined \(cores), or where it has no more (ethtool -l \(first.name)): "
+                "ethtool -L \(first.name) combined \(cores), or if the NIC has no more queues, enable RPS: "
                 + "echo \(mask(found.cores(settings) ?? 1)) > /sys/class/net/\(first.name)/queues/rx-0/rps_cpus"
         )
     }

@@ -6,21 +6,21 @@ extension Doctor {
         Check(
             name: "CPUs",
             why:
-                "every core's thread is bound to one CPU; a node does not start where one of them may not run",
+                "each core's thread is pinned to one CPU; the node does not start if that CPU is not allowed",
             look: cpus
         ),
         Check(
             name: "CPU quota",
-            why: "a core that has used up its share of time stands still until the next period",
+            why: "a node that exhausts its CPU quota is throttled until the next period",
             look: quota),
         Check(
             name: "CPU governor",
-            why: "a processor that saves power answers the first requests after a pause late",
+            why: "power-saving governors delay the first requests after a pause",
             look: governor),
         Check(
             name: "clock source",
             why:
-                "every turn reads the clock; where the processor's own cannot serve, that is a system call or worse",
+                "the event loop reads the clock constantly, and slow clock sources need a system call each time",
             look: clock),
     ]
 
@@ -46,10 +46,10 @@ extension Doctor {
     private static func quota(_ found: Surroundings, _ settings: Settings) -> Verdict {
         guard let quota = found.processorQuota else { return .ok("none") }
         guard let cores = found.cores(settings) else { return .unknown("the affinity cannot be read") }
-        let said = "the control group allows the time of \((quota * 10).rounded() / 10) CPUs"
+        let said = "the cgroup quota is \((quota * 10).rounded() / 10) CPUs"
         if quota >= Double(cores) { return .ok(said) }
         return .warn(
-            "\(said) to \(cores) cores",
+            "\(said) for \(cores) cores",
             remedy:
                 "give the node whole CPUs instead of a quota (AllowedCPUs=, docker run --cpuset-cpus), or --cpus for "
                 + "\(max(1, Int(quota)))")
@@ -57,7 +57,7 @@ extension Doctor {
 
     private static func governor(_ found: Surroundings, _: Settings) -> Verdict {
         if found.governors.isEmpty {
-            return .unknown("no frequency scaling to be seen here (a guest leaves it to its host)")
+            return .unknown("no cpufreq interface (normal in a virtual machine)")
         }
         let list = found.governors.joined(separator: ", ")
         return found.governors == ["performance"]
@@ -70,13 +70,13 @@ extension Doctor {
     ]
 
     private static func clock(_ found: Surroundings, _: Settings) -> Verdict {
-        guard let source = found.clockSource else { return .unknown("it cannot be read") }
+        guard let source = found.clockSource else { return .unknown("the clock source cannot be read") }
         return fastClocks.contains(source)
             ? .ok(source)
             : .warn(
                 source,
                 remedy:
-                    "echo tsc > /sys/devices/system/clocksource/clocksource0/current_clocksource, if it is offered there"
+                    "echo tsc > /sys/devices/system/clocksource/clocksource0/current_clocksource, if available_clocksource lists it"
             )
     }
 }

@@ -218,14 +218,14 @@ public struct ManifestError: Error, Equatable, Sendable, CustomStringConvertible
         /// A type other than b, i, h.
         case kind = "a file has an unknown type"
         /// A number that none of ours has, nor of redis-server's.
-        case number = "a file has a number that no log comes to"
+        case number = "a sequence number is out of range"
         /// Two bases.
         case secondBase = "there are two bases"
         /// Not what was written.
         case sum =
-            "the checksum does not fit the lines behind it (who has changed them on purpose removes the first line)"
+            "checksum mismatch (if you edited the manifest, remove its first line)"
         /// Increments out of order.
-        case sequence = "sequence numbers do not count up"
+        case sequence = "sequence numbers are not increasing"
     }
 
     /// From 1.

@@ -47,7 +47,7 @@ public struct LogScanner: ~Copyable {
             }
             if isVerifying { sum.add(bytes.extracting(0..<length)) }
             return .request(length: length)
-        case .inlineRequest: return .broken(reason: "a line of words")
+        case .inlineRequest: return .broken(reason: "an inline command instead of a RESP array")
         case .incomplete: return .incomplete
         case .failure(let error): return .broken(reason: Self.text(error))
         }
@@ -67,7 +67,7 @@ public struct LogScanner: ~Copyable {
             return .annotation(length: index + 1)
         }
         return bytes.byteCount >= Self.annotationMax
-            ? .broken(reason: "an annotation without an end") : .incomplete
+            ? .broken(reason: "an unterminated annotation") : .incomplete
     }
 
     /// Two bytes CR LF behind each string.

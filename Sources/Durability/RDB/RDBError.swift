@@ -45,28 +45,28 @@ public enum RDBError: Error, Equatable, Sendable {
     public var sentence: String {
         switch self {
         case .tooShort: "the file ends in the middle of an item"
-        case .noMagic: "it does not begin with REDIS or VALKEY: this is no snapshot file"
+        case .noMagic: "it does not begin with REDIS or VALKEY: this is not an RDB file"
         case .version(let version):
             version.map { "it has version \($0); \(RDB.versionsInWords) can be read" }
-                ?? "its version is no number"
+                ?? "its version is not a number"
         case .lengthEncoding(let byte): "a length is expected, but the byte is \(RDBError.hex(byte))"
         case .stringEncoding(let byte): "a string has the unknown encoding \(RDBError.hex(byte))"
-        case .compression: "a compressed string does not unpack"
+        case .compression: "a compressed string cannot be decompressed"
         case .stringTooLong(let length): "a string claims to have \(length) bytes"
-        case .unknownType(let type): "\(RDBError.hex(type)) is no type or opcode of \(RDB.versionsInWords)"
+        case .unknownType(let type): "\(RDBError.hex(type)) is not a type or opcode of \(RDB.versionsInWords)"
         case .typeNotHeld(let type):
-            "a value has type \(type), \(RDB.typeName(type) ?? "unknown"), which this version does not hold"
-        case .itemNotHeld(let what): "it contains \(what), which this version does not hold"
+            "a value has type \(type), \(RDB.typeName(type) ?? "unknown"), which this version does not support"
+        case .itemNotHeld(let what): "it contains \(what), which this version does not support"
         case .database(let number):
             "it has keys in database \(number), beyond the configured ones"
                 + (number < UInt64(DatabaseIndex.countMax) ? ": raise 'databases'" : "")
         case .value(let what): "a value is damaged: \(what)"
         case .duplicateKey: "a key appears a second time"
         case .unreadable(let reason): "it cannot be read: \(reason)"
-        case .forbidden: "it cannot be read: the user that runs this node may not"
-        case .noRoom: "there is no room for its keys: raise shard-reserve"
+        case .forbidden: "it cannot be read: permission denied for the user that runs this node"
+        case .noRoom: "its keys exceed a shard's capacity: raise shard-reserve"
         case .checksum(let found, let computed):
-            "its checksum is \(RDBError.hex(found)), but its bytes have \(RDBError.hex(computed))"
+            "its checksum is \(RDBError.hex(found)), but the computed checksum is \(RDBError.hex(computed))"
         case .zeros(let start): "an item reaches into the zeros that fill the file from offset \(start) on"
         case .trailingBytes(let count): "\(count) bytes follow its end"
         }

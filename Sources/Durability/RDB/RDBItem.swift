@@ -82,8 +82,8 @@ extension RDBCursor {
                 return .end(checksum: version < RDB.firstVersionWithChecksum ? nil : try littleEndian(8))
             case .keyFacts where version < RDB.firstVersionWithKeyFacts: throw .unknownType(first)
             case .keyFacts where version == RDB.valkeyVersion:
-                throw .itemNotHeld("slots that were moving in when it was saved")
-            case .keyFacts: throw .itemNotHeld("what modules keep beside keys")
+                throw .itemNotHeld("an unfinished slot import")
+            case .keyFacts: throw .itemNotHeld("module metadata for keys")
             case .slotInfo: for _ in 0..<3 { _ = try length() }
             case .functionBeforeRelease: throw .itemNotHeld("functions of a release candidate")
             case .function:

@@ -97,7 +97,7 @@ public struct LogInspection: ~Copyable {
                 damage = (place, reason)
                 continue
             case .wrongSum:
-                damage = (batchStart, "the checksum at \(place) does not fit what is before it")
+                damage = (batchStart, "the checksum at \(place) does not match the preceding data")
                 continue
             }
             place += length
@@ -175,7 +175,7 @@ public struct LogInspection: ~Copyable {
         // there is one, a length in between is wrong, and what follows it must not be cut.
         if let check = remains.firstCheck {
             return broken(
-                damage ?? (place, "a record that reaches over the checksum at \(place + check)"))
+                damage ?? (place, "a record overlaps the checksum at \(place + check)"))
         }
         if let damage, !remains.isCutOff { return broken(damage) }
         // Nobody has been told of a batch whose sum is not there, and half of it may be half of a transaction.

@@ -52,7 +52,7 @@ extension Core where Ring: ~Copyable {
             try ring.disk.truncate(state.log.path, to: Int(state.log.offset))
         } catch {
             state.node.sink.logger(core: state.id.index).notice(
-                "append-only file: \(state.log.path) keeps \(state.log.roomBytes) bytes of room behind its last record: \(error)"
+                "append-only file: \(state.log.path) keeps \(state.log.roomBytes) preallocated bytes after its last record: \(error)"
             )
         }
     }
@@ -64,7 +64,8 @@ extension CoreState {
         let errno = node.logFigures.startRefusal.load(ordering: .relaxed)
         guard id == Self.director, errno != 0 else { return }
         failStop(
-            "it could not begin (\(errorName(errno))); the next start finds only what was saved without it")
+            "the initial AOF could not be written (\(errorName(errno))); the next start loads only previously saved data"
+        )
     }
 
     /// Not where the log has been given up: that has been said.

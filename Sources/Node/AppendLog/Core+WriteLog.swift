@@ -225,7 +225,7 @@ extension Core where Ring: ~Copyable {
             } catch {
                 // The next attempt writes over it; until then a reader finds a torn tail, which recovery cuts.
                 state.node.sink.logger(core: state.id.index).warning(
-                    "append-only file: \(state.log.path) could not be cut back to \(state.log.offset): \(error)"
+                    "append-only file: \(state.log.path) could not be truncated to \(state.log.offset): \(error)"
                 )
             }
         }

@@ -162,7 +162,7 @@ extension CoreState {
         log.standing = .gaveUp
         node.aofStatus.health.store(.gaveUp, ordering: .releasing)
         node.sink.logger(core: id.index).critical(
-            "append-only file: \(reason); what was written since the last commit may be lost, so nothing more is acknowledged: stopping"
+            "append-only file: \(reason); writes since the last sync may be lost: stopping. Check the disk before restarting"
         )
         node.stopWithFailure()
     }

@@ -98,7 +98,7 @@ extension CoreState {
     mutating func logWriteFailed(_ errno: Int32) {
         guard node.aofStatus.refusal.load(ordering: .relaxed) == 0 else { return }
         node.sink.logger(core: id.index).error(
-            "append-only file: cannot write \(log.path) (\(errorName(errno))); writes are refused until it can be"
+            "append-only file: cannot write \(log.path) (\(errorName(errno))); writes are refused until that succeeds: check the disk and its free space"
         )
     }
 

@@ -16,6 +16,6 @@ extension CoreState {
     /// A step of the manifest has failed. If the next start would go by another one than this node, nothing more is acknowledged.
     mutating func stopIfManifestIsLost() {
         guard node.logFolder.isLost.load(ordering: .relaxed) else { return }
-        giveUpLog("the manifest in \(node.logFolder.path) cannot be put back")
+        giveUpLog("the manifest in \(node.logFolder.path) cannot be restored")
     }
 }

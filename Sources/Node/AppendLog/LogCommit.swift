@@ -38,7 +38,7 @@ extension NodeContext {
         else { return }
         if let method = log.commitMethod {
             logFigures.commitsByWrite.store(method == .write, ordering: .relaxed)
-            return logger.notice("append-only file: commits by \(method.rawValue), as aof-commit-method says")
+            return logger.notice("append-only file: commits by \(method.rawValue), set by aof-commit-method")
         }
         do throws(DiskError) {
             let probe = try logFolder.probeCommit()

@@ -160,7 +160,7 @@ struct LogReplay: ~Copyable {
         do throws(ForeignRecord) {
             command = try ForeignRecord.command(of: arguments)
         } catch {
-            throw failure("\(error.reason); to start without the log, move its folder away")
+            throw failure("\(error.reason); to start without the AOF, move its directory away")
         }
         // Redis's transactions: their commands follow one by one.
         if command == .multi || command == .exec { return }
@@ -227,7 +227,7 @@ struct LogReplay: ~Copyable {
     private mutating func select(_ arguments: borrowing Arguments, of count: Int) throws(Failure) {
         guard arguments.count == 2, let number = Decimal.parse(arguments[1]), 0..<Int64(count) ~= number
         else {
-            throw failure("SELECT of a database beyond the \(count) there are; raise 'databases'")
+            throw failure("SELECT of a database beyond the \(count) configured; raise 'databases'")
         }
         database = DatabaseIndex(number: number)
     }
@@ -275,7 +275,7 @@ struct LogReplay: ~Copyable {
         let speaker = key.map { state.owner(of: arguments[$0]) } ?? CoreState.director
         guard speaker == state.id, job.countPassedOver() <= LogReplayJob.passedOverNamed else { return }
         let text = failure("'\(arguments[0].text)' \(reason)").text
-        state.node.sink.logger(core: state.id.index).error("append-only file: passed over: \(text)")
+        state.node.sink.logger(core: state.id.index).error("append-only file: skipped: \(text)")
     }
 
     /// A command whose keys are independent of each other: with those that are ours.

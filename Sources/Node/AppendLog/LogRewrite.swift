@@ -129,7 +129,7 @@ extension CoreState {
             return rewrite
         } catch {
             node.logFigures.failures.add(1, ordering: .relaxed)
-            logger.error("append-only file: no rewrite can begin: \(node.logFolder.reason(for: error))")
+            logger.error("append-only file: cannot start a rewrite: \(node.logFolder.reason(for: error))")
             throw error
         }
     }
@@ -277,7 +277,7 @@ extension CoreState {
     /// Why a log of so many bytes is to be rewritten now, as the end of a sentence; nil if it is not.
     private func reasonToRewrite(_ bytes: Int, after seconds: Int64) -> String? {
         let figures = node.logFigures
-        if figures.isScheduled.load(ordering: .relaxed) { return "that had to wait" }
+        if figures.isScheduled.load(ordering: .relaxed) { return "that was scheduled" }
         // A sync has failed: only new files help. If it was one of these, the disk gets a pause.
         if logRefusal != 0, seconds >= RewriteRule.pauseSeconds,
             case .syncFailed = log.stream.condition

@@ -66,7 +66,7 @@ extension LogStart {
         } catch  where error == .notFound {
             return .none
         } catch {
-            logger.error("\(path) cannot be looked at: \(error)")
+            logger.error("\(path) cannot be accessed: \(error)")
             return .locked
         }
     }
@@ -118,11 +118,11 @@ extension LogStart {
     private static func remedy(_ row: Character, _ settings: Settings, _ folder: LogFolder) -> String {
         let check = "coronet check aof \(folder.path(of: folder.names.manifest))"
         switch row {
-        case "F": return "Bring the manifest back, or move the files away to start without them."
+        case "F": return "Restore the manifest, or move the files away to start without them."
         case "G": return "Let the user that runs this node read and write \(folder.path)."
-        case "O": return "Let the user that runs this node look at \(settings.snapshotFile), or move it away."
-        case "H", "I", "J": return "See what is there with '\(check)'; bring the files back from a copy."
-        default: return "Repair with '\(check) --fix', which keeps a copy and cuts what is behind the damage."
+        case "O": return "Let the user that runs this node read \(settings.snapshotFile), or move it away."
+        case "H", "I", "J": return "Inspect the files with '\(check)', and restore them from a backup."
+        default: return "Repair with '\(check) --fix', which keeps a backup and truncates at the damage."
         }
     }
 }
@@ -211,13 +211,13 @@ extension CoreState {
         let logger = node.sink.logger(core: id.index)
         do throws(DiskError) {
             try node.logFolder.begin(with: snapshot)
-            logger.notice("append-only file: there is none yet: it begins with \(snapshot) as its base")
+            logger.notice("append-only file: none found: creating one with \(snapshot) as its base")
             // Whoever writes into that file changes both, so a base of its own follows soon.
             node.logFigures.isScheduled.store(true, ordering: .relaxed)
             return goOnWithLog()
         } catch {
             logger.notice(
-                "append-only file: \(snapshot) cannot be its base (\(error)): clients wait until it has one of its own"
+                "append-only file: \(snapshot) cannot be its base (\(error)): clients wait until a new base is written"
             )
         }
         tellAllCores { $0.shard.isReplaying = false }
@@ -245,7 +245,7 @@ extension CoreState {
         let removed = node.logFolder.removeHistory(logger) + node.logFolder.removeUnlisted(logger)
         if !removed.isEmpty {
             logger.notice(
-                "append-only file: removed what is not needed any more: \(removed.joined(separator: ", "))")
+                "append-only file: removed obsolete files: \(removed.joined(separator: ", "))")
         }
         // What the files had together after the last rewrite nobody knows any more; it was hardly more than the base.
         node.logFigures.baseBytes.store(node.logFolder.baseBytes, ordering: .relaxed)
@@ -259,13 +259,13 @@ extension CoreState {
             if cut.isTorn {
                 let lost = try node.disk.recordBytes(of: cut.path, behind: cut.end, size: cut.size)
                 logger.warning(
-                    "append-only file: \(cut.path) ends in \(lost > 0 ? "the middle of a record" : "zeros"): cut at offset \(cut.end) (\(lost) bytes lost); set aof-load-truncated to no to refuse instead"
+                    "append-only file: \(cut.path) ends in \(lost > 0 ? "the middle of a record" : "zeros"): truncated at offset \(cut.end) (\(lost) bytes lost); set aof-load-truncated to no to refuse instead"
                 )
             }
             try node.disk.truncate(cut.path, to: cut.end)
             return true
         } catch {
-            logger.critical("append-only file: \(cut.path) cannot be cut: \(error)")
+            logger.critical("append-only file: \(cut.path) cannot be truncated: \(error)")
             return false
         }
     }
@@ -292,12 +292,12 @@ extension CoreState {
     /// There is no room for the log's files: reads go on. Whatever else is wrong keeps the node from starting.
     private mutating func cannotBegin(_ error: DiskError) {
         let logger = node.sink.logger(core: id.index)
-        let problem = "append-only file: no files can be made in \(node.logFolder.path): \(error)"
+        let problem = "append-only file: cannot create files in \(node.logFolder.path): \(error)"
         guard error.errno == ENOSPC || error.errno == EDQUOT else {
             logger.critical("\(problem)")
             return node.stopWithFailure()
         }
-        logger.error("\(problem); writes are refused until they can")
+        logger.error("\(problem); writes are refused until that succeeds")
         refuseWrites(errno: error.errno)
     }
 

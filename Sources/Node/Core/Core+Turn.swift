@@ -75,7 +75,7 @@ extension CoreState {
         priority.giveUp()
         if id == Self.director {
             node.logger.info(
-                "core-realtime \(tuning.realtime.rawValue): \(errorName(refusal)): the kernel's work for files may hold up clients"
+                "core-realtime \(tuning.realtime.rawValue): \(errorName(refusal)): snapshots may delay clients; grant CAP_SYS_NICE to avoid that"
             )
         }
     }

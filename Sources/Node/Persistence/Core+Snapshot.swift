@@ -81,7 +81,7 @@ extension Core where Ring: ~Copyable {
         if failure == 0 || state.snapshots.hasSaidRefusal { return }
         state.snapshots.hasSaidRefusal = true
         state.node.sink.logger(core: state.id.index).notice(
-            "Snapshots are written from ordinary memory: the ring did not register it, \(DiskError(errno: failure))"
+            "Snapshots use ordinary writes: cannot register io_uring fixed buffers (\(DiskError(errno: failure))); check ulimit -l"
         )
     }
 }

@@ -101,7 +101,7 @@ extension CoreState {
         if let failure = outcome.failure {
             let list =
                 failure.error.isFirstOfMany
-                ? "; all that it holds: coronet check rdb \(absolutePath(job.path))" : ""
+                ? "; to list its contents: coronet check rdb \(absolutePath(job.path))" : ""
             logger.critical(
                 "\(job.path) cannot be loaded: at offset \(failure.offset) \(failure.error.sentence)\(list)")
             for line in advice(failure.remedy, absolutePath(job.path)) { logger.critical("\(line)") }
@@ -140,8 +140,8 @@ extension CoreState {
             return ["Nothing has been changed. Move \(obstacle) away to start without it."]
         case .repair:
             return [
-                "Nothing has been changed. To see what is whole: coronet check rdb \(path)",
-                "To keep what is whole (the file as it is stays beside it): coronet check rdb \(path) --fix",
+                "Nothing has been changed. To inspect the file: coronet check rdb \(path)",
+                "To keep its valid entries (the original is backed up): coronet check rdb \(path) --fix",
             ]
         }
     }

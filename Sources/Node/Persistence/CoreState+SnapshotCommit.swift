@@ -20,7 +20,7 @@ extension CoreState {
     mutating func snapshotCut(failure: Int32) {
         guard let job = snapshots.director.job else { return }
         if failure != 0 {
-            job.fail("cut to its length", DiskError(errno: failure))
+            job.fail("truncating the file", DiskError(errno: failure))
             return endJob(job)
         }
         snapshots.steps.append(.sync(tag: SnapshotShare.tagOfSync))
@@ -51,7 +51,7 @@ extension CoreState {
             if event.failure != 0 { snapshots.old = nil }
             snapshots.steps.append(.rename(job))
         case .fileRenamed where event.failure != 0:
-            committed(failure: .init("the file cannot get its name", DiskError(errno: event.failure)))
+            committed(failure: .init("renaming the temporary file", DiskError(errno: event.failure)))
         case .fileRenamed:
             snapshots.director.fileHasName = true
             if job.rewrite != nil { noteLatency(Cycles.now() &- snapshots.namingBegan, of: .aofRename) }

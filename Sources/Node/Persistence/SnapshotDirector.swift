@@ -270,7 +270,7 @@ extension CoreState {
         // It may never have been made.
         if event.failure != 0, event.failure != ENOENT {
             logger.warning(
-                "what is left of \(job.path) could not be removed: \(DiskError(errno: event.failure))")
+                "the temporary file of \(job.path) could not be removed: \(DiskError(errno: event.failure))")
         }
         concludeJob(job)
     }

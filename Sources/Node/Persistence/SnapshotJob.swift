@@ -134,7 +134,7 @@ final class SnapshotJob: Sendable {
     /// The node is to stop, and what it writes last has all of this and more.
     func giveUp() {
         wasGivenUp.store(true, ordering: .relaxed)
-        fail("given up for the last one before the end")
+        fail("cancelled in favour of the shutdown snapshot")
     }
 
     var isGivenUp: Bool { wasGivenUp.load(ordering: .relaxed) }

@@ -4,7 +4,7 @@ import Reactor
 
 // What the log says about a snapshot, or the base of a log, on its way and at its end.
 
-/// A job that went well, in one line: `dump.rdb: 1000000 keys, 1093.2 MB in 4.210 s (259.7 MB/s), 5.1 MB of memory held`.
+/// A job that went well, in one line: `dump.rdb: 1000000 keys, 1093.2 MB in 4.210 s (259.7 MB/s), 5.1 MB of extra memory`.
 struct SnapshotSummary: CustomStringConvertible {
     let path: String
     let keys: Int
@@ -26,7 +26,7 @@ struct SnapshotSummary: CustomStringConvertible {
         return
             "\(path): \(keys) keys, \(FixedText.decimals(megabytes, 1)) MB in \(FixedText.decimals(seconds, 3)) s "
             + "(\(FixedText.decimals(megabytes / seconds, 1)) MB/s), "
-            + "\(FixedText.decimals(Double(bytesHeld) / 1e6, 1)) MB of memory held"
+            + "\(FixedText.decimals(Double(bytesHeld) / 1e6, 1)) MB of extra memory"
     }
 }
 

@@ -60,7 +60,7 @@ struct CoreThread: Sendable {
         let refusal = settings.cpuPinning ? ring.placeWorkers(on: workerCPUs) : 0
         if refusal != 0 {
             node.sink.logger(core: id.index).notice(
-                "the kernel's workers share CPU \(cpu.number) with this core: \(errorName(refusal))")
+                "cannot move io_uring's worker threads off CPU \(cpu.number): \(errorName(refusal))")
         }
         let memory = settings.shardConfiguration(seed: hashSeed, coreCount: node.coreCount, cpu: cpu)
         guard let shard = Shard(memory) else { throw CoreFailure.noAddressSpace(bytes: memory.arenaBytes) }

@@ -81,7 +81,8 @@ struct Doors {
         }
         guard opened > 0 || settings.bind.isEmpty else {
             throw Listener.Failure(
-                address: "port \(settings.port)", errno: 0, reason: "none of the addresses of bind is there")
+                address: "port \(settings.port)", errno: 0,
+                reason: "this machine has none of the bind addresses")
         }
     }
 
@@ -128,7 +129,7 @@ struct Doors {
             guard let port = UInt16(exactly: Int(settings.corePortBase) + core) else {
                 throw Listener.Failure(
                     address: "core port \(Int(settings.corePortBase) + core)", errno: 0,
-                    reason: "there is no such port: core-port-base is too high for so many cores")
+                    reason: "the port is above 65535: lower core-port-base")
             }
             corePorts.append(port)
             for address in settings.bind {

@@ -127,19 +127,19 @@ public enum NodeProgram {
             case .reopenLog: sink.reopen()
             case .stop(let isInterrupt):
                 if isInterrupt, node.persistence.isAskedToStop.load(ordering: .relaxed) {
-                    logger.warning("interrupted again: stopping without having written the data")
+                    logger.warning("interrupted again: exiting without saving")
                     return node.exitCode.store(1, ordering: .releasing)
                 }
                 let saves = node.settings.savesBeforeStop(isInterrupt: isInterrupt)
                 guard !saves, !node.isBeginningLog else {
-                    logger.notice("asked to stop: writing the data first")
+                    logger.notice("shutdown requested: saving data first")
                     node.refuseClients()
                     node.persistence.savesBeforeStop.store(saves, ordering: .relaxed)
                     node.persistence.isAskedToStop.store(true, ordering: .sequentiallyConsistent)
                     gate.wakeAll()
                     break
                 }
-                logger.notice("asked to stop: finishing what is in flight")
+                logger.notice("shutdown requested: finishing pending requests")
                 return
             // Anybody may send that signal.
             case .coreEnded: if node.isStopping.load(ordering: .sequentiallyConsistent) { return }
@@ -200,7 +200,7 @@ public enum NodeProgram {
             return nil
         }
         logger.warning(
-            "\(need): maxclients is \(granted - reserved) now; raise the limit (ulimit -n, LimitNOFILE=) to have all"
+            "\(need): maxclients is \(granted - reserved) now; raise the limit (ulimit -n, LimitNOFILE=) to allow more"
         )
         var store = store
         store.assume("maxclients", "\(granted - reserved)")

@@ -39,7 +39,7 @@ struct ServiceVoice {
     mutating func beat() {
         guard manager != nil else { return }
         if node.persistence.isAskedToStop.load(ordering: .relaxed) {
-            askForPatience("writing the data before the end")
+            askForPatience("saving data before shutdown")
         }
         if isReady {
             tell(due())
@@ -61,7 +61,7 @@ struct ServiceVoice {
     }
 
     /// The node ends.
-    mutating func stopping() { tell(["STOPPING=1", "STATUS=finishing what is in flight"]) }
+    mutating func stopping() { tell(["STOPPING=1", "STATUS=finishing pending requests"]) }
 
     func close() { manager?.close() }
 
@@ -78,7 +78,7 @@ struct ServiceVoice {
     private mutating func tell(_ lines: [String]) -> Bool {
         guard let manager, let refusal = manager.tell(lines) else { return true }
         if !hasFailed {
-            logger.warning("the service manager at \(manager.address) cannot be told: \(refusal)")
+            logger.warning("cannot notify the service manager at \(manager.address): \(refusal)")
         }
         hasFailed = true
         return false

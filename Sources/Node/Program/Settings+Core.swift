@@ -13,7 +13,7 @@ extension Settings {
     package var ioBackend: IOBackend { IOBackend(rawValue: ioBackendName) ?? .auto }
 
     /// The sizes of a core's ring.
-    var ringConfiguration: RingConfiguration {
+    package var ringConfiguration: RingConfiguration {
         var configuration = RingConfiguration()
         configuration.submissionEntries = Int(ringEntries)
         configuration.completionEntries = max(configuration.completionEntries, Int(ringEntries) * 4)
@@ -131,7 +131,7 @@ enum CoreFailure: Error, CustomStringConvertible {
         switch self {
         case .noRing(let error): error.description
         case .notBound(let cpu, let errno):
-            "a core cannot be bound to CPU \(cpu.number): \(errorName(errno)); with cpu-pinning no the system places it"
+            "a core cannot be bound to CPU \(cpu.number): \(errorName(errno)); choose other cpus, or set cpu-pinning no"
         case .notRealtime(let errno):
             "core-realtime yes: \(errorName(errno)); the node needs CAP_SYS_NICE, or ulimit -r 1"
         case .noAddressSpace(let bytes):

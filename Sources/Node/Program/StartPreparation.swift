@@ -76,7 +76,7 @@ final class StartPreparation: Sendable {
             node.logStart.withLock { $0 = start }
             return true
         } catch {
-            node.logger.critical("\(settings.snapshotFile) cannot be looked at: \(error)")
+            node.logger.critical("\(settings.snapshotFile) cannot be accessed: \(error)")
             return false
         }
     }

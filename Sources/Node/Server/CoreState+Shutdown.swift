@@ -19,7 +19,7 @@ extension CoreState {
             return .goOn
         }
         let logger = node.sink.logger(core: id.index)
-        logger.notice("SHUTDOWN asked for by client \(connections[slot].id)")
+        logger.notice("SHUTDOWN requested by client \(connections[slot].id)")
         if node.isBeginningLog, !request.isForced {
             logger.warning("Writing initial AOF, can't exit.")
             connections[slot].reply.error("ERR Errors trying to SHUTDOWN. Check logs." as StaticString)
@@ -41,7 +41,7 @@ extension CoreState {
 
     /// The main thread wakes the other cores and waits for them.
     private func stopNode() {
-        node.sink.logger(core: id.index).notice("stopping: finishing what is in flight")
+        node.sink.logger(core: id.index).notice("stopping: finishing pending requests")
         node.isStopping.store(true, ordering: .sequentiallyConsistent)
         Signals.reportCoreEnded()
     }

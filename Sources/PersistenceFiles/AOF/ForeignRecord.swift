@@ -25,7 +25,8 @@ package struct ForeignRecord: Error {
     }
 
     /// A rewrite leaves the values, and not how they came about.
-    private static let remedy = "BGREWRITEAOF on the server that wrote it makes a log without it"
+    private static let remedy =
+        "run BGREWRITEAOF on the server that wrote it to get an AOF without this command"
 
     /// The same for those who only look: nil where a node starts with the record.
     package static func reason(_ record: Arguments) -> String? {

@@ -18,17 +18,17 @@ public struct LogCheck: FileCheck {
 
     /// The command that repairs it, and what that does; or why none does.
     public var remedy: String {
-        if isInUse { return "stop the node, and look again: coronet check aof \(path)" }
-        return loss ?? "to cut what is behind the damage: coronet check aof \(path) --fix"
+        if isInUse { return "stop the node and check again: coronet check aof \(path)" }
+        return loss ?? "to truncate at the damage: coronet check aof \(path) --fix"
     }
 
     /// What is missing that no repair brings back; nil if nothing is.
     private var loss: String? {
         if let report, report.findings.log != .listed {
-            return "the manifest cannot be repaired: bring it back from a copy"
+            return "the manifest cannot be repaired: restore it from a backup"
         }
         let lost = files.first { $0.error != nil || $0.size == 0 && $0.finding?.isWhole == false }
-        if let lost { return "\(lost.path) cannot be repaired: bring it back from a copy" }
+        if let lost { return "\(lost.path) cannot be repaired: restore it from a backup" }
         return base?.isLost == true ? base?.remedy : nil
     }
 
@@ -104,19 +104,20 @@ public struct LogCheck: FileCheck {
             return nil
         }
         return
-            "no node of this version starts with it: \(file.path): offset \(foreign.offset): \(foreign.reason)"
+            "this version of Coronet cannot load it: \(file.path): offset \(foreign.offset): \(foreign.reason)"
     }
 
     /// What was found, line by line.
     public var lines: [String] {
-        var lines = isInUse ? ["a running node writes here: what it has not finished may look damaged"] : []
+        var lines =
+            isInUse ? ["a running node is using this AOF: unfinished writes may look like damage"] : []
         lines += files.map(Self.line)
         if let base, !base.isWhole { lines += base.lines.filter { $0.hasPrefix("damaged") } }
         if let report {
             lines += report.problems.filter { problem in !files.contains { problem.hasPrefix($0.path) } }
             for name in report.unlisted { lines.append("\(name): not in the manifest, never loaded") }
         }
-        if !isWhole { lines.append("damaged") } else if obstacle == nil { lines.append("whole") }
+        if !isWhole { lines.append("damaged") } else if obstacle == nil { lines.append("valid") }
         return lines
     }
 
@@ -127,11 +128,11 @@ public struct LogCheck: FileCheck {
         switch file.finding {
         case nil: return "\(file.path): \(file.size) bytes, a snapshot"
         case .whole(let end) where end < file.size:
-            return "\(file.path): \(facts): whole, with room for more behind offset \(end)"
-        case .whole: return "\(file.path): \(facts): whole"
+            return "\(file.path): \(facts): valid, with preallocation after offset \(end)"
+        case .whole: return "\(file.path): \(facts): valid"
         case .torn(let end):
-            let place = file.mayEndTorn ? "at its end" : "though it is not the last that was written"
-            return "\(file.path): \(facts): the record at offset \(end) is cut off, \(place)"
+            let place = file.mayEndTorn ? "at its end" : "although later writes exist"
+            return "\(file.path): \(facts): the record at offset \(end) is incomplete, \(place)"
         case .broken(let offset, _, let reason): return "\(file.path): \(facts): offset \(offset): \(reason)"
         }
     }
@@ -171,7 +172,7 @@ public struct LogCheck: FileCheck {
         do throws(DiskError) {
             return try disk.claim(folder)
         } catch  where error.errno == EWOULDBLOCK {
-            throw CheckFailure(text: "\(folder): a running node writes there: stop it first")
+            throw CheckFailure(text: "\(folder): a running node is using this AOF: stop it first")
         } catch {
             // A file system without locks: whoever repairs has to know.
             return nil
@@ -184,7 +185,10 @@ public struct LogCheck: FileCheck {
             lost = try disk.recordBytes(of: file.path, behind: end, size: file.size)
             try new.copy(0..<end)
         }
-        return ["the file as it was: \(backup)", "\(file.path): cut at offset \(end) (\(lost) bytes lost)"]
+        return [
+            "backup of the original: \(backup)",
+            "\(file.path): truncated at offset \(end) (\(lost) bytes lost)",
+        ]
     }
 
     /// The one sum of a base does not show where the damage is: every record before the first that cannot be read is kept.
@@ -197,9 +201,9 @@ public struct LogCheck: FileCheck {
             try new.append(line.bytes.copied())
         }
         return [
-            "the file as it was: \(backup)",
+            "backup of the original: \(backup)",
             "\(file.path): keeps its first \(file.recordsEnd) of \(file.size) bytes, with a new checksum",
-            "beware: something in it may differ from what was saved, without showing where",
+            "warning: the remaining data may contain corruption that cannot be located",
         ]
     }
 }

@@ -40,7 +40,7 @@ extension LogFolder {
         let removed = remove(found.filter(names.isNumbered).sorted(), logger)
         if !removed.isEmpty {
             logger.notice(
-                "append-only file: removed what belongs to a log that had not begun yet: \(removed.joined(separator: ", "))"
+                "append-only file: removed incomplete initial AOF files: \(removed.joined(separator: ", "))"
             )
         }
         guard found.contains(names.stem), (try? disk.size(names.stem)) == nil else { return }

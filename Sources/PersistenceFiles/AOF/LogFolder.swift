@@ -279,7 +279,7 @@ package final class LogFolder: Sendable {
         } catch {
             // Without a folder there is nothing in it.
             if error != .notFound {
-                logger.warning("append-only file: \(path) could not be looked through: \(error)")
+                logger.warning("append-only file: \(path) could not be listed: \(error)")
             }
             return []
         }

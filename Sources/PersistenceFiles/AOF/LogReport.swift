@@ -129,7 +129,7 @@ public struct LogInspector {
         } catch {
             if error == .notFound { return }
             report.findings.log = .locked
-            report.problems.append("\(singlePath) cannot be looked at: \(error)")
+            report.problems.append("\(singlePath) cannot be accessed: \(error)")
         }
     }
 
@@ -202,10 +202,10 @@ public struct LogInspector {
         switch file.finding {
         case .torn(let end) where !file.mayEndTorn:
             report.problems.append(
-                "\(file.path): the record at offset \(end) is cut off, and it is not the last that was written"
+                "\(file.path): the record at offset \(end) is incomplete, although later writes exist"
             )
         case .torn(let end) where !report.findings.loadsTruncated:
-            report.problems.append("\(file.path): the record at offset \(end), the last, is cut off")
+            report.problems.append("\(file.path): the record at offset \(end), the last, is incomplete")
         case .broken(let offset, _, let reason):
             report.problems.append("\(file.path): offset \(offset): \(reason)")
         default: break
@@ -218,7 +218,7 @@ public struct LogInspector {
         do throws(DiskError) {
             file.size = try disk.size(file.path)
             if file.size == 0, names.isSnapshot(file.listed.name) {
-                file.finding = .broken(at: 0, end: 0, reason: "a snapshot is never empty")
+                file.finding = .broken(at: 0, end: 0, reason: "the RDB file is empty")
                 return file
             }
             let start = try disk.read(file.path, from: 0, count: RDB.headerLength)

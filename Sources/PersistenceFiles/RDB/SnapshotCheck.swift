@@ -20,13 +20,13 @@ public struct SnapshotCheck: FileCheck {
 
     /// Another kind of file; values that are no strings, and what there is beside keys.
     public var obstacle: String? {
-        if let stranger { return "no node of this version starts with it: \(stranger.sentence)" }
+        if let stranger { return "this version of Coronet cannot load it: \(stranger.sentence)" }
         let types = report.types.keys.filter { $0 != RDB.typeString }.sorted()
         let held =
             types.map { "values of the type \(Self.name(ofType: $0))" }
             + report.foreign.keys.filter { $0 != RDBItem.moduleData }.sorted()
         if held.isEmpty { return nil }
-        return "no node of this version starts with it: it holds \(held.joined(separator: ", "))"
+        return "this version of Coronet cannot load it: it holds \(held.joined(separator: ", "))"
     }
 
     private static func name(ofType type: UInt8) -> String { RDB.typeName(type) ?? "type \(type)" }
@@ -34,8 +34,8 @@ public struct SnapshotCheck: FileCheck {
     /// The command that repairs it, and what that does.
     public var remedy: String {
         if isLog { return "it holds commands, so it is an append-only file: coronet check aof \(path)" }
-        if isLost { return "nothing of it is whole: bring it back from a copy" }
-        return "to keep what is whole: coronet check rdb \(path) --fix"
+        if isLost { return "it contains no valid data: restore it from a backup" }
+        return "to keep the valid entries: coronet check rdb \(path) --fix"
     }
 
     /// Looks through a file, or its beginning: what follows `end` stays as it is. Throws a sentence where it cannot be read.
@@ -80,20 +80,20 @@ public struct SnapshotCheck: FileCheck {
             lines.append("\(name): \(count)")
         }
         for offset in report.damagedEntries.prefix(20) {
-            lines.append("damaged: the entry at offset \(offset) does not unpack")
+            lines.append("damaged: the entry at offset \(offset) cannot be decompressed")
         }
         if report.damagedEntries.count > 20 {
-            lines.append("damaged: \(report.damagedEntries.count - 20) more entries do not unpack")
+            lines.append("damaged: \(report.damagedEntries.count - 20) more entries cannot be decompressed")
         }
         if report.repeatedEntries.count > 0 {
             let (count, first) = report.repeatedEntries
             lines.append(
-                "damaged: \(count) entries have a key that was there before, the first at offset \(first)")
+                "damaged: \(count) entries have a duplicate key, the first at offset \(first)")
         }
         if let failure = report.failure {
             lines.append("damaged: at offset \(failure.offset) \(failure.error.sentence)")
         } else if report.isWhole {
-            lines.append("whole: every item can be read and the checksum is right")
+            lines.append("valid: every entry is readable and the checksum matches")
         }
         return lines
     }
@@ -109,15 +109,16 @@ public struct SnapshotCheck: FileCheck {
         if isWhole { return ["nothing to repair"] }
         if isLog { throw CheckFailure(text: "\(path): nothing has been changed: \(remedy)") }
         guard !isLost else {
-            throw CheckFailure(text: "\(path): nothing of it is whole, nothing has been changed")
+            throw CheckFailure(text: "\(path): it contains no valid data, nothing has been changed")
         }
         let backup = try FileRepair.run(path) { (file) throws(DiskError) in try keepWholeParts(file) }
-        var lines = ["the file as it was: \(backup)", "\(path): written anew with \(report.keyCount) keys"]
+        var lines = ["backup of the original: \(backup)", "\(path): rewritten with \(report.keyCount) keys"]
         if report.end == nil, let failure = report.failure {
-            lines.append("not kept: everything behind offset \(failure.offset)")
+            lines.append("discarded: everything after offset \(failure.offset)")
         }
         if case .checksum? = report.failure?.error {
-            lines.append("beware: something in it differs from what was saved, without showing where")
+            lines.append(
+                "warning: the checksum was wrong, so the data contains corruption that cannot be located")
         }
         return lines
     }

@@ -76,7 +76,7 @@ public struct RingError: Error, CustomStringConvertible, Equatable, Sendable {
                 cause: "no file descriptor is left for the ring (\(errorName(errno)))",
                 remedy: "raise the limit of open files (ulimit -n)")
         case EINVAL:
-            return missing("every way of setting up that we know")
+            return missing("the required setup flags")
         default:
             return RingError(
                 cause: "io_uring_setup failed (\(errorName(errno)))",

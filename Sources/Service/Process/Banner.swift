@@ -53,7 +53,7 @@ public struct Banner: Sendable {
             "Coronet \(version), process \(processID)",
             "kernel \(kernel), \(backend): \(ringFeatures)",
             "\(Banner.count(cores.count, "core")) on CPU \(cpus), \(Banner.count(nodes, "NUMA node"))",
-            "memory \(Banner.size(machineBytes)), \(limit), huge pages \(hugePages ? "asked for" : "off")",
+            "memory \(Banner.size(machineBytes)), \(limit), huge pages \(hugePages ? "requested" : "off")",
             "listening on \(endpoints.joined(separator: ", "))" + (own.isEmpty ? "" : "; core ports \(own)"),
         ]
     }

@@ -135,8 +135,8 @@ import Wire
 
     @Test(arguments: [
         ("REDIS0012", RDBError.unknownType(0xF3)),
-        ("REDIS0013", .itemNotHeld("what modules keep beside keys")),
-        ("VALKEY080", .itemNotHeld("slots that were moving in when it was saved")),
+        ("REDIS0013", .itemNotHeld("module metadata for keys")),
+        ("VALKEY080", .itemNotHeld("an unfinished slot import")),
     ])
     func whatStandsBeforeAKeyDependsOnTheVersion(_ header: String, _ error: RDBError) {
         let file = Array(header.utf8) + [0xF3, 1] + [UInt8](repeating: 0, count: 16)

@@ -13,7 +13,7 @@ import Testing
                 "Coronet 0.1.0, process 42",
                 "kernel 6.18.44, io_uring: single issuer, deferred task run",
                 "3 cores on CPU 0,1,8, 2 NUMA nodes",
-                "memory 23.4 GiB, no maxmemory, huge pages asked for",
+                "memory 23.4 GiB, no maxmemory, huge pages requested",
                 "listening on 127.0.0.1:6379, /run/coronet.sock; core ports 6380-6382",
             ])
     }

@@ -107,7 +107,7 @@ extension CoreState {
         let (used, limit) = (node.usedBytes, Int(clamping: node.settings.maxMemoryBytes))
         if names.contains("maxmemory"), limit > 0, used > limit {
             logger.warning(
-                "maxmemory is \(limit) bytes now, and \(used) are in use: keys go, or writes are refused, as the policy says"
+                "maxmemory is \(limit) bytes now, and \(used) are in use: keys will be evicted or writes refused, depending on maxmemory-policy"
             )
         }
     }
