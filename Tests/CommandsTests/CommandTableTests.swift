@@ -53,7 +53,8 @@ import Wire
     }
 
     @Test func keySpecsAgreeWithArityAndRoute() {
-        for spec in CommandTable.specs + CommandTable.subcommandSpecs {
+        // Shard channels are routed like keys, but are none.
+        for spec in CommandTable.specs + CommandTable.subcommandSpecs where spec.group != .pubsub {
             for keys in spec.keySpecs where spec.id != .migrate || keys.first > 0 {
                 #expect(
                     keys.first >= 1 && keys.first < abs(spec.arity), "\(spec.name)'s first key always exists")

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from support.commands import ALL
+from support.commands import ALL, NOT_AT_RANDOM
 from support.resp import encode, shown
 from support.waiting import wait_for
 
@@ -19,7 +19,7 @@ LEFT_OUT = {"SHUTDOWN", "MONITOR", "QUIT", "DEBUG", "CLIENT", "RESET", "TIME", "
 def test_the_same_commands_are_refused(start, redis, cores):
     """With no byte to spare, each command is refused or served as redis-server does."""
     server = start(cores=cores)
-    calls = [[name] + words for name in ALL if name not in LEFT_OUT for words in ([], ["k"], ["k", "1"], ["k", "1", "v"], ["k", "k2"], ["k", "10", "GT"])]
+    calls = [[name] + words for name in ALL if name not in LEFT_OUT | NOT_AT_RANDOM for words in ([], ["k"], ["k", "1"], ["k", "1", "v"], ["k", "k2"], ["k", "10", "GT"])]
     different = []
     with server.connect() as ours, redis.connect() as theirs:
         for connection in (ours, theirs):

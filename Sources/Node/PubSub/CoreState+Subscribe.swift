@@ -121,7 +121,10 @@ extension CoreState {
                     reply.integer(counts.reduce(0) { $0 + $1[place] })
                 }
             }
-        case _ where names.count > 1: connections[index].reply.syntaxError()
+        case _ where names.count > 1:
+            connections[index].reply.error(
+                "ERR unknown subcommand or wrong number of arguments for '", quoting: call.arguments[1],
+                "'. Try PUBSUB HELP.")
         default:
             return askAllCores(slot: index) {
                 $0.pubsub.subscriptions.names(kind, matching: names.first)

@@ -22,6 +22,9 @@ REPLICATION = "FAILOVER PSYNC REPLCONF REPLICAOF ROLE SLAVEOF SYNC WAIT".split()
 
 ALL = STRINGS + BITMAPS + KEYS + CONNECTION + TRANSACTIONS + SERVER + CLUSTER + SCRIPTING + REPLICATION + PUBSUB
 
+# Never sent with made-up arguments: they would connect to whatever host those name, or stop answering one reply per request.
+NOT_AT_RANDOM = {"MIGRATE", *REPLICATION, *(name for name in PUBSUB if name.endswith("SUBSCRIBE"))}
+
 # redis-server 7.0 does not know these.
 OURS = "CAS GETS WAITAOF".split()
 
