@@ -33,7 +33,7 @@ let package = Package(
     targets: [
         // The C the house stands on.
         .target(
-            name: "CShims", path: "CShims",
+            name: "CShims", path: "CShims", exclude: ["curl"],
             linkerSettings: [.linkedLibrary("uring"), .linkedLibrary("numa"), .linkedLibrary("lzf")]),
 
         // The engine, bottom to top. Arrows point down only.
@@ -98,8 +98,21 @@ let package = Package(
 
         // `coronet cluster`.
         .target(
-            name: "ClusterAdmin", dependencies: ["Configuration", "Reactor", "Service", "Wire"],
+            name: "ClusterAdmin",
+            dependencies: ["Etcd", "Topology", "Configuration", "Reactor", "Service", "Wire"],
             swiftSettings: house),
+
+        // The topology outside the nodes, its copy in etcd, and `coronet proxy`.
+        .target(name: "Topology", dependencies: ["Wire"], swiftSettings: house),
+        .systemLibrary(name: "CCurl", path: "CShims/curl", providers: [.apt(["libcurl4-openssl-dev"])]),
+        .target(name: "Etcd", dependencies: ["CCurl", "Topology"], swiftSettings: house),
+        .target(
+            name: "Proxy",
+            dependencies: [
+                "CShims", "ClusterAdmin", "Commands", "Etcd", "Reactor", "Service", "Topology",
+                "Wire",
+                .product(name: "Logging", package: "swift-log"),
+            ], swiftSettings: house),
 
         // The load generator.
         .target(
@@ -116,6 +129,7 @@ let package = Package(
             name: "coronet",
             dependencies: [
                 "Node", "Doctor", "Bench", "ClusterAdmin", "Configuration", "PersistenceFiles", "Service",
+                "Etcd", "Proxy",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "Logging", package: "swift-log"),
             ],
@@ -165,6 +179,8 @@ let package = Package(
         .testTarget(
             name: "ClusterAdminTests", dependencies: ["ClusterAdmin", "Reactor", "TestSupport"],
             swiftSettings: house),
+        .testTarget(name: "ProxyTests", dependencies: ["Proxy"], swiftSettings: house),
+        .testTarget(name: "TopologyTests", dependencies: ["Topology"], swiftSettings: house),
         .testTarget(name: "TidyTests", swiftSettings: house),
     ]
 )

@@ -9,7 +9,7 @@ struct ClusterCommand: ParsableCommand {
         subcommands: [
             ClusterCreateCommand.self, ClusterStatusCommand.self, ClusterCheckCommand.self,
             ClusterAddCommand.self, ClusterRemoveCommand.self, ClusterRebalanceCommand.self,
-            ClusterReplaceCommand.self, ClusterLocalCommand.self,
+            ClusterReplaceCommand.self, ClusterLocalCommand.self, ClusterPublishCommand.self,
         ])
 
     /// Runs a subcommand. An error is printed, and the exit status is 1.

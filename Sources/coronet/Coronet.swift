@@ -10,6 +10,7 @@ struct Coronet: ParsableCommand {
         abstract: "A distributed in-memory cache that speaks Redis's protocol.",
         version: "coronet \(NodeProgram.version)",
         subcommands: [
-            NodeCommand.self, ClusterCommand.self, CheckCommand.self, DoctorCommand.self, BenchCommand.self,
+            NodeCommand.self, ClusterCommand.self, ProxyCommand.self, CheckCommand.self, DoctorCommand.self,
+            BenchCommand.self,
         ])
 }

@@ -31,8 +31,16 @@ enum Rules {
         ],
         "Doctor": ["Configuration", "Service", "Node", "Reactor"],
         "Bench": ["Wire", "Reactor", "BasicContainers", "Histogram", "Glibc", "Synchronization"],
-        "ClusterAdmin": ["Configuration", "Reactor", "Service", "Wire", "Glibc"],
+        "ClusterAdmin": ["Etcd", "Topology", "Configuration", "Reactor", "Service", "Wire", "Glibc"],
+        "Topology": ["Wire"],
+        "Etcd": ["CCurl", "Topology", "FoundationEssentials"],
+        "Proxy": [
+            "CShims", "ClusterAdmin", "Commands", "Etcd", "Reactor", "Service", "Topology",
+            "Wire",
+            "Logging", "Glibc", "Synchronization",
+        ],
         "coronet": [
+            "Etcd", "Proxy",
             "Configuration", "PersistenceFiles", "Service", "Node", "Doctor", "Bench", "ArgumentParser",
             "ClusterAdmin", "Logging", "Glibc",
         ],
@@ -91,6 +99,8 @@ enum Rules {
         "ClusterAdmin/Nodes/NodeConnection.swift": "the resolver and socket calls take structs and buffers",
         "ClusterAdmin/Local/ChildProcess.swift": "posix_spawn(3) takes structs and C strings",
         "ClusterAdmin/Local/LocalDirectory.swift": "system calls that take paths",
+        "Etcd/HTTPSession.swift": "libcurl takes a handle, C strings and a callback",
+        "Proxy/Program/ProxyCore.swift": "a buffer is lent to the ring until its send is over",
         "coronet/Terminal.swift": "write(2) before there is a log",
         "Bench/Generator/GeneratorCore+Send.swift":
             "a lane's batch is lent to the ring until its send is over",

@@ -24,6 +24,8 @@ class Target:
 TARGETS = (
     Target("replica-set", "CPU us", 0.6, "redis"),
     Target("publish", "CPU us", 0.7, "redis"),
+    Target("proxy", "CPU us", 0.7, "twemproxy"),
+    Target("proxy", "added ms", 0.15),
     Target("lag", "p99 ms", 100),
     Target("lag", "% of the rate", 99, is_minimum=True),
     Target("full-sync", "seconds", 1, "redis"),
@@ -40,6 +42,8 @@ def rows(scenario: str, repetitions: list[Repetition]) -> list[list[str]]:
     table = []
     for metric in repetitions[0]["coronet"]:
         medians = [_number(median(each[name][metric] for each in repetitions)) if name in repetitions[0] else "" for name in SERVERS]
+        for peer in repetitions[0].keys() & {"memcached", "twemproxy"}:
+            medians[SERVERS.index("baseline")] = _number(median(each[peer][metric] for each in repetitions))
         target = next((each for each in TARGETS if each.scenario == scenario and metric.startswith(each.metric)), None)
         table.append([scenario, metric, *medians, *(_judge(target, metric, repetitions) if target else ["", "", ""])])
     return table

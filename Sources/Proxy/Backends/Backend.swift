@@ -1,0 +1,87 @@
+import Reactor
+import Wire
+
+/// A connection to a node.
+final class Backend: Connection {
+    enum Purpose {
+        case shared
+        /// Shared, after READONLY.
+        case replicaReads
+        case watch, subscriber
+        /// A node closes the connection on a request or reply above its limits, which must not affect other clients.
+        case isolated
+    }
+
+    struct Key: Hashable {
+        let endpoint: Endpoint
+        let version: RESPVersion
+        let purpose: Purpose
+        let clientID: Int?
+    }
+
+    static let connectNanosMax: UInt64 = 3_000_000_000
+    /// Below the smallest `proto-max-bulk-len` and `client-query-buffer-limit`.
+    static let sharedRequestBytesMax = 512 << 10
+    /// Beyond either limit, requests are held.
+    static let requestsMax = 65536
+    static let requestBytesMax = 64 << 20
+
+    let key: Key
+    var owner: Client?
+    var nodeID: String?
+    var parser = ReplyParser()
+    /// Unanswered requests. None is written before the handshake has succeeded.
+    var requests = RequestQueue()
+    var requestBytes = 0
+    var handshakeReplies = 1
+    /// How many leading replies of the first request have come, and the first error among them.
+    var skippedReplies = 0
+    var skippedError: String?
+    var lastProgress = Instant.past
+
+    init(_ key: Key, password: String?) {
+        self.key = key
+        super.init()
+        let login = password.map { ["AUTH", "default", $0] } ?? []
+        output.append(texts: ["HELLO", key.version == .v2 ? "2" : "3"] + login)
+        if key.purpose == .replicaReads {
+            output.append(texts: ["READONLY"])
+            handshakeReplies += 1
+        }
+    }
+
+    var endpoint: Endpoint { key.endpoint }
+    var isReady: Bool { handshakeReplies == 0 }
+    var isFull: Bool { requests.count >= Self.requestsMax || requestBytes >= Self.requestBytesMax }
+
+    func write(_ request: Request) {
+        // An earlier transaction may have ended without EXEC.
+        if request.state.kind == .firstWatch { output.append(texts: ["UNWATCH"]) }
+        if request.state.isAsking { output.append(texts: ["ASKING"]) }
+        output.append(contentsOf: request.command)
+        request.state.bufferedAt = sendCount
+    }
+
+    /// How many replies to what `write` wrote come before the one that counts.
+    func leadingReplies(of request: Request) -> Int {
+        let state = request.state
+        return state.leadingReplies + (state.isAsking ? 1 : 0) + (state.kind == .firstWatch ? 1 : 0)
+    }
+
+    /// The next reply at the start of `bytes`. Scalars, which most replies are, need no parser state.
+    func nextReply(in bytes: RawSpan) -> ReplyParser.Outcome {
+        let mark = bytes.byte(at: 0)
+        guard mark == UInt8(ascii: "$") || mark == UInt8(ascii: "+") || mark == UInt8(ascii: ":") else {
+            return parser.next(bytes)
+        }
+        switch ReplyElement.read(bytes, at: 0) {
+        case .element(let element): return .reply(kind: element.kind, length: element.end)
+        case .incomplete: return .incomplete
+        case .failure(let error): return .failure(error)
+        }
+    }
+
+    override func received(_ bytes: RawSpan, _ router: Router) { router.receive(bytes, from: self) }
+
+    override func failed(_ reason: String, _ router: Router) { router.close(self, because: reason) }
+}

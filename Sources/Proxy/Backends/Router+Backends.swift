@@ -1,0 +1,182 @@
+import Reactor
+import Topology
+import Wire
+
+// Sends requests to nodes and matches the replies.
+extension Router {
+    func dispatch(_ request: Request) {
+        request.state.isAsking = false
+        if let details = request.detailsIfAny {
+            if let backend = details.backend { return send(request, over: backend) }
+            if let node = details.node { return dispatch(request, toSuccessorOf: node) }
+        }
+        guard let owner = map.owner(of: request.state.slot) else {
+            return hold(request, "no node serves slot \(request.state.slot.rawValue)")
+        }
+        if request.state.prefersReplica, let client = request.client {
+            let replicas = map.replicas[owner]
+            if !replicas.isEmpty { return send(request, to: replicas[client.id % replicas.count]) }
+            request.state.prefersReplica = false
+        }
+        send(request, to: owner)
+    }
+
+    private func dispatch(_ request: Request, toSuccessorOf node: ClusterTopology.Member) {
+        if let primary = map.successor(of: node),
+            let endpoint = Endpoint(host: primary.host, port: primary.port)
+        {
+            send(request, to: map.index(of: endpoint))
+        } else if node.slots.isEmpty {
+            // It has left or become a replica, and contributes nothing.
+            complete(request) { _ in }
+        } else {
+            hold(request, "no node has replaced \(node.host):\(node.port)")
+        }
+    }
+
+    /// - Parameter endpoint: An index into the map's endpoints.
+    func send(_ request: Request, to endpoint: Int) {
+        let state = request.state
+        guard state.kind == .plain, state.brokenConnections < 2,
+            request.command.count <= Backend.sharedRequestBytesMax
+        else {
+            guard let client = request.client, !client.isClosed else { return complete(request) { _ in } }
+            let purpose: Backend.Purpose =
+                state.kind == .plain ? .isolated : state.kind == .subscribe ? .subscriber : .watch
+            return send(
+                request,
+                over: backend(endpoint, purpose == .subscriber ? .v2 : state.version, purpose, owner: client))
+        }
+        let place = endpoint * 4 + (state.version == .v2 ? 0 : 1) + (state.prefersReplica ? 2 : 0)
+        while backendCache.count <= place { backendCache.append(nil) }
+        if let cached = backendCache[place], !cached.isClosed { return send(request, over: cached) }
+        let shared = backend(
+            endpoint, state.version, state.prefersReplica ? .replicaReads : .shared, owner: nil)
+        backendCache[place] = shared
+        send(request, over: shared)
+    }
+
+    func send(_ request: Request, over backend: Backend) {
+        guard !backend.isFull, !backend.isClosed else {
+            return hold(request, "\(backend.endpoint) is overloaded")
+        }
+        if backend.requests.isEmpty { backend.lastProgress = now }
+        backend.requests.append(request)
+        backend.requestBytes += request.command.count
+        if backend.isReady { backend.write(request) } else { request.state.bufferedAt = .max }
+        schedule(backend)
+    }
+
+    private func backend(_ endpoint: Int, _ version: RESPVersion, _ purpose: Backend.Purpose, owner: Client?)
+        -> Backend
+    {
+        let key = Backend.Key(
+            endpoint: map.endpoints[endpoint], version: version, purpose: purpose, clientID: owner?.id)
+        if let open = backends[key] { return open }
+        let backend = Backend(key, password: options.password)
+        (backend.owner, backend.nodeID) = (owner, map.nodeIDs[key.endpoint])
+        owner?.ownBackends.append(backend)
+        backends[key] = backend
+        undialled.append(backend)
+        return backend
+    }
+
+    /// Requests that cannot have run, or can safely run twice, are held. The others fail.
+    /// - Parameter isFinal: Another attempt would fail too.
+    func close(_ backend: Backend, because reason: String, isFinal: Bool = false) {
+        guard !backend.isClosed else { return }
+        backend.isClosed = true
+        backends[backend.key] = nil
+        schedule(backend)
+        if let owner = backend.owner.take() {
+            owner.ownBackends.removeAll { $0 === backend }
+            if owner.subscriptions.values.joined().contains(where: { $0 === backend }) { close(owner) }
+        }
+        let problem = "\(backend.endpoint): \(reason)"
+        if !backend.requests.isEmpty { warn(problem) }
+        if backend.isReady { backend.requests.first?.state.brokenConnections += 1 }
+        for request in exchange(&backend.requests, with: RequestQueue()).all {
+            if isFinal {
+                fail(request, "ERR the proxy was refused by \(problem)")
+            } else if request.state.isRepeatable || request.state.bufferedAt >= backend.sendCount {
+                hold(request, problem)
+            } else {
+                fail(request, "ERR the command may or may not have run: \(problem)")
+            }
+        }
+    }
+
+    func receive(_ bytes: RawSpan, from backend: Backend) {
+        backend.lastProgress = now
+        if backend.input.isEmpty {
+            let used = parseReplies(bytes, from: backend)
+            if used < bytes.byteCount { backend.input.append(bytes.from(used)) }
+            return
+        }
+        var input = ByteBuffer()
+        swap(&input, &backend.input)
+        input.append(bytes)
+        let used = parseReplies(input.bytes, from: backend)
+        input.removePrefix(used)
+        if input.count > max(options.clientBytesMax, 1 << 30) {
+            return close(backend, because: "a reply is too large")
+        }
+        if input.isEmpty { input.clear() }
+        swap(&input, &backend.input)
+    }
+
+    private func parseReplies(_ bytes: RawSpan, from backend: Backend) -> Int {
+        var used = 0
+        while used < bytes.byteCount, !backend.isClosed {
+            switch backend.nextReply(in: bytes.from(used)) {
+            case .incomplete: return used
+            case .failure: close(backend, because: "the reply is not in the Redis protocol")
+            case .reply(let kind, let length):
+                let error = kind == .error ? bytes.extracting((used + 1)..<(used + length - 2)).text : nil
+                if backend.isReady {
+                    match(bytes.extracting(used..<(used + length)), error: error, from: backend)
+                } else {
+                    continueHandshake(of: backend, error: error)
+                }
+                used += length
+            }
+        }
+        return used
+    }
+
+    private func continueHandshake(of backend: Backend, error: String?) {
+        if let error {
+            return close(
+                backend, because: error,
+                isFinal: ["NOAUTH", "WRONGPASS", "DENIED"].contains { error.hasPrefix($0) })
+        }
+        backend.handshakeReplies -= 1
+        guard backend.isReady else { return }
+        for request in backend.requests.all { backend.write(request) }
+        schedule(backend)
+    }
+
+    private func match(_ reply: RawSpan, error: String?, from backend: Backend) {
+        if backend.key.purpose == .subscriber, let owner = backend.owner, relay(reply, to: owner) { return }
+        guard let request = backend.requests.first else { return close(backend, because: "unexpected reply") }
+        if backend.skippedReplies < backend.leadingReplies(of: request) {
+            backend.skippedReplies += 1
+            backend.skippedError = backend.skippedError ?? error
+            return
+        }
+        let skippedError = exchange(&backend.skippedReplies, with: 0) > 0 ? backend.skippedError.take() : nil
+        backend.requests.removeFirst()
+        backend.requestBytes -= request.command.count
+        if let error {
+            // A transaction is aborted by the refusal of a queued command, which the client has not seen.
+            let cause = error.hasPrefix("EXECABORT") ? skippedError : nil
+            if retry(request, after: cause ?? error, from: backend) { return }
+            if let cause { return fail(request, Self.abortPrefix + cause) }
+        } else if request.state.kind == .firstWatch {
+            request.client?.watch?.backend = backend
+        } else if request.state.kind == .subscribe, let subscription = request.details.subscription {
+            request.client?.subscriptions[subscription]?.append(backend)
+        }
+        complete(request, bytes: reply)
+    }
+}

@@ -1,0 +1,90 @@
+import Reactor
+import Synchronization
+import Wire
+
+// Follows redirects, and holds requests while no node can serve them.
+extension Router {
+    static let abortPrefix = "EXECABORT Transaction discarded because of: "
+    /// Nodes that disagree redirect in a circle, so every so many retries a request waits for the next tick.
+    private static let redirectsPerTick = 5
+
+    /// Takes the request over if `error` says that it did not run and can succeed elsewhere or later.
+    func retry(_ request: Request, after error: String, from backend: Backend) -> Bool {
+        let words = error.trimmingPrefix(Self.abortPrefix).split(separator: " ")
+        switch words.first ?? "" {
+        case "MOVED", "ASK":
+            context.redirects.add(1, ordering: .relaxed)
+            guard words.count == 3, let target = Self.endpoint(words[2], defaultHost: backend.endpoint.host)
+            else {
+                hold(request, "redirected to an address that is not numeric")
+                return true
+            }
+            redirect(request, to: map.index(of: target), isAsking: words[0] == "ASK")
+        case "TRYAGAIN", "CLUSTERDOWN", "LOADING", "MASTERDOWN", "READONLY":
+            hold(request, "\(backend.endpoint): \(error)")
+        default: return false
+        }
+        return true
+    }
+
+    private static func endpoint(_ text: Substring, defaultHost: String) -> Endpoint? {
+        guard let colon = text.lastIndex(of: ":"), let port = UInt16(text[colon...].dropFirst()) else {
+            return nil
+        }
+        return Endpoint(host: colon == text.startIndex ? defaultHost : String(text[..<colon]), port: port)
+    }
+
+    private func redirect(_ request: Request, to endpoint: Int, isAsking: Bool) {
+        if !isAsking {
+            if !request.state.prefersReplica, request.state.kind != .unsubscribe {
+                map.move(request.state.slot, to: endpoint)
+            }
+            context.wantsRefresh.store(true, ordering: .relaxed)
+        }
+        guard (request.state.retries + 1) % Self.redirectsPerTick != 0 else {
+            return hold(request, "the nodes disagree about slot \(request.state.slot.rawValue)")
+        }
+        guard prepareRetry(of: request) else { return }
+        request.state.isAsking = isAsking
+        send(request, to: endpoint)
+    }
+
+    func hold(_ request: Request, _ problem: String) {
+        context.wantsRefresh.store(true, ordering: .relaxed)
+        let wasForReplica = request.state.prefersReplica
+        guard prepareRetry(of: request) else { return }
+        if wasForReplica { return dispatch(request) }
+        request.details.problem = problem
+        held.append(request)
+    }
+
+    /// Returns false, having answered the request, if it is bound to the connection that it was sent on.
+    private func prepareRetry(of request: Request) -> Bool {
+        switch request.state.kind {
+        case .laterWatch, .watchedExec: loseWatch(request)
+        case .unsubscribe: complete(request) { $0.ok() }
+        case .plain, .firstWatch, .subscribe:
+            request.state.retries += 1
+            request.state.prefersReplica = false
+            return true
+        }
+        return false
+    }
+
+    func retryHeldRequests() {
+        guard !held.isEmpty else { return }
+        // A correction by MOVED may name a node that has died since.
+        map.forgetMoves()
+        for request in exchange(&held, with: []) {
+            if request.client?.isClosed == false, now.nanoseconds(since: request.state.started) < timeoutNanos
+            {
+                dispatch(request)
+            } else {
+                fail(
+                    request,
+                    "CLUSTERDOWN the proxy gave up after \(options.timeoutSeconds) s: \(request.details.problem)"
+                )
+            }
+        }
+    }
+}

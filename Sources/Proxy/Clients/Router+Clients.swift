@@ -1,0 +1,137 @@
+import Synchronization
+import Wire
+
+// Accepting, reading and closing clients.
+extension Router {
+    private static let protectedMode = """
+        DENIED The cluster is in protected mode, so the proxy accepts only loopback clients. Set a password on the \
+        nodes and the proxy, or set 'protected-mode no' on every node.
+        """
+
+    func accept(isLocal: Bool) -> Client {
+        let id = context.connectionsReceived.add(1, ordering: .relaxed).newValue
+        let client = Client(id: id, options: options)
+        clients[id] = client
+        schedule(client)
+        if context.clientCount.add(1, ordering: .relaxed).newValue > options.clientsMax {
+            dismiss(client) { $0.error("ERR max number of clients reached") }
+        } else if !isLocal, options.password == nil, !context.isUnprotected.load(ordering: .relaxed) {
+            dismiss(client) { $0.error(Self.protectedMode) }
+        }
+        return client
+    }
+
+    /// Closes the connection after the pending replies and this one.
+    func dismiss(_ client: Client, _ lastReply: (inout ReplyWriter) -> Void) {
+        answer(client, lastReply)
+        client.isQuitting = true
+        updateFlow(of: client)
+    }
+
+    func close(_ client: Client) {
+        guard !client.isClosed else { return }
+        (client.isClosed, client.isQuitting) = (true, true)
+        clients[client.id] = nil
+        context.clientCount.subtract(1, ordering: .relaxed)
+        client.pending = RequestQueue()
+        releaseBackends(of: client)
+        schedule(client)
+    }
+
+    func releaseBackends(of client: Client) {
+        (client.subscriptions, client.shardSubscriptionCount, client.watch) = ([:], 0, nil)
+        for backend in client.ownBackends { close(backend, because: "the client has left") }
+    }
+
+    func receive(_ bytes: RawSpan, from client: Client) {
+        guard !client.isQuitting, !client.hasEndedInput else { return }
+        if client.input.isEmpty {
+            let used = parse(bytes, of: client)
+            if used < bytes.byteCount { client.input.append(bytes.from(used)) }
+            return updateFlow(of: client)
+        } else {
+            client.input.append(bytes)
+        }
+        if !client.isStalled { parseInput(of: client) }
+        updateFlow(of: client)
+    }
+
+    /// Continues with the stalled clients that got replies in this turn.
+    func resumeClients() {
+        while let client = resumable.popLast() {
+            client.isResumable = false
+            parseInput(of: client)
+            updateFlow(of: client)
+        }
+    }
+
+    /// Applies backpressure, and closes a client that is finished.
+    func updateFlow(of client: Client) {
+        if client.isQuitting || client.hasEndedInput {
+            guard client.pending.isEmpty, client.isQuitting || !client.isStalled else { return }
+            client.closesWhenSent = true
+            return schedule(client)
+        }
+        let wantsInput = !client.isStalled || client.input.count - client.parsedBytes < Client.backlogBytesMax
+        guard wantsInput != client.wantsInput else { return }
+        client.wantsInput = wantsInput
+        schedule(client)
+    }
+
+    private func parseInput(of client: Client) {
+        var input = ByteBuffer()
+        swap(&input, &client.input)
+        let used = parse(input.bytes.from(client.parsedBytes), of: client)
+        client.parsedBytes += used
+        if client.parsedBytes * 2 >= input.count {
+            input.removePrefix(exchange(&client.parsedBytes, with: 0))
+        }
+        if input.isEmpty { input.clear() }
+        swap(&input, &client.input)
+    }
+
+    /// Routes whole requests until one must wait. Returns the number of bytes used.
+    private func parse(_ bytes: RawSpan, of client: Client) -> Int {
+        var ranges = exchange(&argumentRanges, with: [])
+        defer { if ranges.capacity <= 4096 { argumentRanges = ranges } }
+        var used = 0
+        client.isStalled = false
+        while used < bytes.byteCount, !client.isQuitting {
+            if client.isPipelineFull {
+                client.isStalled = true
+                break
+            }
+            let limits = RequestParser.Limits(
+                maxBulkLength: options.clientBytesMax, maxRequestLength: options.clientBytesMax,
+                isAuthenticated: client.isAuthenticated)
+            let rest = bytes.from(used)
+            ranges.removeAll(keepingCapacity: true)
+            switch client.parser.next(rest, limits: limits, appendingTo: &ranges) {
+            case .incomplete: return used
+            case .failure(let error): dismiss(client) { $0.error(error) }
+            case .request(let length):
+                guard handle(rest, ranges, of: client) else { return used }
+                used += length
+            case .inlineRequest(let length):
+                let form = client.parser.inlineForm.array
+                guard handle(form.span.raw, ranges, of: client) else { return used }
+                used += length
+            }
+        }
+        return used
+    }
+
+    private func handle(_ bytes: RawSpan, _ ranges: [ArgumentRange], of client: Client) -> Bool {
+        guard !ranges.isEmpty else { return true }
+        let arguments = Arguments(bytes: bytes, ranges: ranges.span)
+        // A web page can make a browser send commands to a loopback port in the body of an HTTP request.
+        let name = arguments[0]
+        if name.spells("post") || name.spells("host:") {
+            close(client)
+            return true
+        }
+        let isRouted = route(arguments, of: client)
+        if isRouted { commandCount += 1 } else { client.isStalled = true }
+        return isRouted
+    }
+}

@@ -1,0 +1,100 @@
+import Wire
+
+// Gives each client its replies in the order of its requests.
+extension Router {
+    /// Adds a reply that the proxy makes itself.
+    func answer(_ client: Client, _ body: (inout ReplyWriter) -> Void) {
+        var reply = ByteBuffer()
+        reply.write(client.version, body)
+        answer(client, bytes: reply.bytes)
+    }
+
+    func answer(_ client: Client, bytes: RawSpan) {
+        guard !client.isClosed else { return }
+        let request = makeRequest(for: client)
+        client.enqueue(request, nil, bytes: 0)
+        complete(request, bytes: bytes)
+    }
+
+    func complete(_ request: Request, _ body: (inout ReplyWriter) -> Void) {
+        var reply = ByteBuffer()
+        reply.write(request.state.version, body)
+        complete(request, bytes: reply.bytes)
+    }
+
+    func fail(_ request: Request, _ error: String) { complete(request) { $0.error(error) } }
+
+    /// Ends a request, which the caller must not use again.
+    func complete(_ request: Request, bytes: RawSpan) {
+        let whole = request.detailsIfAny?.parent.take()
+        guard let client = request.client, !client.isClosed else { return }
+        if request.state.kind != .plain, !bytes.isEmpty, bytes.byte(at: 0) == UInt8(ascii: "-") {
+            // The session is not in the state that the proxy has recorded.
+            if request.details.subscription != nil { client.isQuitting = true }
+            client.watch?.isBroken = true
+        }
+        if client.pending.first === request, !request.state.isStale {
+            client.write(bytes)
+            client.dequeue(request)
+            recycle(request)
+        } else {
+            request.reply.append(bytes)
+            request.state.isDone = true
+            client.heldReplyBytes += bytes.byteCount + Client.requestOverheadBytes
+        }
+        if let whole {
+            whole.state.retries += request.state.retries
+            whole.details.partsLeft -= 1
+            if whole.details.partsLeft == 0 { return mergeParts(of: whole) }
+        }
+        writeFinishedReplies(to: client)
+    }
+
+    func mergeParts(of whole: Request) {
+        let parts = whole.details.parts
+        let replies = parts.map { $0.reply.array }.filter { !$0.isEmpty }
+        for part in parts { releaseReply(of: part) }
+        complete(whole) { writer in
+            if whole.details.merge.write(replies, map: map, into: &writer) { return }
+            writer.buffer.removeAll()
+            writer.error("ERR the proxy got no usable reply from a node")
+        }
+    }
+
+    private func releaseReply(of request: Request) {
+        request.client?.heldReplyBytes -= request.reply.count + Client.requestOverheadBytes
+        request.reply.clear(keeping: 4096)
+        request.state.isDone = false
+    }
+
+    private func writeFinishedReplies(to client: Client) {
+        while let request = client.pending.first, request.state.isDone {
+            if request.state.isStale {
+                repeatRead(request)
+                continue
+            }
+            client.write(contentsOf: request.reply)
+            releaseReply(of: request)
+            client.dequeue(request)
+            recycle(request)
+        }
+        let limit = client.isAuthenticated ? options.clientBytesMax : 1 << 20
+        if client.heldReplyBytes + client.output.count + client.sending.count > limit {
+            warn("closed client \(client.id): its unread replies exceed \(limit >> 20) MiB")
+            return close(client)
+        }
+        schedule(client)
+        if client.isStalled, !client.isResumable {
+            client.isResumable = true
+            resumable.append(client)
+        }
+        if client.isQuitting || client.hasEndedInput { updateFlow(of: client) }
+    }
+
+    private func repeatRead(_ request: Request) {
+        releaseReply(of: request)
+        request.state.isStale = false
+        request.state.retries += 1
+        if request.command.isEmpty { dispatchParts(of: request) } else { dispatch(request) }
+    }
+}

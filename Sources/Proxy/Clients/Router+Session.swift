@@ -1,0 +1,164 @@
+import Commands
+import Service
+import Synchronization
+import Topology
+import Wire
+
+// Commands that the proxy answers itself.
+extension Router {
+    /// The Redis version that nodes report.
+    private static let redisVersion = "7.4.0"
+    private static let wrongPassword = "WRONGPASS invalid username-password pair or user is disabled."
+    private static let badName = "ERR Client names cannot contain spaces, newlines or special characters."
+
+    /// Returns false if the command is not one of these.
+    func answerLocally(_ arguments: Arguments, _ spec: CommandSpec, of client: Client) -> Bool {
+        var out = ReplyWriter(version: client.version)
+        switch spec.id {
+        case .ping: ping(arguments.words, client, &out)
+        case .echo: out.bulk(arguments[1])
+        case .auth: authenticate(arguments.words, client, &out)
+        case .hello: hello(arguments.words, client, &out)
+        case .command: CommandReply.write(spec.subcommand, arguments, reply: &out)
+        case .info: out.verbatim(info(sections: arguments.words.dropFirst().map(Self.keyword)))
+        case .select:
+            if arguments[1].spells("0") {
+                out.ok()
+            } else {
+                out.error("ERR SELECT is not allowed in cluster mode")
+            }
+        case .readonly, .readwrite:
+            client.readsFromReplicas = spec.id == .readonly
+            out.ok()
+        case .quit:
+            client.isQuitting = true
+            out.ok()
+        case .reset:
+            releaseBackends(of: client)
+            (client.transaction, client.name, client.version) = (nil, [], .v2)
+            (client.isAuthenticated, client.readsFromReplicas) = (
+                options.password == nil, options.readsFromReplicas
+            )
+            out.simple("RESET")
+        // Clients that detect clusters recognise this text.
+        case .cluster: out.error("ERR This instance has cluster support disabled")
+        case .client where spec.subcommand == .clientID: out.integer(client.id)
+        case .client where spec.subcommand == .clientSetInfo: out.ok()
+        case .client where spec.subcommand == .clientGetName:
+            if client.name.isEmpty { out.null() } else { out.bulk(bytes: client.name) }
+        case .client where spec.subcommand == .clientSetName:
+            if rename(client, to: arguments[2].copied()) { out.ok() } else { out.error(Self.badName) }
+        default: return false
+        }
+        answer(client, bytes: out.buffer.bytes)
+        return true
+    }
+
+    private static func keyword(_ word: [UInt8]) -> String {
+        String(decoding: word.prefix(64), as: UTF8.self).lowercased()
+    }
+
+    private func ping(_ words: [[UInt8]], _ client: Client, _ out: inout ReplyWriter) {
+        guard words.count <= 2 else { return out.error("ERR wrong number of arguments for 'ping' command") }
+        if client.isInSubscriberMode {
+            return out.buffer.append(words: [Array("pong".utf8), words.count == 2 ? words[1] : []])
+        }
+        if words.count == 2 { out.bulk(bytes: words[1]) } else { out.pong() }
+    }
+
+    private func rename(_ client: Client, to name: [UInt8]) -> Bool {
+        guard name.allSatisfy({ (33...126).contains($0) }) else { return false }
+        client.name = name
+        return true
+    }
+
+    private func authenticate(_ words: [[UInt8]], _ client: Client, _ out: inout ReplyWriter) {
+        guard words.count <= 3 else { return out.error("ERR syntax error") }
+        guard words.count == 3 || options.password != nil else {
+            return out.error(
+                "ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?"
+            )
+        }
+        let user = words.count == 3 ? words[1] : Array("default".utf8)
+        if logIn(client, user: user, password: words[words.count - 1]) {
+            out.ok()
+        } else {
+            out.error(Self.wrongPassword)
+        }
+    }
+
+    private func logIn(_ client: Client, user: [UInt8], password given: [UInt8]) -> Bool {
+        guard user.elementsEqual("default".utf8) else { return false }
+        guard let password = options.password.map({ Array($0.utf8) }) else { return true }
+        // No early exit: the time taken must not reveal how much of a guess is right.
+        var difference = given.count ^ password.count
+        for index in given.indices { difference |= Int(given[index] ^ password[index % password.count]) }
+        if difference == 0 { client.isAuthenticated = true }
+        return difference == 0
+    }
+
+    private func hello(_ words: [[UInt8]], _ client: Client, _ out: inout ReplyWriter) {
+        let versions: [String: RESPVersion] = ["2": .v2, "3": .v3]
+        guard let version = words.count > 1 ? versions[Self.keyword(words[1])] : client.version else {
+            return out.error("NOPROTO unsupported protocol version")
+        }
+        var name = client.name
+        var rest = words.dropFirst(2)
+        while let option = rest.popFirst().map(Self.keyword) {
+            if option == "auth", let user = rest.popFirst(), let password = rest.popFirst() {
+                guard logIn(client, user: user, password: password) else {
+                    return out.error(Self.wrongPassword)
+                }
+            } else if option == "setname", let given = rest.popFirst() {
+                name = given
+            } else {
+                return out.error("ERR Syntax error in HELLO option")
+            }
+        }
+        guard client.isAuthenticated else {
+            return out.error("NOAUTH HELLO needs its AUTH option or an earlier AUTH")
+        }
+        guard rename(client, to: name) else { return out.error(Self.badName) }
+        // The watching connection would answer EXEC in the old protocol.
+        if version != client.version { client.watch?.isBroken = true }
+        client.version = version
+        out.version = version
+        out.map(7)
+        for text in ["server", "redis", "version", Self.redisVersion, "proto"] { out.bulk(text) }
+        out.integer(version == .v2 ? 2 : 3)
+        out.bulk("id" as StaticString)
+        out.integer(client.id)
+        for text in ["mode", "standalone", "role", "master", "modules"] { out.bulk(text) }
+        out.emptyArray()
+    }
+
+    private func info(sections wanted: [String]) -> String {
+        let sections: KeyValuePairs<String, [String]> = [
+            "Server": [
+                "redis_version:\(Self.redisVersion)", "coronet_version:\(options.version)",
+                "redis_mode:standalone",
+                "process_id:\(ProcessReport.processID)", "tcp_port:\(options.port)",
+            ],
+            "Clients": [
+                "connected_clients:\(context.clientCount.load(ordering: .relaxed))",
+                "maxclients:\(options.clientsMax)",
+            ],
+            "Persistence": ["loading:0"],
+            "Stats": [
+                "total_connections_received:\(context.connectionsReceived.load(ordering: .relaxed))",
+                "total_commands_processed:\(context.commandsProcessed.load(ordering: .relaxed) + commandCount)",
+            ],
+            "Replication": ["role:master"],
+            "Cluster": ["cluster_enabled:0"],
+            "Proxy": [
+                "proxy_epoch:\(map.topology.epoch)", "proxy_primaries:\(map.primaries.count)",
+                "proxy_redirects:\(context.redirects.load(ordering: .relaxed))",
+                "proxy_held_requests:\(context.heldRequests.load(ordering: .relaxed))",
+            ],
+        ]
+        let wantsAll = wanted.isEmpty || wanted.contains { ["all", "everything", "default"].contains($0) }
+        let shown = sections.filter { wantsAll || wanted.contains($0.key.lowercased()) }
+        return shown.map { "# \($0.key)\r\n\($0.value.joined(separator: "\r\n"))\r\n" }.joined(
+            separator: "\r\n")
+    }
+}

@@ -1,0 +1,92 @@
+import Reactor
+import Wire
+
+/// The buffers and socket state that clients and backends have in common. After changing them, call `Router.schedule`.
+class Connection {
+    final var socket: SocketID?
+    final var input = ByteBuffer()
+    final var output = ByteBuffer()
+    /// Lent to the ring.
+    final var sending = ByteBuffer()
+    /// How often `output` has been handed to the ring.
+    final var sendCount = 0
+    final var isConnected = false
+    final var isScheduled = false
+    final var wantsInput = true
+    final var isReceiving = false
+    final var closesWhenSent = false
+    final var isClosed = false
+
+    func received(_ bytes: RawSpan, _ router: Router) { input.append(bytes) }
+
+    func peerClosed(_ router: Router) { failed("connection closed", router) }
+
+    func failed(_ reason: String, _ router: Router) { isClosed = true }
+}
+
+/// Requests in order of arrival.
+struct RequestQueue {
+    private var items: [Request?] = []
+    private var head = 0
+
+    var count: Int { items.count - head }
+    var isEmpty: Bool { count == 0 }
+    var first: Request? { isEmpty ? nil : items[head] }
+    var all: [Request] { items[head...].compactMap { $0 } }
+
+    mutating func append(_ request: Request) { items.append(request) }
+
+    mutating func removeFirst() {
+        items[head] = nil
+        head += 1
+        guard head >= 32, head >= count else { return }
+        items.removeFirst(head)
+        head = 0
+    }
+}
+
+extension ByteBuffer {
+    /// Empties the buffer, and frees it if it is large.
+    mutating func clear(keeping bytes: Int = 128 << 10) { removeAll(keepingCapacity: capacity <= bytes) }
+
+    mutating func append(contentsOf other: borrowing ByteBuffer) { append(other.bytes) }
+
+    var array: [UInt8] { bytes.copied() }
+
+    @inline(__always)
+    mutating func write(_ version: RESPVersion = .v2, _ body: (inout ReplyWriter) -> Void) {
+        var writer = ReplyWriter(version: version)
+        swap(&writer.buffer, &self)
+        body(&writer)
+        swap(&writer.buffer, &self)
+    }
+
+    /// Encodes a command anew, so that a client's malformed framing never reaches a shared connection.
+    mutating func append(command arguments: Arguments) {
+        write { writer in
+            writer.array(arguments.count)
+            for index in 0..<arguments.count { writer.bulk(arguments[index]) }
+        }
+    }
+
+    mutating func append(words: [[UInt8]]) {
+        write { writer in
+            writer.array(words.count)
+            for word in words { writer.bulk(bytes: word) }
+        }
+    }
+
+    mutating func append(texts: [String]) { append(words: texts.map { Array($0.utf8) }) }
+}
+
+extension ReplyWriter {
+    mutating func bulk(bytes: [UInt8]) { bulk(bytes.span.raw) }
+}
+
+extension Arguments {
+    var words: [[UInt8]] {
+        var words: [[UInt8]] = []
+        for index in 0..<count { words.append(self[index].copied()) }
+        return words
+    }
+}

@@ -1,0 +1,133 @@
+import CShims
+import Reactor
+import Synchronization
+import Wire
+
+struct ProxyListener {
+    let descriptor: Int32
+}
+
+/// One thread's event loop: passes the ring's events to the router, then does the I/O that the router has asked for.
+struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
+    private var ring: Ring
+    private let router: Router
+    private let listeners: [ProxyListener]
+    private var events = EventBatch()
+    /// By socket index, until `.closed`.
+    private var connections: [Connection?] = []
+    private var flushing: [Connection] = []
+    private var nextTrim = Instant.past
+
+    init(ring: consuming Ring, router: Router, listeners: [ProxyListener]) {
+        self.ring = ring
+        self.router = router
+        self.listeners = listeners
+        for (index, listener) in listeners.enumerated() {
+            self.ring.listen(on: listener.descriptor, index: index)
+        }
+    }
+
+    /// Serves until the proxy stops, then answers what has been received for at most five seconds.
+    mutating func run() {
+        while !router.context.isStopping.load(ordering: .relaxed) { turn() }
+        for index in listeners.indices { ring.stopListening(index: index) }
+        for client in router.clients.values { client.peerClosed(router) }
+        let end = ring.now().advanced(byMillis: 5000)
+        while !router.clients.isEmpty, router.now < end { turn() }
+        for case let connection? in connections { connection.failed("the proxy is shutting down", router) }
+        flush()
+        turn()
+    }
+
+    mutating func turn() {
+        ring.turn(until: router.nextTick, into: &events)
+        router.now = ring.now()
+        router.adoptLatestMap()
+        for index in 0..<events.count { handle(events[index]) }
+        if router.now >= router.nextTick { router.tick() }
+        flush()
+        if router.now >= nextTrim {
+            ring.trim()
+            nextTrim = router.now.advanced(byMillis: 1000)
+        }
+    }
+
+    private mutating func handle(_ event: Event) {
+        if event.kind == .acceptFailed {
+            return router.warn("cannot accept a client: \(errorName(event.count))")
+        }
+        if event.kind == .accepted {
+            let isLocal = coronet_peer_is_loopback(ring.descriptor(of: event.socket)) != 0
+            let client = router.accept(isLocal: isLocal)
+            return register(client, as: event.socket)
+        }
+        let index = Int(event.socket.slot)
+        guard index < connections.count, let connection = connections[index] else { return }
+        switch event.kind {
+        case .received:
+            if !connection.isClosed {
+                connection.received(ring.bytes(of: event.buffer, count: Int(event.count)), router)
+            }
+            ring.recycle(event.buffer)
+        case .sent:
+            connection.sending.clear()
+            if !connection.output.isEmpty || connection.closesWhenSent { router.schedule(connection) }
+        case .connected:
+            connection.isConnected = true
+            router.schedule(connection)
+        case .peerClosed: connection.peerClosed(router)
+        case .connectFailed, .receiveFailed, .sendFailed: connection.failed(errorName(event.count), router)
+        case .closed: connections[index] = nil
+        default: break
+        }
+    }
+
+    private mutating func register(_ connection: Connection, as socket: SocketID) {
+        while connections.count <= Int(socket.slot) { connections.append(nil) }
+        connections[Int(socket.slot)] = connection
+        connection.socket = socket
+    }
+
+    private mutating func flush() {
+        repeat {
+            router.resumeClients()
+            while let backend = router.undialled.popLast() { dial(backend) }
+            swap(&flushing, &router.scheduled)
+            for index in flushing.indices { flush(flushing[index]) }
+            flushing.removeAll(keepingCapacity: true)
+        } while !router.scheduled.isEmpty || !router.resumable.isEmpty
+    }
+
+    private mutating func dial(_ backend: Backend) {
+        guard !backend.isClosed else { return }
+        do throws(RemoteAddress.Failure) {
+            let address = try RemoteAddress(host: backend.endpoint.host, port: backend.endpoint.port)
+            register(backend, as: try ring.connect(to: address))
+        } catch {
+            backend.failed(error.reason, router)
+        }
+    }
+
+    private mutating func flush(_ connection: Connection) {
+        connection.isScheduled = false
+        guard let socket = connection.socket else { return }
+        if connection.isClosed {
+            connection.socket = nil
+            return ring.close(socket)
+        }
+        guard connection.isConnected else { return }
+        if connection.wantsInput != connection.isReceiving {
+            connection.isReceiving = connection.wantsInput
+            if connection.isReceiving { ring.startReceiving(socket) } else { ring.pauseReceiving(socket) }
+        }
+        guard connection.sending.isEmpty else { return }
+        if !connection.output.isEmpty {
+            swap(&connection.sending, &connection.output)
+            connection.sendCount += 1
+            // Safe: `connections` keeps the buffer until `.closed`, and it is not touched before `.sent`.
+            unsafe ring.send(socket, connection.sending.unsafeBytes, isAwaited: connection.closesWhenSent)
+        } else if connection.closesWhenSent {
+            connection.failed("closed", router)
+        }
+    }
+}

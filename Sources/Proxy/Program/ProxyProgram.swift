@@ -1,0 +1,101 @@
+import Glibc
+import Logging
+import Reactor
+import Service
+import Synchronization
+
+/// The main thread of `coronet proxy`.
+package struct ProxyProgram {
+    private struct Failure: Error, CustomStringConvertible { let description: String }
+
+    private final class Counter: Sendable { let value = Atomic(0) }
+
+    private let context: ProxyContext
+    private let log: Logger
+    private let runningCores = Counter()
+
+    /// Serves until SIGTERM or SIGINT.
+    package static func run(_ options: ProxyOptions) throws {
+        Signals.block()
+        let sink = try LogSink(path: "", format: .plain, level: .notice)
+        defer { sink.flush() }
+        try ProxyProgram(context: ProxyContext(options), log: sink.logger()).run()
+    }
+
+    private func run() throws {
+        let options = context.options
+        let cpus: [CPU?] = options.cpus?.map { CPU(number: $0) } ?? [nil]
+        for case let cpu? in cpus where !Affinity.allowedCPUs().contains(cpu) {
+            throw Failure(description: "CPU \(cpu.number) is not available to this process")
+        }
+        // Subscribers and clients that use WATCH have backend connections of their own.
+        let files = ProcessReport.raiseDescriptorLimit(to: UInt(options.clientsMax * 4 + 4096))
+        if files < options.clientsMax {
+            log.warning("the limit of \(files) open files is below --maxclients")
+        }
+
+        let discovery = Discovery(context, log: log)
+        try start("discovery") { try discovery.pollNodes() }
+        if let etcd = options.etcd { try start("etcd") { try discovery.watch(etcd) } }
+        guard try wait(until: { context.mapVersion.load(ordering: .acquiring) > 0 }) else { return }
+
+        // SO_REUSEPORT alone would silently share the port with another server.
+        for listener in try listen(reusePort: false) { close(listener.descriptor) }
+        for cpu in cpus { try startCore(on: cpu) }
+        guard try wait(until: { runningCores.value.load(ordering: .relaxed) == cpus.count }) else { return }
+        log.notice("ready to accept connections on port \(options.port)")
+        if let problem = ServiceManager()?.tell(["READY=1"]) {
+            log.warning("cannot notify systemd: \(problem)")
+        }
+
+        _ = try wait(pollNanos: nil) { false }
+        log.notice("shutting down")
+        context.isStopping.store(true, ordering: .relaxed)
+        _ = try wait { runningCores.value.load(ordering: .relaxed) == 0 }
+    }
+
+    private func listen(reusePort: Bool) throws -> [ProxyListener] {
+        let options = context.options
+        return try options.bind.flatMap { host in
+            try [options.port].map { port in
+                ProxyListener(
+                    descriptor: try Listener.tcp(host: host, port: port, backlog: 4096, reusePort: reusePort))
+            }
+        }
+    }
+
+    private func startCore(on cpu: CPU?) throws {
+        let listeners = try listen(reusePort: true)
+        try start("proxy", on: cpu) { [context, runningCores, log] in
+            let ring = try IORing.make(RingConfiguration(), backend: .auto)
+            var core = ProxyCore(ring: ring, router: Router(context, log: log), listeners: listeners)
+            runningCores.value.add(1, ordering: .relaxed)
+            core.run()
+            runningCores.value.subtract(1, ordering: .relaxed)
+        }
+    }
+
+    /// An error on the new thread ends the program.
+    private func start(_ name: String, on cpu: CPU? = nil, _ body: @escaping @Sendable () throws -> Void)
+        throws
+    {
+        _ = try PinnedThread(name: name, cpu: cpu) { [context] in
+            do {
+                try body()
+            } catch {
+                let text = "\(error)"
+                context.failure.withLock { $0 = text }
+                Signals.reportCoreEnded()
+            }
+        }
+    }
+
+    /// Returns false if a signal to stop comes first.
+    private func wait(pollNanos: UInt64? = 20_000_000, until condition: () -> Bool) throws -> Bool {
+        while !condition() {
+            if case .stop = Signals.next(withinNanos: pollNanos) { return false }
+            if let text = context.failure.withLock({ $0 }) { throw Failure(description: text) }
+        }
+        return true
+    }
+}

@@ -1,0 +1,50 @@
+// `coronet proxy`. Each thread has a ring (`ProxyCore`) and a `Router`, which owns that thread's client and backend
+// connections and does no I/O itself. Threads share only `ProxyContext`, where `Discovery` puts the slot map.
+
+import ClusterAdmin
+import Etcd
+import Synchronization
+
+package struct ProxyOptions: Sendable {
+    package var port: UInt16 = 0
+    package var bind: [String] = []
+    package var seeds: [NodeAddress] = []
+    package var etcd: EtcdOptions?
+    /// Nil for one unpinned thread.
+    package var cpus: [Int]?
+    package var password: String?
+    package var readsFromReplicas = false
+    /// Twice the default `cluster-node-timeout`, which covers a failover.
+    package var timeoutSeconds = 30
+    package var clientsMax = 10000
+    package var clientBytesMax = 256 << 20
+    package var version = ""
+
+    package init() {}
+}
+
+/// What the threads of a proxy share.
+final class ProxyContext: Sendable {
+    let options: ProxyOptions
+    let map = Mutex(SlotMap())
+    let mapVersion = Atomic(0)
+    /// A request was redirected or held, so the map may be out of date.
+    let wantsRefresh = Atomic(false)
+    /// Every node has `protected-mode no`.
+    let isUnprotected = Atomic(false)
+    let isStopping = Atomic(false)
+    let failure = Mutex<String?>(nil)
+
+    let clientCount = Atomic(0)
+    let connectionsReceived = Atomic(0)
+    let commandsProcessed = Atomic(0)
+    let redirects = Atomic(0)
+    let heldRequests = Atomic(0)
+
+    init(_ options: ProxyOptions) { self.options = options }
+
+    func publish(_ new: SlotMap) {
+        map.withLock { $0 = new }
+        mapVersion.add(1, ordering: .releasing)
+    }
+}

@@ -1,0 +1,113 @@
+import Wire
+
+/// The cursor that SCAN clients see: `| the node's cursor 42 | map fingerprint 12 | index of the primary 10 |`.
+/// A node's cursor means nothing to another node, so a scan starts over when the fingerprint changes.
+struct ScanCursor {
+    static let primariesMax = 1 << 10
+
+    private(set) var position: UInt64 = 0
+    private(set) var primary = 0
+    private let fingerprint: UInt64
+
+    init(_ value: UInt64, in map: SlotMap) {
+        // Never 0, so that only the end of a scan is 0.
+        fingerprint = UInt64(map.fingerprint % 4095) + 1
+        if (value >> 10) & 4095 == fingerprint, Int(value & 1023) < map.primaries.count {
+            (position, primary) = (value >> 22, Int(value & 1023))
+        }
+    }
+
+    /// The client's next cursor, given the node's. Nil if that does not fit.
+    func next(after position: UInt64, in map: SlotMap) -> UInt64? {
+        guard position < 1 << 42 else { return nil }
+        let index = position == 0 ? primary + 1 : primary
+        if index == map.primaries.count, ScanCursor(0, in: map).fingerprint == fingerprint { return 0 }
+        return position << 22 | fingerprint << 10 | UInt64(index & 1023)
+    }
+}
+
+/// How the replies to a command's parts become one. An error from any part is the reply.
+enum ReplyMerge {
+    case first, sum, concatenate, random
+    /// Arrays of names and counts, with the same names.
+    case sumByName
+    /// For each key, the part that holds it.
+    case gather([Int])
+    case scan(ScanCursor)
+    case fixed([UInt8])
+
+    /// Returns false if a reply has an unexpected form.
+    func write(_ replies: [[UInt8]], map: SlotMap, into out: inout ReplyWriter) -> Bool {
+        if let error = replies.first(where: { $0.first == UInt8(ascii: "-") }) {
+            out.buffer.append(error)
+            return true
+        }
+        if case .fixed(let reply) = self {
+            out.buffer.append(reply)
+            return true
+        }
+        guard let first = replies.first else { return false }
+        switch self {
+        case .first, .fixed: out.buffer.append(first)
+        case .random:
+            out.buffer.append(replies.filter { Self.value($0[...]) != .null }.randomElement() ?? first)
+        case .sum: return Self.writeSum(replies.map { $0[...] }, into: &out)
+        case .concatenate:
+            let items = replies.flatMap(Self.elements)
+            out.array(items.count)
+            for item in items { out.buffer.append(item) }
+        case .sumByName:
+            let lists = replies.map(Self.elements)
+            guard lists.allSatisfy({ $0.count == lists[0].count && $0.count % 2 == 0 }) else { return false }
+            out.array(lists[0].count)
+            for index in stride(from: 0, to: lists[0].count, by: 2) {
+                out.buffer.append(lists[0][index])
+                guard Self.writeSum(lists.map { $0[index + 1] }, into: &out) else { return false }
+            }
+        case .gather(let partOfKey):
+            var lists = replies.map { Self.elements($0)[...] }
+            out.array(partOfKey.count)
+            for part in partOfKey {
+                guard let item = lists[part].popFirst() else { return false }
+                out.buffer.append(item)
+            }
+        case .scan(let cursor):
+            let items = Self.elements(first)
+            guard items.count == 2, case .bulk(let digits)? = Self.value(items[0]),
+                let position = UInt64(String(decoding: digits, as: UTF8.self)),
+                let next = cursor.next(after: position, in: map)
+            else { return false }
+            out.array(2)
+            out.bulk(String(next))
+            out.buffer.append(items[1])
+        }
+        return true
+    }
+
+    private static func writeSum(_ replies: [ArraySlice<UInt8>], into out: inout ReplyWriter) -> Bool {
+        var sum: Int64 = 0
+        for reply in replies {
+            guard case .integer(let number)? = value(reply) else { return false }
+            sum &+= number
+        }
+        out.integer(sum)
+        return true
+    }
+
+    private static func value(_ reply: ArraySlice<UInt8>) -> Reply? { try? Reply(reply.span.raw) }
+
+    /// The encoded elements of an aggregate.
+    private static func elements(_ reply: [UInt8]) -> [ArraySlice<UInt8>] {
+        let bytes = reply.span.raw
+        guard case .element(let header) = ReplyElement.read(bytes, at: 0) else { return [] }
+        var items: [ArraySlice<UInt8>] = []
+        var (start, end, missing) = (header.end, header.end, 1)
+        while case .element(let element) = ReplyElement.read(bytes, at: end) {
+            (end, missing) = (element.end, missing + element.parts - 1)
+            guard missing == 0 else { continue }
+            items.append(reply[start..<end])
+            (start, missing) = (end, 1)
+        }
+        return items
+    }
+}

@@ -1,0 +1,223 @@
+import Commands
+import Wire
+
+// Decides from the command table where a command goes. Functions that return Bool return false, having changed
+// nothing, if the command must wait for the client's earlier ones.
+extension Router {
+    static let crossSlot =
+        "CROSSSLOT Keys in request don't hash to the same slot; give them a common {hash tag}"
+
+    func route(_ arguments: Arguments, of client: Client) -> Bool {
+        if client.isInPlainMode, let id = commands.find(arguments[0]), !id.isContainer {
+            let profile = commands.profile(of: id)
+            if profile.keys.first == 1, profile.keys.last == 1,
+                profile.accepts(argumentCount: arguments.count),
+                profile.flags.isDisjoint(with: [.admin, .blocking, .movableKeys, .asking])
+            {
+                let key = arguments[1]
+                let slot = Slot.of(key: key)
+                let access = Access(
+                    key: Slot.checksum(key), isWrite: !profile.flags.contains(.readonly),
+                    endpoint: Int32(map.owner(of: slot) ?? -1))
+                return forward(arguments, id, to: slot, access, of: client)
+            }
+        }
+        return routeBySpec(arguments, of: client)
+    }
+
+    @inline(never)
+    private func routeBySpec(_ arguments: Arguments, of client: Client) -> Bool {
+        var refusal = ReplyWriter()
+        let spec: CommandSpec
+        switch CommandTable.resolve(arguments, reply: &refusal) {
+        case .command(let id): spec = CommandTable.spec(of: id)
+        case .subcommand(_, let id): spec = CommandTable.spec(of: id)
+        case .refused:
+            client.transaction?.isAborted = true
+            answer(client, bytes: refusal.buffer.bytes)
+            return true
+        }
+        if let error = obstacle(to: spec, for: client) { return refuse(client, error) }
+        if client.transaction != nil, ![.exec, .discard, .multi, .watch, .quit, .reset].contains(spec.id) {
+            return queueInTransaction(arguments, spec, of: client)
+        }
+        if let kind = Subscription.Kind(spec.id) {
+            return changeSubscriptions(kind, spec, arguments.words, of: client)
+        }
+        switch spec.id {
+        case .multi, .exec, .discard, .watch, .unwatch: return controlTransaction(arguments, spec, of: client)
+        case .pubsub where spec.subcommand == .pubsubShardChannels:
+            return broadcast(arguments, spec, .concatenate, of: client)
+        case .pubsub where spec.subcommand == .pubsubShardNumSub:
+            return broadcast(arguments, spec, .sumByName, of: client)
+        case .publish, .pubsub, .time:
+            return forward(arguments, spec.id, to: Slot(0), .everything, of: client)
+        case .reset where !client.pending.isEmpty: return false
+        default: return answerLocally(arguments, spec, of: client) || routeByKeys(arguments, spec, of: client)
+        }
+    }
+
+    private func obstacle(to spec: CommandSpec, for client: Client) -> String? {
+        if !client.isAuthenticated, ![.auth, .hello, .quit, .reset].contains(spec.id) {
+            return "NOAUTH Authentication required."
+        }
+        if client.isInSubscriberMode, Subscription.Kind(spec.id) == nil,
+            ![.ping, .quit, .reset].contains(spec.id)
+        {
+            return
+                "ERR Can't execute '\(spec.name)': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
+        }
+        if !spec.flags.isDisjoint(with: [.admin, .asking]) {
+            return unroutable(spec, "it administers one node")
+        }
+        if spec.flags.contains(.blocking) { return unroutable(spec, "it would block a shared connection") }
+        if spec.flags.contains(.movableKeys) { return unroutable(spec, "its keys have no fixed positions") }
+        return nil
+    }
+
+    private func unroutable(_ spec: CommandSpec, _ reason: String) -> String {
+        "ERR the proxy cannot route '\(spec.name)': \(reason); connect to a node"
+    }
+
+    /// Answers with an error, which also aborts an open transaction.
+    func refuse(_ client: Client, _ error: String) -> Bool {
+        client.transaction?.isAborted = true
+        answer(client) { $0.error(error) }
+        return true
+    }
+
+    /// The slot of each key, in order.
+    func slots(_ arguments: Arguments, _ spec: CommandSpec) -> [Slot] {
+        let keys = spec.keyRange
+        guard keys.first > 0 else { return [] }
+        let last = keys.last < 0 ? arguments.count + Int(keys.last) : min(Int(keys.last), arguments.count - 1)
+        var slots: [Slot] = []
+        for index in stride(from: Int(keys.first), through: last, by: Int(keys.step)) {
+            slots.append(Slot.of(key: arguments[index]))
+        }
+        return slots
+    }
+
+    private func routeByKeys(_ arguments: Arguments, _ spec: CommandSpec, of client: Client) -> Bool {
+        let access = Access(key: nil, isWrite: !spec.flags.contains(.readonly))
+        guard client.admits(access) else { return false }
+        let slots = slots(arguments, spec)
+        if let slot = slots.first, slots.allSatisfy({ $0 == slot }) {
+            return forward(arguments, spec.id, to: slot, access, of: client)
+        }
+        switch spec.route {
+        case .eachKey(let merge): return split(arguments, spec, slots, merge, access, of: client)
+        case .everyShard(.cursor): return scan(arguments, access, of: client)
+        case .everyShard(.sum): return broadcast(arguments, spec, .sum, of: client)
+        case .everyShard(.concatenate): return broadcast(arguments, spec, .concatenate, of: client)
+        case .everyShard(.draw): return broadcast(arguments, spec, .random, of: client)
+        case .everyShard(.ok): return broadcast(arguments, spec, .first, of: client)
+        default:
+            return refuse(
+                client,
+                slots.isEmpty ? unroutable(spec, "it concerns one node or connection") : Self.crossSlot)
+        }
+    }
+
+    private func forward(
+        _ arguments: Arguments, _ id: CommandID, to slot: Slot, _ access: Access, of client: Client
+    ) -> Bool {
+        guard client.admits(access) else { return false }
+        let request = makeRequest(for: client)
+        request.command.append(command: arguments)
+        request.state.slot = slot
+        request.state.isRepeatable = !access.isWrite
+        request.state.prefersReplica =
+            !access.isWrite && client.mayUseReplica && !Self.readsVersion(id, arguments)
+        client.enqueue(request, access, bytes: request.command.count)
+        dispatch(request)
+        return true
+    }
+
+    /// Only the primary has CAS versions.
+    private static func readsVersion(_ id: CommandID, _ arguments: Arguments) -> Bool {
+        id == .gets
+    }
+
+    private func split(
+        _ arguments: Arguments, _ spec: CommandSpec, _ slots: [Slot], _ merge: Merge, _ access: Access,
+        of client: Client
+    ) -> Bool {
+        let (first, step) = (Int(spec.keyRange.first), Int(spec.keyRange.step))
+        guard first + slots.count * step == arguments.count else {
+            return refuse(client, "ERR wrong number of arguments for '\(spec.name)' command")
+        }
+        var parts: [Request] = []
+        var partOfKey = [Int](repeating: 0, count: slots.count)
+        for (slot, keys) in Dictionary(grouping: slots.indices, by: { slots[$0] }) {
+            let part = makeRequest(for: client)
+            part.state.slot = slot
+            part.state.isRepeatable = !access.isWrite
+            part.state.prefersReplica = !access.isWrite && client.mayUseReplica
+            part.command.write { writer in
+                writer.array(first + keys.count * step)
+                for index in 0..<first { writer.bulk(arguments[index]) }
+                for key in keys {
+                    for offset in 0..<step { writer.bulk(arguments[first + key * step + offset]) }
+                }
+            }
+            for key in keys { partOfKey[key] = parts.count }
+            parts.append(part)
+        }
+        start(
+            parts, merge == .gather ? .gather(partOfKey) : merge == .sum ? .sum : .first, access, of: client)
+        return true
+    }
+
+    private func broadcast(
+        _ arguments: Arguments, _ spec: CommandSpec, _ merge: ReplyMerge, of client: Client
+    ) -> Bool {
+        guard client.admits(.everything) else { return false }
+        var parts: [Request] = []
+        for node in map.primaries {
+            let part = makeRequest(for: client)
+            part.command.append(command: arguments)
+            part.state.isRepeatable = !spec.flags.contains(.write)
+            part.details.node = node
+            parts.append(part)
+        }
+        start(parts, merge, .everything, of: client)
+        return true
+    }
+
+    private func scan(_ arguments: Arguments, _ access: Access, of client: Client) -> Bool {
+        guard let value = UInt64(arguments[1].text) else { return refuse(client, "ERR invalid cursor") }
+        guard (1...ScanCursor.primariesMax).contains(map.primaries.count) else {
+            return refuse(
+                client, "ERR SCAN through the proxy needs 1 to \(ScanCursor.primariesMax) primaries")
+        }
+        let cursor = ScanCursor(value, in: map)
+        var words = arguments.words
+        words[1] = Array(String(cursor.position).utf8)
+        let part = makeRequest(for: client)
+        part.command.append(words: words)
+        part.state.isRepeatable = true
+        part.details.node = map.primaries[cursor.primary]
+        start([part], .scan(cursor), access, of: client)
+        return true
+    }
+
+    func start(_ parts: [Request], _ merge: ReplyMerge, _ access: Access?, of client: Client) {
+        let whole = makeRequest(for: client)
+        whole.details.parts = parts
+        whole.details.merge = merge
+        client.enqueue(
+            whole, access, bytes: parts.reduce(0) { $0 + $1.command.count + Client.requestOverheadBytes })
+        dispatchParts(of: whole)
+    }
+
+    func dispatchParts(of whole: Request) {
+        let parts = whole.details.parts
+        whole.details.partsLeft = parts.count
+        if parts.isEmpty { mergeParts(of: whole) }
+        for part in parts {
+            part.details.parent = whole
+            dispatch(part)
+        }
+    }
+}

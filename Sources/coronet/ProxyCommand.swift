@@ -1,0 +1,86 @@
+import ArgumentParser
+import ClusterAdmin
+import Configuration
+import Etcd
+import Node
+import Proxy
+import Service
+
+/// `coronet proxy`.
+struct ProxyCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "proxy", abstract: "Present a cluster as one server to Redis clients.")
+
+    @Option(help: "The port for Redis clients.")
+    var port: UInt16
+
+    @Option(
+        help: ArgumentHelp("A node of the cluster. May be repeated.", valueName: "host:port"),
+        transform: { try NodeAddress(parsing: $0) })
+    var cluster: [NodeAddress] = []
+
+    @Option(
+        help: ArgumentHelp(
+            "Find the cluster through etcd: client URLs, separated by commas.", valueName: "url"))
+    var etcd: String?
+
+    @Option(help: "The etcd key that holds the topology.")
+    var etcdKey = EtcdOptions.defaultKey
+
+    @Option(help: ArgumentHelp("An address to listen on. May be repeated.", valueName: "address"))
+    var bind = ["127.0.0.1"]
+
+    @Option(
+        help: ArgumentHelp(
+            "Pin one thread to each of these CPUs, such as 0-3,8. (default: one unpinned thread)",
+            valueName: "list"))
+    var cpus: String?
+
+    @Option(
+        name: [.long, .customShort("a")],
+        help: "The password of the nodes, which clients must give too. (default: $REDISCLI_AUTH)")
+    var password: String?
+
+    @Flag(help: "Send reads to replicas, which may return stale data.")
+    var readFromReplicas = false
+
+    @Option(help: "Seconds to hold a request during a failover, and to wait for a silent node.")
+    var timeout = ProxyOptions().timeoutSeconds
+
+    @Option(help: "The largest number of clients.")
+    var maxclients = ProxyOptions().clientsMax
+
+    @Option(help: "The limit in MiB on one request, one transaction, and one client's unread replies.")
+    var clientBufferMb = ProxyOptions().clientBytesMax >> 20
+
+    func validate() throws {
+        let rules: [(holds: Bool, message: String)] = [
+            (cluster.isEmpty != (etcd == nil), "Give either --cluster or --etcd."),
+            (port != 0, "A port must be from 1 to 65535."),
+            (CPUList.parse(cpus ?? "0")?.isEmpty == false, "--cpus must be a list such as 0-3,8."),
+            (password != "", "--password must not be empty."),
+            ((1...3600).contains(timeout), "--timeout must be from 1 to 3600."),
+            ((1...1_000_000).contains(maxclients), "--maxclients must be from 1 to 1000000."),
+            ((1...2048).contains(clientBufferMb), "--client-buffer-mb must be from 1 to 2048."),
+        ]
+        if let broken = rules.first(where: { !$0.holds }) { throw ValidationError(broken.message) }
+    }
+
+    func run() {
+        var options = ProxyOptions()
+        (options.port, options.bind) = (port, bind)
+        options.seeds = cluster
+        options.cpus = cpus.flatMap(CPUList.parse)
+        options.password = password ?? ServiceManager.environment("REDISCLI_AUTH")
+        options.readsFromReplicas = readFromReplicas
+        (options.timeoutSeconds, options.clientsMax) = (timeout, maxclients)
+        options.clientBytesMax = clientBufferMb << 20
+        options.version = "\(NodeProgram.version)"
+        ClusterCommand.perform {
+            options.etcd = try etcd.map {
+                try EtcdOptions(urls: $0, key: etcdKey, variable: ServiceManager.environment)
+            }
+            try ProxyProgram.run(options)
+        }
+    }
+}

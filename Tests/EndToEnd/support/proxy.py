@@ -1,0 +1,19 @@
+"""`coronet proxy` as a test server."""
+
+from .server import Server
+
+
+class Proxy(Server):
+    def __init__(self, *options, environment=None):
+        super().__init__(environment={"REDISCLI_AUTH": "", **(environment or {})})
+        self.options = options
+
+    def arguments(self):
+        return [self.binary, "proxy", *map(str, ["--port", self.port, *self.options])]
+
+    def ask(self, *command):
+        with self.connect(timeout=60) as connection:
+            return connection.ask(*command)
+
+    def stop(self):
+        assert super().stop() == 0, self.log_end()

@@ -1,0 +1,133 @@
+"""`coronet cluster publish` and `coronet proxy --etcd` with a real etcd."""
+
+import json
+import subprocess
+
+import pytest
+
+from support.cluster import eventually
+from support.proxy import Proxy
+from support.server import Server
+
+KEY = "/coronet/topology"
+
+
+class Etcd(Server):
+    def __init__(self, scheme="http"):
+        super().__init__()
+        self.url = f"{scheme}://127.0.0.1:{self.port}"
+        self.options, self.client_options = [], []
+
+    def arguments(self):
+        peer = f"http://127.0.0.1:{self.port + 1}"
+        return ["etcd", "--listen-client-urls", self.url, "--advertise-client-urls", self.url, "--listen-peer-urls", peer,
+                "--initial-advertise-peer-urls", peer, "--initial-cluster", f"default={peer}", *self.options]
+
+    def _wait_until_it_answers(self):
+        eventually(lambda: self.ctl("get", KEY, check=False), "etcd did not start")
+
+    def ctl(self, *words, check=True):
+        command = ["etcdctl", "--endpoints", self.url, "-w", "json", *self.client_options, *words]
+        return subprocess.run(command, capture_output=True, text=True, check=check, timeout=30).stdout
+
+    def value(self):
+        return json.loads(self.ctl("get", KEY, "-w", "simple", "--print-value-only") or "null")
+
+
+class Publisher(Server):
+    def __init__(self, node, url, environment=None):
+        super().__init__(environment=environment)
+        self.options = [node.endpoint, "--etcd", url]
+
+    def arguments(self):
+        return [self.binary, "cluster", "publish", *self.options]
+
+    def _wait_until_it_answers(self):
+        self.wait_for_log("\n")
+
+
+@pytest.fixture
+def etcd():
+    with Etcd() as etcd:
+        yield etcd
+
+
+@pytest.fixture
+def single(cluster):
+    cluster.add({"core-ports": "yes"}, cores=2)
+    return cluster.form(primaries=1).nodes[0]
+
+
+def test_failover_goes_on_while_etcd_is_down(cluster, etcd):
+    primary, other, _, replica = cluster.start(4)
+    cluster.form(primaries=3)
+    key = next(primary.keys())
+    with Publisher(primary, etcd.url), Publisher(other, etcd.url), Proxy("--etcd", etcd.url) as proxy:
+        assert proxy.ask("GET", key) is None
+        etcd.kill()
+        primary.kill()
+        assert proxy.ask("GET", key) is None
+        assert proxy.ask("INCR", key) == 1
+        etcd.start()
+        eventually(lambda: any(node["id"] == replica.id and node["slots"] for node in etcd.value()["nodes"]), "etcd is behind")
+        proxy.wait_for_log(f"etcd has epoch {etcd.value()['epoch']}")
+
+
+def test_the_value_and_what_it_never_replaces(single, etcd):
+    with Publisher(single, f"http://127.0.0.1:{etcd.port + 2},{etcd.url}") as publisher:
+        value = eventually(etcd.value, "nothing is published")
+        cores = [{"port": single.port + 1 + core, "slots": [[n, n + 15] for n in range(16 * core, 16384, 32)]} for core in (0, 1)]
+        node = {"id": single.id, "host": "127.0.0.1", "port": single.port, "epoch": 1, "failed": False, "slots": [[0, 16383]]}
+        assert value == {"version": 1, "epoch": 1, "nodes": [{**node, "cores": cores}]}
+        for change, reason in [
+            ({"epoch": 9}, "newer topology"),
+            ({"version": 2}, "format version 2"),
+            ({"nodes": [{**node, "cores": [], "id": "other"}]}, "another cluster"),
+            ({"nodes": [{**node, "cores": [], "slots": [[0, 99999]]}]}, "valid topology"),
+        ]:
+            etcd.ctl("put", KEY, json.dumps(value | change))
+            publisher.wait_for_log(reason)
+            assert etcd.value() == value | change
+        etcd.ctl("del", KEY)
+        assert eventually(etcd.value, "the key is not restored") == value
+
+
+def test_a_watcher_survives_bad_values_compaction_and_a_restart(single, etcd):
+    with Publisher(single, etcd.url):
+        value = eventually(etcd.value, "nothing is published")
+    with Proxy("--etcd", etcd.url) as proxy:
+        etcd.ctl("put", KEY, "nonsense")
+        proxy.wait_for_log("valid topology")
+        for epoch in (2, 3):
+            revision = json.loads(etcd.ctl("put", "other", "1"))["header"]["revision"]
+            etcd.ctl("compact", str(revision))
+            if epoch == 3:
+                etcd.kill()
+                etcd.start()
+            etcd.ctl("put", KEY, json.dumps(value | {"epoch": epoch}))
+            proxy.wait_for_log(f"etcd has epoch {epoch}")
+            assert proxy.ask("SET", "a", 1) == b"OK"
+
+
+def test_a_user_and_password(single, etcd):
+    for line in ("user add root:se:cret", "user grant-role root root", "auth enable"):
+        etcd.ctl(*line.split())
+    with Publisher(single, etcd.url, {"ETCDCTL_USER": "root:wrong"}) as publisher:
+        publisher.wait_for_log("authentication failed")
+    login = {"ETCDCTL_USER": "root:se:cret"}
+    with Publisher(single, etcd.url, login), Proxy("--etcd", etcd.url, environment=login) as proxy:
+        assert proxy.ask("SET", "a", 1) == b"OK"
+
+
+def test_tls_with_client_certificates(single, tmp_path):
+    cert, key = str(tmp_path / "cert"), str(tmp_path / "key")
+    request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /O=test -addext subjectAltName=IP:127.0.0.1"
+    subprocess.run([*request.split(), "-out", cert, "-keyout", key], check=True)
+    etcd = Etcd("https")
+    etcd.options = ["--cert-file", cert, "--key-file", key, "--trusted-ca-file", cert, "--client-cert-auth"]
+    etcd.client_options = ["--cacert", cert, "--cert", cert, "--key", key]
+    with etcd:
+        with Publisher(single, etcd.url) as publisher:
+            publisher.wait_for_log("certificate")
+        with Publisher(single, etcd.url, {"ETCDCTL_CACERT": cert, "ETCDCTL_CERT": cert, "ETCDCTL_KEY": key}):
+            assert eventually(etcd.value, "nothing is published")["nodes"][0]["id"] == single.id

@@ -1,0 +1,68 @@
+"""The proxy admits only clients that the nodes would admit."""
+
+import contextlib
+
+import pytest
+
+from support.cluster import eventually
+from support.network import Network
+from support.proxy import Proxy
+from support.resp import Connection, ErrorReply
+
+
+def single(cluster, directives=None):
+    cluster.add(directives)
+    return cluster.form(primaries=1).nodes[0]
+
+
+def test_clients_need_the_password(cluster):
+    with Proxy("--cluster", single(cluster, {"requirepass": "secret"}), "--password", "secret") as proxy:
+        with proxy.connect() as client:
+            for line in ("GET a", "MGET a b", "FLUSHALL", "INFO", "MULTI", "SUBSCRIBE a", "HELLO 3"):
+                assert client.line(line).startswith(b"-NOAUTH")
+            for line in ('AUTH ""', "AUTH secretsecret", "AUTH other secret", "HELLO 3 AUTH default wrong"):
+                assert client.line(line).startswith(b"-WRONGPASS")
+            replies = [client.line(line).split()[0] for line in ("AUTH secret", "SET a 1", "RESET", "GET a", "HELLO 3 AUTH default secret")]
+            assert replies == [b"+OK", b"+OK", b"+RESET", b"-NOAUTH", b"%7"]
+
+
+def test_maxclients(cluster):
+    with Proxy("--cluster", single(cluster), "--maxclients", 3) as proxy:
+        with contextlib.ExitStack() as stack:
+            clients = [stack.enter_context(proxy.connect()) for _ in range(8)]
+            assert clients[-1].read_to_close() == b"-ERR max number of clients reached\r\n"
+            assert clients[0].ask("PING") == b"PONG"
+        eventually(lambda: proxy.ask("PING") == b"PONG", "closed clients still count")
+
+
+def test_a_new_password_ends_access_through_open_connections(cluster):
+    node = single(cluster)
+    with Proxy("--cluster", node) as proxy:
+        assert proxy.ask("SET", "a", 1) == b"OK"
+        node.run("CONFIG", "SET", "requirepass", "secret")
+        eventually(lambda: isinstance(proxy.ask("GET", "a"), ErrorReply), "the proxy still serves")
+        assert "NOAUTH" in proxy.ask("GET", "a")
+
+
+def test_protected_mode_follows_the_nodes(cluster):
+    with contextlib.ExitStack() as stack:
+        try:
+            network = stack.enter_context(Network())
+        except PermissionError:
+            pytest.skip("network namespaces need CAP_SYS_ADMIN")
+        host = network.add_host()
+        with network.on(host):
+            node = single(cluster)
+            proxy = stack.enter_context(Proxy("--cluster", node, "--bind", "0.0.0.0"))
+            local = stack.enter_context(node.connect())
+
+        def first_line(port):
+            with Connection((host, port)) as client:
+                client.send(b"get a\r\n")
+                return client.read_until(b"\r\n")
+
+        assert b"DENIED" in first_line(proxy.port)
+        local.ask("CONFIG", "SET", "protected-mode", "no")
+        eventually(lambda: first_line(proxy.port) == b"$-1\r\n", "remote clients are still refused")
+        local.ask("CONFIG", "SET", "protected-mode", "yes")
+        eventually(lambda: b"DENIED" in first_line(proxy.port), "remote clients are still served")
