@@ -50,7 +50,10 @@ let package = Package(
             name: "Durability", dependencies: ["CShims", "Keyspace", "Wire"],
             exclude: ["Recovery/Recovery.md"],
             swiftSettings: house),
-        .target(name: "Commands", dependencies: ["Durability", "Keyspace", "Wire"], swiftSettings: house),
+        .target(name: "Memcached", dependencies: ["Wire"], swiftSettings: house),
+        .target(
+            name: "Commands", dependencies: ["Durability", "Keyspace", "Memcached", "Wire"],
+            swiftSettings: house),
         .target(
             name: "Configuration", dependencies: ["Commands", "Durability", "Keyspace", "Wire"],
             swiftSettings: house),
@@ -84,6 +87,7 @@ let package = Package(
                 "Cluster",
                 "Replication",
                 "Journal",
+                "Memcached",
                 "Configuration", "PersistenceFiles", "Service", "Statistics",
                 "Durability", "Commands", "Keyspace", "Wire", "Reactor", "CShims",
                 .product(name: "Logging", package: "swift-log"),
@@ -152,6 +156,7 @@ let package = Package(
         .testTarget(name: "MemoryTests", dependencies: ["Memory", "TestSupport"], swiftSettings: house),
         .testTarget(name: "ReplicationTests", dependencies: ["Replication"], swiftSettings: house),
         .testTarget(name: "PubSubTests", dependencies: ["PubSub"], swiftSettings: house),
+        .testTarget(name: "MemcachedTests", dependencies: ["Memcached", "Wire"], swiftSettings: house),
         .testTarget(name: "WireTests", dependencies: ["Wire"], swiftSettings: house),
         .testTarget(name: "ReactorTests", dependencies: ["Reactor", "CShims"], swiftSettings: house),
         .testTarget(name: "KeyspaceTests", dependencies: ["Keyspace", "TestSupport"], swiftSettings: house),

@@ -72,6 +72,8 @@ public enum Executor {
         case .cas: try Versions.cas(call, on: &shard, reply: &reply)
         case .gets: try Versions.gets(call, on: &shard, reply: &reply)
 
+        case .mcread, .mcalter, .mcstore: try ItemOperation.execute(call, on: &shard, reply: &reply)
+
         case .bitcount: try Bitmaps.bitcount(call, on: &shard, reply: &reply)
         case .bitfield, .bitfieldRO: try Bitmaps.bitfield(call, on: &shard, reply: &reply)
         case .bitpos: try Bitmaps.bitpos(call, on: &shard, reply: &reply)
@@ -103,7 +105,8 @@ public enum Executor {
         case .flushdb: try Keys.flushdb(call, on: &shard, reply: &reply)
         case .swapdb: try Keys.swapdb(call, on: &shard, reply: &reply)
 
-        case .bgrewriteaof, .waitaof, .asking, .auth, .bgsave, .client, .cluster, .command, .config, .debug,
+        case .mcflush, .mcstats,
+            .bgrewriteaof, .waitaof, .asking, .auth, .bgsave, .client, .cluster, .command, .config, .debug,
             .echo, .function, .hello,
             .info,
             .lastsave, .latency, .lolwut, .migrate, .monitor, .ping, .quit, .readonly, .readwrite, .reset,

@@ -45,6 +45,17 @@ extension Shard {
         return id
     }
 
+    /// Stores a string with a Memcached tag under the call's first key.
+    mutating func store(
+        _ value: RawSpan, _ encoding: Encoding, _ expiry: ExpiryChange, tag: ItemTag,
+        for call: borrowing Call, isUsed: Bool = false
+    ) throws(CommandError) {
+        let stored = store(
+            call.key, call.hash, in: call.database, value: value, tag: tag, encoding: encoding,
+            expiry: expiry, at: call.now, touching: !isUsed && call.touches)
+        guard stored != nil else { throw .outOfMemory }
+    }
+
     /// Stores a string under the call's first key. `isUsed`: the call has looked the key up to change it, and one use is
     /// enough.
     @inline(__always)

@@ -9,6 +9,9 @@ extension Directive {
         .init(
             "port", .port, "6379", .afterRestart, .honoured, .network, "TCP port; 0 disables TCP"),
         .init(
+            "memcached-port", .port, "0", .atStart, .honoured, .network,
+            "TCP port for the Memcached text and meta protocols; 0: off"),
+        .init(
             "unixsocket", .text, "", .atStart, .honoured, .network,
             "path of a Unix socket to listen on as well"),
         .init(

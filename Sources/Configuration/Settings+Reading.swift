@@ -25,6 +25,7 @@ extension Settings {
         cpuPinning = store.flag("cpu-pinning")
         ioBackendName = store["io-backend"]
         realtime = Realtime(rawValue: store["core-realtime"]) ?? .no
+        memcachedPort = store.integer("memcached-port")
         corePorts = store.flag("core-ports")
         let corePort: UInt16 = store.integer("core-port-base")
         corePortBase = corePort != 0 ? corePort : UInt16(clamping: Int(port) + 1)

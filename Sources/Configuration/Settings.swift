@@ -92,6 +92,8 @@ public struct Settings: Sendable, Equatable {
     public var corePorts: Bool
     /// The first core's port (`core-port-base`, or the port after `port`).
     public var corePortBase: UInt16
+    /// 0: off.
+    package var memcachedPort: UInt16
     /// Submission queue entries a ring.
     public var ringEntries: UInt32
     /// How long a busy core may let a request wait for others; 0: not at all.

@@ -65,7 +65,8 @@ public struct SettingsStore: Sendable {
             return complaint(
                 about: "core-ports", "there is no port above \(settings.port): set core-port-base")
         }
-        guard settings.port == 0 || settings.bind.isEmpty, !settings.corePorts, settings.unixSocket.isEmpty
+        guard settings.port == 0 && settings.memcachedPort == 0 || settings.bind.isEmpty, !settings.corePorts,
+            settings.unixSocket.isEmpty
         else { return nil }
         return complaint(
             about: settings.port == 0 ? "port" : "bind",

@@ -202,6 +202,8 @@ import Testing
     static let own: Set<String> = [
         "cas", "gets", "client|setinfo", "client|no-touch", "waitaof", "cluster|migrateslots",
         "cluster|getslotmigrations", "cluster|cancelslotmigrations", "cluster|syncslots",
+        "mcread", "mcalter", "mcstore",
+        "mcflush", "mcstats",
     ]
 
     @Test func tableAgreesWithTheServer() {

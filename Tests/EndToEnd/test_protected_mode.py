@@ -6,6 +6,7 @@ import subprocess
 import pytest
 
 from support import settings
+from support.memcached import with_port
 from support.resp import Connection, parse
 from support.server import Server
 
@@ -76,3 +77,9 @@ def test_bind_keeps_others_out(start, outside):
     server = start([("bind", "127.0.0.1")])
     with pytest.raises(OSError):
         Connection((outside, server.port), timeout=2)
+
+
+def test_the_memcached_port_is_protected(start, outside):
+    server = with_port(start, {"bind": ["127.0.0.1", outside]})
+    with Connection((outside, server.memcached[1])) as connection:
+        assert connection.read_to_close(5).startswith(b"SERVER_ERROR DENIED ")

@@ -24,7 +24,9 @@ private func tryPayload(_ payload: RawSpan) {
         return
     }
     var again = ByteBuffer()
-    DumpPayload.append(string: value.bytes, compressing: true, to: &again)
+    let tag = DumpPayload.tag(of: payload)
+    DumpPayload.append(string: value.bytes, tag: tag, compressing: true, to: &again)
+    precondition(DumpPayload.tag(of: again.bytes) == tag, "a tag does not come back")
     var back = ByteBuffer()
     let isRead = DumpPayload.isWhole(again.bytes) && DumpPayload.unpack(again.bytes, into: &back)
     if !isRead || !back.bytes.isEqual(to: value.bytes) { preconditionFailure("a string does not come back") }

@@ -1,4 +1,4 @@
-"""perf/distributed: its verdicts, and every scenario at a tiny size with redis-server on both sides."""
+"""perf/distributed: its verdicts, and every scenario at a tiny size beside redis-server."""
 
 import json
 import os
@@ -33,7 +33,7 @@ def test_verdicts(scenario, metric, values, verdict):
 def test_every_target_is_measured(tmp_path):
     redis, out = shutil.which("redis-server"), tmp_path / "result.json"
     sizes = "--repeats 1 --seconds 0.4 --keys 1000 --rate 2000 --sync-mb 5 --moved-keys 1000 --node-timeout 1000".split()
-    programs = ["--coronet", redis, "--redis", redis, "--baseline", GENERATOR, "--generator", GENERATOR]
+    programs = ["--coronet", GENERATOR, "--redis", redis, "--baseline", GENERATOR, "--generator", GENERATOR]
     command = [sys.executable, servers.ROOT / "perf/distributed", *sizes, *programs, "--out", out]
     done = subprocess.run(command, capture_output=True, text=True)
     assert not done.stderr

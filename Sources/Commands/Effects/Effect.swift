@@ -1,3 +1,4 @@
+import Durability
 import Keyspace
 import Wire
 
@@ -14,6 +15,8 @@ enum Propagation: BitwiseCopyable, Sendable {
     case valueOnly
     /// PEXPIREAT key time, or PERSIST, or DEL where it is gone.
     case expiry
+    /// A Memcached command: `expiry` if it can have changed nothing else, otherwise `value`.
+    case item
     /// It changes no key itself.
     case never
 }
@@ -29,6 +32,7 @@ extension EffectLog {
             noteValue(call.key, call.hash, in: call.database, at: call.now, on: &shard)
         case .valueOnly: noteValueOnly(call, on: &shard)
         case .expiry: noteExpiry(call, on: &shard)
+        case .item: noteItem(call, on: &shard)
         }
     }
 
@@ -71,6 +75,11 @@ extension EffectLog {
             return remove(key, in: database, at: now)
         }
         let expiry = shard.expiry(of: id)
+        let tag = shard.tag(of: id)
+        guard tag.isEmpty else {
+            begin(6, in: database, at: now)
+            return DumpPayload.writeRestore(key, shard.value(of: id), tag: tag, expiry: expiry, to: &writer)
+        }
         begin(expiry == nil ? 3 : 5, in: database, at: now)
         word("SET")
         word(key)
@@ -84,11 +93,25 @@ extension EffectLog {
         guard let id = shard.find(call.key, call.hash, in: call.database, at: call.now, .peek) else {
             return remove(call.key, in: call.database, at: call.now)
         }
+        guard shard.tag(of: id).isEmpty else {
+            return noteValue(call.key, call.hash, in: call.database, at: call.now, on: &shard)
+        }
         begin(4, in: call.database, at: call.now)
         word("SET")
         word(call.key)
         word(shard.value(of: id))
         word("KEEPTTL")
+    }
+
+    private mutating func noteItem(_ call: borrowing Call, on shard: inout Shard) {
+        // Beyond the expiry, these commands can only invalidate a key or create a leased one.
+        if call.command == .mcalter || call.arguments[2].spells("mg"),
+            let id = shard.locate(call.key, call.hash, in: call.database),
+            shard.tag(of: id).isDisjoint(with: [.stale, .leased])
+        {
+            return noteExpiry(call, on: &shard)
+        }
+        noteValue(call.key, call.hash, in: call.database, at: call.now, on: &shard)
     }
 
     private mutating func noteExpiry(_ call: borrowing Call, on shard: inout Shard) {

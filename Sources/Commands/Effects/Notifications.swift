@@ -1,4 +1,5 @@
 import Keyspace
+import Memcached
 import Wire
 
 // Which keyspace notifications a write causes, under Redis's event names.
@@ -30,12 +31,32 @@ extension Shard {
             notify("new", .new, call, key: 2)
             notify("rename_from", .generic, call)
             notify("rename_to", .generic, call, key: 2)
+        case .mcalter, .mcstore: notifyItem(call)
         case .move:
             let target = Int(Decimal.parse(call.arguments[2]) ?? 0)
             notify("new", .new, key: call.key, in: target)
             notify("move_from", .generic, call)
             notify("move_to", .generic, key: call.key, in: target)
         default: break
+        }
+    }
+
+    /// A Memcached write is reported as the Redis command closest to it.
+    private mutating func notifyItem(_ call: borrowing Call) {
+        guard let request = try? ItemOperation(call).request else { return }
+        guard let id = locate(call.key, call.hash, in: call.database) else {
+            return notify("del", .generic, call)
+        }
+        let isPlaceholder = request.has("N") && tag(of: id).contains(.leased) && value(of: id).isEmpty
+        switch request.mode {
+        case .incr, .decr: notify("incrby", .string, call)
+        case .append, .prepend: notify("append", .string, call)
+        case .touch, .gat, .gats, .mg:
+            if isPlaceholder { fallthrough }
+            notify(expiry(of: id) == nil ? "persist" : "expire", .generic, call)
+        default:
+            notify("set", .string, call)
+            if expiry(of: id) != nil { notify("expire", .generic, call) }
         }
     }
 

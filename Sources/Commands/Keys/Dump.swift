@@ -7,7 +7,8 @@ extension Keys {
     static func dump(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter) {
         guard let id = shard.read(call) else { return reply.null() }
         var payload = ByteBuffer()
-        DumpPayload.append(string: shard.value(of: id), compressing: true, to: &payload)
+        DumpPayload.append(
+            string: shard.value(of: id), tag: shard.tag(of: id), compressing: true, to: &payload)
         reply.bulk(payload.bytes)
     }
 
@@ -31,7 +32,9 @@ extension Keys {
             if let id = shard.write(call) { shard.remove(id, in: call.database) }
             return reply.ok()
         }
-        try shard.store(value.bytes, .natural(for: value.bytes), ttl == 0 ? .clear : .at(due), for: call)
+        try shard.store(
+            value.bytes, .natural(for: value.bytes), ttl == 0 ? .clear : .at(due),
+            tag: DumpPayload.tag(of: call.arguments[3]), for: call)
         noteUsage(options, call, on: &shard)
         reply.ok()
     }

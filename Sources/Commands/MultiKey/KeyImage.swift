@@ -15,6 +15,7 @@ public struct KeyImage: Sendable {
     public var expiry: UnixMillis?
     /// How often it is used, as OBJECT FREQ has it.
     public var frequency = Shard.frequencyOfNew
+    var tag = ItemTag()
 
     static let missing = KeyImage(kind: nil)
 
@@ -43,4 +44,5 @@ public struct KeyWrite: Sendable {
     public var makesOwn = false
     /// The value is this argument of the call, and `change` holds no copy of it.
     var valueIndex: Int?
+    var tag = ItemTag()
 }

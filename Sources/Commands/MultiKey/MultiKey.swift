@@ -91,7 +91,8 @@ public enum MultiKey {
                         expiry: expiry, at: call.now, touching: call.touches)
                 } else {
                     shard.store(
-                        key, hash, in: write.database, value: bytes.span.raw, encoding: encoding,
+                        key, hash, in: write.database, value: bytes.span.raw, tag: write.tag,
+                        encoding: encoding,
                         expiry: expiry, at: call.now, touching: call.touches)
                 }
             guard let stored else { return false }
@@ -149,6 +150,7 @@ extension Shard {
         guard withValue else { return KeyImage(kind: kind(of: id)) }
         return KeyImage(
             kind: kind(of: id), bytes: value(of: id).copied(), encoding: encoding(of: id), isOwn: isOwn(id),
-            expiry: expiry(of: id), frequency: UInt8(clamping: frequency(of: id, at: call.now)))
+            expiry: expiry(of: id), frequency: UInt8(clamping: frequency(of: id, at: call.now)),
+            tag: tag(of: id))
     }
 }

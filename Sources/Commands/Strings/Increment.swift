@@ -36,7 +36,9 @@ extension Strings {
         _ increment: Int64, _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter
     ) throws(CommandError) {
         var old: Int64 = 0
+        var tag = ItemTag()
         if let id = try shard.writeString(call) {
+            tag = shard.tag(of: id)
             guard let value = Decimal.parse(shard.value(of: id)) else { throw .notInteger }
             old = value
         }
@@ -46,7 +48,7 @@ extension Strings {
         let start = reply.buffer.count + 1
         reply.integer(sum)
         let digits = reply.buffer.bytes.extracting(start..<(reply.buffer.count - 2))
-        try shard.store(digits, .int, .keep, for: call, isUsed: true)
+        try shard.store(digits, .int, .keep, tag: tag, for: call, isUsed: true)
     }
 
     /// INCRBYFLOAT key increment
@@ -54,7 +56,9 @@ extension Strings {
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter
     ) throws(CommandError) {
         var sum: Extended = 0
+        var tag = ItemTag()
         if let id = try shard.writeString(call) {
+            tag = shard.tag(of: id)
             guard let value = FloatText.parseExtended(shard.value(of: id)) else { throw .notFloat }
             sum = value
         }
@@ -63,7 +67,8 @@ extension Strings {
         guard sum.isFinite else { throw .notFinite }
         var text = ByteBuffer()
         FloatText.appendFixed(sum, to: &text)
-        try shard.store(text.bytes, text.count > 44 ? .raw : .embstr, .keep, for: call, isUsed: true)
+        try shard.store(
+            text.bytes, text.count > 44 ? .raw : .embstr, .keep, tag: tag, for: call, isUsed: true)
         reply.bulk(text.bytes)
     }
 }

@@ -31,6 +31,9 @@ public enum CommandID: UInt16, CaseIterable, BitwiseCopyable, Sendable {
     // Migration
     case migrate
 
+    // Memcached
+    case mcread, mcalter, mcstore, mcflush, mcstats
+
     /// Gives a key another name.
     public var isRename: Bool { self == .rename || self == .renamenx }
 }

@@ -10,7 +10,7 @@ public enum CommandTable {
         let families = [
             strings, versions, bitmaps, keys, expiry, databases, connection, client, transactions,
             introspection, server,
-            diagnostics, persistence, cluster, replication, pubsub,
+            diagnostics, persistence, cluster, replication, pubsub, memcached,
         ]
         let specs = families.flatMap { $0 }.sorted { $0.id.rawValue < $1.id.rawValue }
         precondition(

@@ -1,18 +1,53 @@
+import Keyspace
 public import Wire
 
 /// What DUMP returns and RESTORE takes: a value as in a snapshot, then the version and a checksum.
 ///
 ///     | type | value ... | version, 2 bytes | CRC64, 8 bytes |      both lowest byte first
+///
+/// An `ItemTag` stands between value and version, as 0xFA and 8 bytes. Redis ignores what follows the value.
 public enum DumpPayload {
     static let footerLength = 10
 
     /// Appends the payload of a string.
     public static func append(string: RawSpan, compressing: Bool, to buffer: inout ByteBuffer) {
+        append(string: string, tag: [], compressing: compressing, to: &buffer)
+    }
+
+    package static func append(string: RawSpan, tag: ItemTag, compressing: Bool, to buffer: inout ByteBuffer)
+    {
         let start = buffer.count
         buffer.append(RDB.typeString)
         buffer.appendRDB(string: string, compressing: compressing)
+        if !tag.isEmpty {
+            buffer.append(RDB.Opcode.fact.rawValue)
+            buffer.append(word: tag.rawValue, length: 8)
+        }
         buffer.append(word: UInt64(RDB.versionWritten), length: 2)
         buffer.append(word: CRC64.of(buffer.bytes.from(start)), length: 8)
+    }
+
+    /// The tag in a payload that unpacks.
+    package static func tag(of payload: RawSpan) -> ItemTag {
+        var cursor = RDBCursor(payload, at: 1, limit: payload.byteCount)
+        guard (try? cursor.string()) != nil, payload.byteCount - cursor.offset == 9 + footerLength,
+            payload.byte(at: cursor.offset) == RDB.Opcode.fact.rawValue
+        else { return [] }
+        return ItemTag(rawValue: payload.word(at: cursor.offset + 1))
+    }
+
+    /// Writes the six arguments of the RESTORE command that recreates a tagged key. SET has no place for a tag that Redis accepts.
+    package static func writeRestore(
+        _ key: RawSpan, _ value: RawSpan, tag: ItemTag, expiry: UnixMillis?, to writer: inout ReplyWriter
+    ) {
+        var payload = ByteBuffer(capacity: value.byteCount + 64)
+        append(string: value, tag: tag, compressing: false, to: &payload)
+        writer.bulk("RESTORE" as StaticString)
+        writer.bulk(key)
+        writer.bulk(integer: expiry.map { max(1, $0.rawValue) } ?? 0)
+        writer.bulk(payload.bytes)
+        writer.bulk("REPLACE" as StaticString)
+        writer.bulk("ABSTTL" as StaticString)
     }
 
     /// Bytes that the string takes in a snapshot file, compressed where that is worth it.

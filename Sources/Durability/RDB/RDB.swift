@@ -73,6 +73,8 @@ public enum RDB {
 
     /// The fact that is there to fill a page: its value is zeros. Readers pass over facts that they do not know.
     static let paddingName = "padding"
+    /// The AUX field that holds the `ItemTag` of the next key, in decimal.
+    static var tagName: StaticString { "mc-flags" }
     /// How many keys a slot has, so that Valkey makes room for them: a fact for each slot.
     static let slotName = "slot-info"
 

@@ -36,6 +36,7 @@ public struct RDBEntry: Equatable, Sendable {
     public var idleSeconds: UInt64?
     /// Its access frequency, if the file says so.
     public var frequency: UInt8?
+    package var tag: ItemTag = []
 }
 
 extension RDBCursor {
@@ -77,7 +78,10 @@ extension RDBCursor {
             case .frequency: entry.frequency = try byte()
             case .select: return .select(try length())
             case .resize: return .resize(keys: try length(), expiring: try length())
-            case .fact: return .fact(name: try string(), value: try string())
+            case .fact:
+                let (name, value) = (try string(), try string())
+                guard let tag = tag(name, value) else { return .fact(name: name, value: value) }
+                entry.tag = tag
             case .end:
                 return .end(checksum: version < RDB.firstVersionWithChecksum ? nil : try littleEndian(8))
             case .keyFacts where version < RDB.firstVersionWithKeyFacts: throw .unknownType(first)
@@ -95,6 +99,14 @@ extension RDBCursor {
                 return .foreign(RDBItem.moduleData)
             }
         }
+    }
+
+    /// The tag in an AUX field; nil for any other field.
+    private func tag(_ name: RDBString, _ value: RDBString) -> ItemTag? {
+        guard case .plain(let range) = name, bytes.extracting(range).spells(RDB.tagName),
+            case .plain(let digits) = value
+        else { return nil }
+        return Decimal.parseUnsigned(bytes.extracting(digits)).map(ItemTag.init(rawValue:))
     }
 
     private mutating func entry(

@@ -200,7 +200,7 @@ public struct RDBLoader: ~Copyable {
         let key = keyText(entry.key)
         let value = valueText(string)
         return shard.load(
-            key, hash, in: database, value: value, encoding: .natural(for: value),
+            key, hash, in: database, value: value, tag: entry.tag, encoding: .natural(for: value),
             expiry: entry.expiry, idleSeconds: entry.idleSeconds.map { Int(clamping: $0) },
             frequency: entry.frequency, at: now)
     }

@@ -34,7 +34,7 @@ public final class SnapshotEncoder: SnapshotSink {
     /// Above this the walk waits for the disk.
     public static let walkLimit = (fixedCount - 1) * chunkBytes
     /// What an entry takes beyond its key and its value, at the most.
-    private static let entryOverheadMax = 128
+    private static let entryOverheadMax = 192
     /// Chunks that are not fixed which are kept for later: new memory costs the kernel more than a chunk's bytes cost us.
     private static let spareMax = 64
 

@@ -7,6 +7,14 @@ extension ByteBuffer {
         snapshotOf entry: borrowing SnapshotEntry, _ options: SnapshotOptions,
         _ compression: inout SnapshotCompression
     ) {
+        if !entry.tag.isEmpty {
+            let tag = Int64(entry.tag.rawValue)
+            append(RDB.Opcode.fact.rawValue)
+            appendRDB(length: UInt64(RDB.tagName.utf8CodeUnitCount))
+            append(RDB.tagName)
+            appendRDB(length: UInt64(Decimal.length(tag)))
+            Decimal.append(tag, to: &self)
+        }
         if let expiry = entry.expiry {
             append(RDB.Opcode.expiryMillis.rawValue)
             append(word: UInt64(bitPattern: expiry.rawValue), length: 8)

@@ -14,7 +14,14 @@ extension ByteBuffer {
     }
 
     /// SET key value, with PXAT where the key expires: what an increment says of an outcome.
-    mutating func append(recordOf entry: borrowing SnapshotEntry) {
+    package mutating func append(recordOf entry: borrowing SnapshotEntry) {
+        guard entry.tag.isEmpty else {
+            var writer = ReplyWriter()
+            writer.array(6)
+            DumpPayload.writeRestore(
+                entry.key, entry.value, tag: entry.tag, expiry: entry.expiry, to: &writer)
+            return append(writer.buffer.bytes)
+        }
         append(entry.expiry == nil ? "*3\r\n$3\r\nSET\r\n" : "*5\r\n$3\r\nSET\r\n")
         append(word: entry.key)
         append(word: entry.value)

@@ -4,9 +4,9 @@ import Memory
 /// the block.
 ///
 /// ```
-///  0        8          16     20     24           (32)        (40)
-///  | header | [expiry  | prev | next] | [version] | [lengths] | key ... | [gap] | value ... |  slack
-///            \__ if expiring ________/  versioned    long                large
+///  0        8          16     20     24           (32)    (40)        (48)
+///  | header | [expiry  | prev | next] | [version] | [tag] | [lengths] | key ... | [gap] | value ... |  slack
+///            \__ if expiring ________/  versioned   tagged   long                large
 /// ```
 /// `prev` and `next` thread the entry into a slot of the timing wheel. A wheel's slot heads look like entries from
 /// here on: they have `prev` and `next` at the same offsets.
@@ -44,6 +44,19 @@ import Memory
         get { unsafe base.load(fromByteOffset: versionOffset, as: UInt64.self) }
         nonmutating set { unsafe base.storeBytes(of: newValue, toByteOffset: versionOffset, as: UInt64.self) }
     }
+
+    /// The word after the version. Only that of a tagged entry can be set.
+    var tag: ItemTag {
+        get {
+            guard header.isTagged else { return ItemTag(rawValue: 0) }
+            return unsafe ItemTag(rawValue: base.load(fromByteOffset: tagOffset, as: UInt64.self))
+        }
+        nonmutating set {
+            unsafe base.storeBytes(of: newValue.rawValue, toByteOffset: tagOffset, as: UInt64.self)
+        }
+    }
+
+    private var tagOffset: Int { versionOffset + (header.isVersioned ? 8 : 0) }
 
     private var versionOffset: Int { header.isExpiring ? 24 : 8 }
 

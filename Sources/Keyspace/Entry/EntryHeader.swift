@@ -14,6 +14,10 @@ struct EntryHeader {
     static var versioned: UInt8 { 2 }
     static var long: UInt8 { 4 }
     static var own: UInt8 { 8 }
+    /// Has a word for an `ItemTag`.
+    static var tagged: UInt8 { 16 }
+    /// A Memcached client has read the value.
+    static var fetched: UInt8 { 32 }
 
     init(word: UInt64) { self.word = word }
 
@@ -38,6 +42,7 @@ struct EntryHeader {
     var isExpiring: Bool { word & (1 << 8) != 0 }
     var isVersioned: Bool { word & (2 << 8) != 0 }
     var isLong: Bool { word & (4 << 8) != 0 }
+    var isTagged: Bool { word & (16 << 8) != 0 }
     var isOwn: Bool { word & (8 << 8) != 0 }
     var clock: UInt32 {
         get { UInt32(truncatingIfNeeded: word >> 16) & 0xFF_FFFF }
@@ -51,7 +56,7 @@ struct EntryHeader {
 
     static func keyOffset(flags: UInt8) -> Int {
         let f = Int(flags)
-        return 8 &+ (f & 1) &<< 4 &+ (f & 2) &<< 2 &+ (f & 4) &<< 1
+        return 8 &+ (f & 1) &<< 4 &+ (f & 2) &<< 2 &+ (f & 4) &<< 1 &+ (f & 16) &>> 1
     }
 
     /// Where the value starts: behind the key, and a large one at the next multiple of 256, so that it can stay where it is when

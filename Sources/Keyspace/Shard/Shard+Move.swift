@@ -86,12 +86,14 @@ extension Entry {
     fileprivate func become(_ old: Entry, named key: RawSpan) {
         let (header, value, flags) = (old.header, old.valueRange, old.flags(named: key))
         let offset = EntryHeader.valueOffset(flags: flags, keyLength: key.byteCount, valueLength: value.count)
+        let oldTag = old.tag
         unsafe take(value, of: old, to: offset)
         let renamed = EntryHeader(
             kind: header.kind, encoding: header.encoding, flags: flags, clock: header.clock,
             keyLength: key.byteCount, valueLength: value.count)
         write(renamed, keyLength: key.byteCount, valueLength: value.count)
         unsafe fill(key, at: renamed.keyOffset)
+        if renamed.isTagged { tag = oldTag }
     }
 
     private func flags(named key: RawSpan) -> UInt8 {

@@ -41,7 +41,7 @@ extension Shard {
     /// The flags that every new value has.
     @inline(__always)
     func flagsOfNew(_ key: RawSpan, _ value: RawSpan) -> UInt8 {
-        EntryHeader.longFlag(keyLength: key.byteCount, valueLength: value.byteCount) | ownFlag
+        EntryHeader.longFlag(keyLength: key.byteCount, valueLength: value.byteCount) | newFlags
     }
 
     /// Inserts a key that is not there.
@@ -185,7 +185,7 @@ extension Shard {
         let (version, expiry) = (
             oldHeader.isVersioned ? old.version : 0, oldHeader.isExpiring ? old.expiry : latest
         )
-        let (previous, next) = (old.previous, old.next)
+        let (previous, next, tag) = (old.previous, old.next, old.tag)
         let kept = oldValue.lowerBound..<oldValue.lowerBound + min(oldValue.count, valueLength)
         let key = oldHeader.keyOffset..<oldHeader.keyOffset + keyLength
         // In its block both go the same way, so the one in front goes first.
@@ -206,6 +206,7 @@ extension Shard {
             entry.next = next
         }
         if header.isVersioned && oldHeader.isVersioned { entry.version = version }
+        if header.isTagged { entry.tag = tag }
         if block == id.handle { return id }
         if header.isExpiring && oldHeader.isExpiring { Wheel.moved(to: block, arena.addresses) }
         arena.free(id.handle)

@@ -49,8 +49,8 @@ extension Shard {
     /// Whether what is stored from now on may be a number that many keys share in redis-server: there each has one of its own
     /// while eviction asks how it is used. Nothing is shared here, but OBJECT REFCOUNT tells.
     public var sharesNumbers: Bool {
-        get { ownFlag == 0 }
-        set { ownFlag = newValue ? 0 : EntryHeader.own }
+        get { newFlags == 0 }
+        set { newFlags = newValue ? 0 : EntryHeader.own }
     }
 
     /// Whether the value would be the key's own there, small number or not.

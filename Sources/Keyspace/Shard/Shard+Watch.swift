@@ -41,7 +41,7 @@ extension Shard {
     ) -> Bool {
         if let found = find(key, hash, in: index, at: now, .peek) {
             guard let version = currentVersion(of: found),
-                withoutGrowth(version) == withoutGrowth(state.version)
+                withoutGrowth(version) == withoutGrowth(state.version), expiry(of: found) == state.expiry
             else { return true }
             // The very same value may be back: its database has been elsewhere.
             return Self.keepsWatch(since: state)

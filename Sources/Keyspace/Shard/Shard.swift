@@ -37,8 +37,8 @@ import Memory
     public var isReplaying = false {
         didSet { arena.exceedsLimit = isReplaying }
     }
-    /// `EntryHeader.own` while values are not shared (`sharesNumbers`), else 0.
-    var ownFlag: UInt8 = 0
+    /// Header flags of new entries: `own` while values are not shared (`sharesNumbers`), `tagged` during a store with a tag.
+    var newFlags: UInt8 = 0
     /// What has expired stays where it lies, though nobody finds it: while clients are paused nothing changes.
     public var keepsExpired = false
     /// The data is a copy: CAS versions are not replicated, so none is given out.
@@ -69,6 +69,7 @@ import Memory
     public internal(set) var expired: UInt64 = 0
     /// Keys that eviction removed.
     public internal(set) var evicted: UInt64 = 0
+    package var itemCounts = ItemCounts()
 
     /// An empty shard; nil where the kernel refuses the address space.
     public init?(_ configuration: ShardConfiguration) {

@@ -20,6 +20,7 @@ public struct SnapshotEntry: ~Escapable {
     public let isHurried: Bool
     /// The number its database had when the snapshot began.
     public let database: Int
+    package let tag: ItemTag
 
     @_lifetime(borrow entry)
     init(_ entry: borrowing Entry, database: Int, isHurried: Bool, at now: UnixMillis, frequency: Int) {
@@ -30,6 +31,7 @@ public struct SnapshotEntry: ~Escapable {
         let value = unsafe RawSpan(_unsafeBytes: UnsafeRawBufferPointer(entry.valueBytes))
         self.value = unsafe _overrideLifetime(value, borrowing: entry)
         kind = header.kind
+        tag = entry.tag
         encoding = header.encoding
         expiry = header.isExpiring ? entry.expiry : nil
         idleSeconds = Int(AccessClock.idleSeconds(header.clock, at: now))

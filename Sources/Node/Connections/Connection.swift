@@ -43,6 +43,8 @@ struct Connection: ~Copyable {
         static let paused = Flags(rawValue: 1 << 14)
         /// READONLY was said (cluster clients).
         static let readOnly = Flags(rawValue: 1 << 15)
+        /// Came to `memcached-port`.
+        static let memcached = Flags(rawValue: 1 << 50)
         /// The previous command was ASKING.
         static let asking = Flags(rawValue: 1 << 31)
         /// The peer has closed its side; what it asked is still answered.
@@ -140,6 +142,7 @@ struct Connection: ~Copyable {
     var takenKiB: UInt32 = 0
     /// What it has queued or watches.
     var transaction: Transaction?
+    var memcached: MemcachedClient?
     /// Names and totals that only CLIENT LIST and its like read.
     var identity: ConnectionIdentity?
     /// Shared with the cores that build replies for it; made when a limit first applies.

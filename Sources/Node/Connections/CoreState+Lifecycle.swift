@@ -48,6 +48,7 @@ extension CoreState {
         if tuning.passwordIsEmpty { connections[slot].flags.insert(.authenticated) }
         if listener == .unix { connections[slot].flags.insert(.unixSocket) }
         if listener == .corePort { connections[slot].flags.insert(.corePort) }
+        if listener == .memcached { beginMemcachedSession(slot) }
         connectionCount += 1
         node.panel(of: id).connections.store(connectionCount, ordering: .relaxed)
         reportAccepted(slot: slot)

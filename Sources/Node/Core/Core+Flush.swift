@@ -45,6 +45,7 @@ extension Core where Ring: ~Copyable {
         } else {
             state.connections[slot].beginSend()
         }
+        if flags.contains(.memcached), !state.translateMemcachedReplies(slot) { return }
         state.statistics.counters.sends &+= 1
         // The buffer belongs to the connection and is not touched before `.sent`, `.sendFailed` or `.closed`.
         let isAwaited = state.isStopping || flags.contains(anyOf: .waitingForSend)

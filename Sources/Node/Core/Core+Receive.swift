@@ -38,7 +38,9 @@ extension Core where Ring: ~Copyable {
             ring.recycle(event.buffer)
             return
         }
-        if state.connections[slot].mustCarry {
+        if state.connections[slot].flags.contains(.memcached) {
+            receiveMemcached(event)
+        } else if state.connections[slot].mustCarry {
             carry(event)
         } else {
             batch.sources.append(BatchSource(event, firstRequest: batch.requests.count))

@@ -143,6 +143,7 @@ extension CoreState {
         if id == Self.director {
             if !reportLogProgress() { reportLoading() }
             reportSaving()
+            flushIfDue()
         }
         panel.rounds.add(1, ordering: .relaxed)
         notePeak()

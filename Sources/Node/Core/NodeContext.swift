@@ -62,6 +62,8 @@ final class NodeContext: Sendable {
     let usedBytesPeak = Atomic<Int>(0)
     /// Bytes of values on their way between two cores (RENAME), which both have for a moment.
     let usedBytesTwice = Atomic<Int>(0)
+    /// The Unix time at which a delayed `flush_all` is due; 0 if there is none.
+    let flushDueMillis = Atomic<Int64>(0)
 
     init(
         coreCount: Int, identity: NodeIdentity, store: SettingsStore, sink: LogSink, corePorts: [UInt16],

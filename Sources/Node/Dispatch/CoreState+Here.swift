@@ -70,6 +70,8 @@ extension CoreState {
         case .lolwut: lolwut(slot, call)
         case .shutdown: return shutdown(slot, call)
         case .time: time(slot)
+        case .mcflush: scheduleFlush(slot, call)
+        case .mcstats: return memcachedStats(slot, call)
         case .waitaof: return waitaof(slot, call)
         case .bgrewriteaof: return bgrewriteaof(slot)
         case .subscribe: subscribe(slot, call, .channel)

@@ -1,3 +1,4 @@
+import Memcached
 import BasicContainers
 import Synchronization
 import Wire
@@ -90,6 +91,6 @@ extension Connection {
     /// Bytes in use, not capacities: a client is not to blame for the size of a buffer that the pool has lent it.
     fileprivate var usedBytes: Int {
         MemoryLayout<Connection>.stride + carry.count + (transaction?.usedBytes ?? 0) + reply.buffer.count
-            + inFlight.count + order.parkedBytes
+            + inFlight.count + order.parkedBytes + (memcached?.session.pendingBytes ?? 0)
     }
 }

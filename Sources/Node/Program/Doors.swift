@@ -38,6 +38,8 @@ struct Doors {
             if settings.cluster.isOn, let port = settings.cluster.busPort {
                 try doors.openBus(port, settings)
             }
+            directive = "memcached-port"
+            if settings.memcachedPort != 0 { try doors.openMemcached(settings) }
             directive = "unixsocket"
             if !settings.unixSocket.isEmpty { try doors.openUnix(settings) }
             return doors
@@ -57,7 +59,9 @@ struct Doors {
 
     /// All listening TCP sockets for clients.
     var tcpListeners: [Int32] {
-        byCore.joined().filter { [.main, .corePort].contains(ListenerIndex(listener: $0.number)) }.map(
+        byCore.joined().filter {
+            [.main, .corePort, .memcached].contains(ListenerIndex(listener: $0.number))
+        }.map(
             \.descriptor)
     }
 
@@ -143,6 +147,22 @@ struct Doors {
         }
     }
 
+    private mutating func openMemcached(_ settings: Settings) throws(Listener.Failure) {
+        let port = settings.memcachedPort
+        for address in settings.bind {
+            let host = address.host
+            do throws(Listener.Failure) {
+                try requireFree(host, port)
+                for core in byCore.indices {
+                    try add(.memcached, try listener(host, port, settings), to: core)
+                }
+                endpoints.append("\(host.contains(":") ? "[\(host)]" : host):\(port) (memcached)")
+            } catch {
+                guard mayGoWithout(address, error) else { throw error }
+            }
+        }
+    }
+
     /// The cluster bus is served by the first core.
     private mutating func openBus(_ port: UInt16, _ settings: Settings) throws(Listener.Failure) {
         for address in settings.bind {
@@ -211,7 +231,7 @@ struct ListenerIndex: Hashable, Sendable {
     }
 
     /// How many doors there are.
-    static let doors = 3
+    static let doors = 4
 
     /// The number of the door's listener for the `address`-th address.
     func listener(address: Int) -> Int { address * Self.doors + rawValue }
@@ -223,5 +243,7 @@ struct ListenerIndex: Hashable, Sendable {
     /// The Unix socket.
     static let unix = ListenerIndex(rawValue: 2)
     /// The cluster bus. It has the numbers that the Unix socket, with its single address, leaves unused.
-    static let bus = ListenerIndex(rawValue: 5)
+    static let bus = ListenerIndex(rawValue: 6)
+    /// `memcached-port`, open on every core.
+    static let memcached = ListenerIndex(rawValue: 3)
 }

@@ -24,7 +24,7 @@ def get_cost(rig: Rig, programs: dict[str, str]) -> dict[str, Metrics]:
         for server in clustered.values():
             form_cluster([server])
         for pipeline in (1, 16):
-            found = _cpu_micros(rig, servers | clustered, Load(mix="get=100", keys=rig.keys, pipeline=pipeline))
+            found = cpu_micros(rig, servers | clustered, Load(mix="get=100", keys=rig.keys, pipeline=pipeline))
             for name in programs:
                 metrics[name][f"CPU us, plain, pipeline {pipeline}"] = found[name]
                 metrics[name][f"CPU us, cluster, pipeline {pipeline}"] = found.get(f"{name} cluster", found[name])
@@ -41,7 +41,7 @@ def everysec(rig: Rig, binary: str) -> Metrics:
     return {"operations/s": found["operationsPerSecond"], "CPU us": found["cpuMicrosPerOperation"]}
 
 
-def _cpu_micros(rig: Rig, servers: dict[str, Contender], load: Load) -> dict[str, float]:
+def cpu_micros(rig: Rig, servers: dict[str, Contender], load: Load) -> dict[str, float]:
     """Median CPU time per operation. The servers take short turns, so that drift of the machine affects them alike."""
     samples: dict[str, list[float]] = {name: [] for name in servers}
     for _ in range(TURNS):

@@ -32,6 +32,7 @@ TARGETS = (
     Target("full-sync", "extra memory", 10),
     Target("failover", "seconds after", 1.5),
     Target("reshard", "keys/s", 5, "redis", is_minimum=True),
+    Target("memcached", "CPU us, unpipelined", 0.8, "memcached"),
     Target("get", "CPU us", 1.05, "baseline"),
     Target("everysec", "operations/s", 0.8, "baseline", is_minimum=True),
 )

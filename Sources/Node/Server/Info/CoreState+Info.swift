@@ -74,6 +74,7 @@ extension CoreState {
         statistics.shardAtReset = (shard.hits, shard.misses, shard.expired, shard.evicted)
         eviction.resetStatistics()
         shard.resetCompactionCounts()
+        shard.itemCounts = ItemCounts()
         (compaction.cycles, compaction.nanos) = (0, 0)
         log.stream.delayedSyncs = 0
         guard id == Self.director else { return }

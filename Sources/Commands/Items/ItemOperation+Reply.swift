@@ -1,0 +1,151 @@
+import Keyspace
+import Memcached
+import Wire
+
+extension ItemOperation {
+    /// Writes the Memcached response as one bulk string, which is empty if there is none.
+    func write(_ status: Status, _ call: borrowing Call, _ shard: borrowing Shard, reply: inout ReplyWriter) {
+        let start = reply.buffer.count
+        var shown: EntryID?
+        if status == .notNumeric {
+            reply.buffer.appendLine("CLIENT_ERROR cannot increment or decrement non-numeric value")
+        } else if request.verb == .me {
+            describe(call, shard, &reply.buffer)
+        } else if request.verb.isMeta {
+            shown = writeMetaLine(status, call, shard, &reply.buffer)
+        } else {
+            shown = writeTextLine(status, call, shard, &reply.buffer)
+        }
+        var length = reply.buffer.count - start
+        if let shown { length += shard.value(of: shown).byteCount + 2 }
+        guard start + length <= reply.limit else { return reply.exceedLimit() }
+        reply.buffer.insertBulkHeader(length, at: start)
+        if let shown { reply.buffer.append(word: 0, length: 0, lineBody: shard.value(of: shown)) }
+        reply.buffer.appendLine("")
+    }
+
+    /// Returns the entry whose value follows the line.
+    private func writeTextLine(
+        _ status: Status, _ call: borrowing Call, _ shard: borrowing Shard, _ text: inout ByteBuffer
+    ) -> EntryID? {
+        switch (request.verb, status) {
+        case (.get, _), (.gets, _), (.gat, _), (.gats, _):
+            guard let id else { return nil }
+            text.append("VALUE " as StaticString)
+            text.append(call.key)
+            text.field(" ", shard.tag(of: id).clientFlags)
+            text.field(" ", shard.value(of: id).byteCount)
+            if request.verb == .gets || request.verb == .gats { text.field(" ", version) }
+            text.appendLine("")
+            return id
+        case (_, .notFound): text.appendLine("NOT_FOUND")
+        case (_, .notStored): text.appendLine("NOT_STORED")
+        case (_, .conflict): text.appendLine("EXISTS")
+        case (.incr, _), (.decr, _): return id
+        case (.touch, _): text.appendLine("TOUCHED")
+        case (.delete, _): text.appendLine("DELETED")
+        default: text.appendLine("STORED")
+        }
+        return nil
+    }
+
+    /// Returns the entry whose value follows the line.
+    private func writeMetaLine(
+        _ status: Status, _ call: borrowing Call, _ shard: borrowing Shard, _ text: inout ByteBuffer
+    ) -> EntryID? {
+        if request.has("q"), status == (request.verb == .mg ? .notFound : .done) { return nil }
+        let entry = status == .done && request.verb != .md ? id : nil
+        let shown = request.has("v") && request.verb != .ms ? entry : nil
+        if let shown {
+            text.field("VA ", shard.value(of: shown).byteCount)
+        } else {
+            let code: StaticString =
+                switch status {
+                case .done: "HD"
+                case .notFound: request.verb == .mg ? "EN" : "NF"
+                case .notStored, .notNumeric: "NS"
+                case .conflict: "EX"
+                }
+            text.append(code)
+        }
+        if call.arguments.count > 3 { writeFlags(of: entry, call, shard, &text) }
+        if request.verb == .mg, let entry {
+            let tag = shard.tag(of: entry)
+            if tag.contains(.leased), !hasWonLease { text.append(" Z" as StaticString) }
+            if tag.contains(.stale) { text.append(" X" as StaticString) }
+            if hasWonLease { text.append(" W" as StaticString) }
+        }
+        text.appendLine("")
+        return shown
+    }
+
+    /// In the order of the request.
+    private func writeFlags(
+        of entry: EntryID?, _ call: borrowing Call, _ shard: borrowing Shard, _ text: inout ByteBuffer
+    ) {
+        let options = call.arguments[3]
+        var tokens = Tokens()
+        while let token = tokens.next(in: options) {
+            switch (Unicode.Scalar(options.byte(at: token.lowerBound)), entry) {
+            case ("O", _):
+                text.append(UInt8(ascii: " "))
+                text.append(options.extracting(token))
+            case ("k", _):
+                text.append(" k" as StaticString)
+                writeKey(call, &text)
+                if request.has("b") { text.append(" b" as StaticString) }
+            case ("c", .some): text.field(" c", version)
+            case ("c", nil) where request.verb == .ms: text.field(" c", 0)
+            case ("f", let entry?): text.field(" f", shard.tag(of: entry).clientFlags)
+            case ("s", let entry?): text.field(" s", shard.value(of: entry).byteCount)
+            case ("h", .some): text.field(" h", before?.wasFetched == true ? 1 : 0)
+            case ("l", .some): text.field(" l", before?.idleSeconds ?? 0)
+            case ("t", let entry?):
+                let isOld = before != nil && request.hasBeforeTouch("t")
+                text.field(" t", secondsLeft(isOld ? before?.expiry : shard.expiry(of: entry), call))
+            default: break
+            }
+        }
+    }
+
+    /// The response to `me`.
+    private func describe(_ call: borrowing Call, _ shard: borrowing Shard, _ text: inout ByteBuffer) {
+        guard let id else { return text.appendLine("EN") }
+        text.append("ME " as StaticString)
+        writeKey(call, &text)
+        text.field(" exp=", secondsLeft(shard.expiry(of: id), call))
+        text.field(" la=", Self.idleSeconds(id, call, shard))
+        text.field(" cas=", version)
+        text.field(shard.wasFetched(id) ? " fetch=yes size=" : " fetch=no size=", shard.bytes(of: id))
+        text.appendLine("")
+    }
+
+    private func writeKey(_ call: borrowing Call, _ text: inout ByteBuffer) {
+        if request.has("b") { Base64.encode(call.key, into: &text) } else { text.append(call.key) }
+    }
+
+    /// Rounded up; -1 for never.
+    private func secondsLeft(_ expiry: UnixMillis?, _ call: borrowing Call) -> Int64 {
+        guard let expiry else { return -1 }
+        return expiry > call.now ? (expiry.rawValue - call.now.rawValue - 1) / 1000 + 1 : 0
+    }
+}
+
+extension ByteBuffer {
+    fileprivate mutating func field(_ prefix: StaticString, _ number: some BinaryInteger) {
+        append(prefix)
+        Decimal.append(Int64(clamping: number), to: &self)
+    }
+
+    /// Inserts `$length CR LF` without a temporary buffer on the heap.
+    fileprivate mutating func insertBulkHeader(_ length: Int, at offset: Int) {
+        var header = InlineArray<24, UInt8>(repeating: UInt8(ascii: "$"))
+        (header[22], header[23]) = (0x0D, 0x0A)
+        var (start, rest) = (21, length)
+        repeat {
+            header[start] = UInt8(48 + rest % 10)
+            (start, rest) = (start - 1, rest / 10)
+        } while rest > 0
+        insert(header.span.raw.from(start), at: offset)
+    }
+}

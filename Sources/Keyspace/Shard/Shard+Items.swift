@@ -1,0 +1,94 @@
+/// One shard's counters for the Memcached `stats` command.
+package struct ItemCounts: Sendable {
+    package struct Outcomes: Sendable {
+        package var hits: UInt64 = 0
+        package var misses: UInt64 = 0
+
+        package mutating func note(hit: Bool) { if hit { hits &+= 1 } else { misses &+= 1 } }
+    }
+
+    package var gets = Outcomes()
+    package var touches = Outcomes()
+    package var deletes = Outcomes()
+    package var increments = Outcomes()
+    package var decrements = Outcomes()
+    package var compares = Outcomes()
+    /// A hit is a storage command that stored.
+    package var stores = Outcomes()
+    package var conflicts: UInt64 = 0
+
+    package init() {}
+}
+
+// What the Memcached protocol needs of a shard beyond strings.
+extension Shard {
+    package func tag(of id: EntryID) -> ItemTag { entry(id).tag }
+
+    /// `store`, with a tag.
+    package mutating func store(
+        _ key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex, value: RawSpan, tag: ItemTag,
+        encoding: Encoding, expiry: ExpiryChange, at now: UnixMillis, touching: Bool = true
+    ) -> EntryID? {
+        if !tag.isEmpty { newFlags |= EntryHeader.tagged }
+        let id = store(
+            key, hash, in: index, value: value, encoding: encoding, expiry: expiry, at: now,
+            touching: touching)
+        finishTagging(id, with: tag)
+        return id
+    }
+
+    /// `load`, with a tag.
+    package mutating func load(
+        _ key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex, value: RawSpan, tag: ItemTag,
+        encoding: Encoding, expiry: UnixMillis?, idleSeconds: Int?, frequency: UInt8?, at now: UnixMillis
+    ) -> LoadOutcome {
+        if !tag.isEmpty { newFlags |= EntryHeader.tagged }
+        let outcome = load(
+            key, hash, in: index, value: value, encoding: encoding, expiry: expiry, idleSeconds: idleSeconds,
+            frequency: frequency, at: now)
+        if !tag.isEmpty { finishTagging(outcome == .stored ? locate(key, hash, in: index) : nil, with: tag) }
+        return outcome
+    }
+
+    private mutating func finishTagging(_ id: EntryID?, with tag: ItemTag) {
+        newFlags &= ~EntryHeader.tagged
+        if !tag.isEmpty, let id { entry(id).tag = tag }
+    }
+
+    /// Marks the entry as stale and ends its lease. This is a write. The entry may move; nil if there is no room.
+    package mutating func invalidate(_ id: EntryID) -> EntryID? {
+        preserve(id)
+        guard let moved = retag(id, tag(of: id).union(.stale).subtracting(.leased)) else { return nil }
+        noteWrite(moved)
+        changes &+= 1
+        return moved
+    }
+
+    /// Marks the entry as leased. Like giving it a version, this is not a write. The entry may move; nil if there is no room.
+    package mutating func lease(_ id: EntryID) -> EntryID? { retag(id, tag(of: id).union(.leased)) }
+
+    private mutating func retag(_ id: EntryID, _ tag: ItemTag) -> EntryID? {
+        let old = entry(id)
+        let moved = rebuild(id, flags: old.header.flags | EntryHeader.tagged, valueLength: old.valueLength)
+        if let moved { entry(moved).tag = tag }
+        return moved
+    }
+
+    /// `setExpiry`, but CAS tokens stay valid. WATCH notices the change by the expiry.
+    package mutating func setExpiryKeepingVersion(of id: EntryID, to expiry: UnixMillis?) -> EntryID? {
+        let version = currentVersion(of: id)
+        let moved = setExpiry(of: id, to: expiry)
+        if let moved, let version { entry(moved).version = version }
+        return moved
+    }
+
+    /// Whether a Memcached client has read the value since it was stored.
+    package func wasFetched(_ id: EntryID) -> Bool { entry(id).header.flags & EntryHeader.fetched != 0 }
+
+    /// A Memcached client has read the value, which counts as a use for eviction.
+    package mutating func noteFetch(_ id: EntryID, at now: UnixMillis) {
+        let entry = entry(id)
+        if entry.header.flags & EntryHeader.fetched == 0 { entry.header.flags |= EntryHeader.fetched }
+        touch(entry, entry.header, at: now)
+    }
+}

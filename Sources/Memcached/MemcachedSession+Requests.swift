@@ -1,0 +1,214 @@
+import Wire
+
+extension MemcachedSession {
+    /// Takes the next piece of the client's input and appends the RESP commands of the requests that it completes. The
+    /// result does not depend on how the input is cut.
+    package mutating func translateRequests(
+        _ bytes: RawSpan, valueBytesMax: Int, into commands: inout ByteBuffer
+    ) {
+        var out = ReplyWriter()
+        swap(&out.buffer, &commands)
+        if pending.isEmpty {
+            let used = translateAll(bytes, valueBytesMax, &out)
+            if used < bytes.byteCount { pending.append(bytes.from(used)) }
+        } else {
+            var input = ByteBuffer()
+            swap(&input, &pending)
+            input.append(bytes)
+            let used = input.count < needed ? 0 : translateAll(input.bytes, valueBytesMax, &out)
+            if used == 0 {
+                swap(&input, &pending)
+            } else if used < input.count {
+                pending.append(input.bytes.from(used))
+            }
+        }
+        swap(&out.buffer, &commands)
+    }
+
+    /// Returns the number of bytes used.
+    private mutating func translateAll(_ bytes: RawSpan, _ valueBytesMax: Int, _ out: inout ReplyWriter)
+        -> Int
+    {
+        var used = 0
+        while !hasEnded {
+            let skipped = min(skipping, bytes.byteCount - used)
+            (used, skipping) = (used + skipped, skipping - skipped)
+            guard used < bytes.byteCount, let length = translateOne(bytes.from(used), valueBytesMax, &out)
+            else {
+                return used
+            }
+            (used, searched, needed, isAtStart) = (used + length, 0, 0, false)
+        }
+        return bytes.byteCount
+    }
+
+    /// Returns the length of the first request; nil if it is incomplete.
+    private mutating func translateOne(_ bytes: RawSpan, _ valueBytesMax: Int, _ out: inout ReplyWriter)
+        -> Int?
+    {
+        if isAtStart, bytes.byte(at: 0) == 0x80 {
+            guard bytes.byteCount >= 24 else { return nil }
+            binary = (bytes.byte(at: 1), bytes.halfWord(at: 12))
+            quit(.binaryRefusal, &out)
+            return 24
+        }
+        let limit = min(bytes.byteCount, MemcachedProtocol.lineBytesMax)
+        var end = searched
+        while end < limit, bytes.byte(at: end) != 0x0A { end += 1 }
+        searched = end
+        if end == MemcachedProtocol.lineBytesMax {
+            quit(.failure(.lineTooLong), &out)
+            return end
+        }
+        guard end < limit else { return nil }
+        let line = bytes.extracting(first: end > 0 && bytes.byte(at: end - 1) == 0x0D ? end - 1 : end)
+        var tokens = Tokens()
+        let name = line.extracting(tokens.next(in: line) ?? 0..<0)
+        let rest = line.from(tokens.position)
+        switch ItemVerb(name) {
+        case nil: translateServerCommand(name, rest, &out)
+        case .get, .gets: translateRetrieval(name, rest, touches: false, &out)
+        case .gat, .gats: translateRetrieval(name, rest, touches: true, &out)
+        case let verb?:
+            needed = end + 1
+            needed += translateItem(verb, name, rest, following: bytes.from(end + 1), valueBytesMax, &out)
+            return needed <= bytes.byteCount ? needed : nil
+        }
+        return end + 1
+    }
+
+    /// One command per key, since the keys may belong to different cores or nodes.
+    private mutating func translateRetrieval(
+        _ name: RawSpan, _ rest: RawSpan, touches: Bool, _ out: inout ReplyWriter
+    ) {
+        var tokens = Tokens()
+        let exptime: Int64? = touches ? tokens.number(in: rest) : 0
+        guard var key = tokens.next(in: rest) else { return answerLocally(.failure(.unknown), &out) }
+        guard let exptime else { return answerLocally(.failure(.exptime), &out) }
+        let (place, count) = (out.place(), expected.count)
+        while key.count <= MemcachedProtocol.keyBytesMax {
+            out.array(touches ? 4 : 3)
+            out.bulk((touches ? ItemRequest.Access.alter : .read).command)
+            out.bulk(rest.extracting(key))
+            out.bulk(name)
+            if touches { out.bulk(integer: exptime) }
+            guard let next = tokens.next(in: rest) else { return expected.append(.lastValue) }
+            expected.append(.value)
+            key = next
+        }
+        out.discard(from: place)
+        expected.removeSubrange(count...)
+        answerLocally(.failure(.format), &out)
+    }
+
+    /// Returns how many of the `following` bytes belong to the request. If fewer are there, nothing has been emitted.
+    private mutating func translateItem(
+        _ verb: ItemVerb, _ name: RawSpan, _ rest: RawSpan, following: RawSpan, _ valueBytesMax: Int,
+        _ out: inout ReplyWriter
+    ) -> Int {
+        var tokens = Tokens()
+        let key = rest.extracting(tokens.next(in: rest) ?? 0..<0)
+        let options = rest.from(min(tokens.position + 1, rest.byteCount))
+        let length = Self.dataLength(verb, options)
+        let blockBytes = length.map { $0 + 2 } ?? 0
+        let isSilent = !verb.isMeta && Tokens.survey(options).isSilent
+        do throws(RequestError) {
+            guard !key.isEmpty else { throw .unknown }
+            let request = try ItemRequest(verb, options: options)
+            guard key.byteCount <= MemcachedProtocol.keyBytesMax else { throw .format }
+            guard let decoded = request.has("b") ? Base64.decode(key) : [] else { throw .keyEncoding }
+            if let length, length > valueBytesMax {
+                // A failed overwrite must not leave the old value in the cache.
+                if request.mode == .set, request.cas == nil {
+                    begin(3, ItemRequest.Access.alter.command, .silence, &out)
+                    if decoded.isEmpty { out.bulk(key) } else { out.bulk(decoded.span.raw) }
+                    out.bulk("delete" as StaticString)
+                }
+                throw .tooLarge
+            }
+            guard following.byteCount >= blockBytes else { return blockBytes }
+            if let length, !following.extracting(length..<blockBytes).spells("\r\n") { throw .chunk }
+            let data = following.extracting(first: length ?? 0)
+            if needsLogin, verb == .set {
+                try logIn(data, isSilent: isSilent, &out)
+                return blockBytes
+            }
+            begin(length == nil ? 4 : 5, request.access.command, isSilent ? .silence : .text, &out)
+            if decoded.isEmpty { out.bulk(key) } else { out.bulk(decoded.span.raw) }
+            out.bulk(name)
+            out.bulk(options)
+            if length != nil { out.bulk(data) }
+            return blockBytes
+        } catch {
+            answerLocally(isSilent && error != .unknown ? .silence : .failure(error), &out)
+            // The data of a refused request must not be taken for commands.
+            skipping = blockBytes
+            return 0
+        }
+    }
+
+    private static func dataLength(_ verb: ItemVerb, _ options: RawSpan) -> Int? {
+        guard let index = verb.lengthIndex else { return nil }
+        var tokens = Tokens()
+        for _ in 0..<index { _ = tokens.next(in: options) }
+        return (tokens.number(in: options) as UInt32?).map { Int($0) }
+    }
+
+    /// Assumes success, so that requests can follow in the same pipeline. After a failure the server refuses them.
+    private mutating func logIn(_ credentials: RawSpan, isSilent: Bool, _ out: inout ReplyWriter)
+        throws(RequestError)
+    {
+        var tokens = Tokens()
+        guard let user = tokens.next(in: credentials), user.upperBound < credentials.byteCount else {
+            throw .loginFormat
+        }
+        needsLogin = false
+        begin(3, "AUTH", isSilent ? .silentLogin : .login, &out)
+        out.bulk(credentials.extracting(user))
+        out.bulk(credentials.from(user.upperBound + 1))
+    }
+
+    private mutating func translateServerCommand(_ name: RawSpan, _ rest: RawSpan, _ out: inout ReplyWriter) {
+        let (count, isSilent) = Tokens.survey(rest)
+        var tokens = Tokens()
+        if name.spells("mn") {
+            answerLocally(.noop, &out)
+        } else if name.spells("version") {
+            answerLocally(.version, &out)
+        } else if name.spells("verbosity"), count == 1 || count == 2 {
+            answerLocally(isSilent ? .silence : .ok, &out)
+        } else if name.spells("stats") {
+            begin(count == 0 ? 1 : 2, "MCSTATS", .text, &out)
+            if let group = tokens.next(in: rest) { out.bulk(rest.extracting(group)) }
+        } else if name.spells("flush_all"), count <= 2 {
+            let delay: Int64? = count > (isSilent ? 1 : 0) ? tokens.number(in: rest) : 0
+            guard let delay else { return answerLocally(isSilent ? .silence : .failure(.exptime), &out) }
+            // An immediate flush cancels a scheduled one.
+            begin(2, "MCFLUSH", isSilent || delay <= 0 ? .silence : .text, &out)
+            out.bulk(integer: max(0, delay))
+            if delay <= 0 { begin(1, "FLUSHDB", isSilent ? .silence : .text, &out) }
+        } else if name.spells("quit") || name.spells("post") || name.spells("host:") {
+            // A browser can be made to send HTTP here. The body must not run as commands.
+            quit(.silence, &out)
+        } else {
+            answerLocally(.failure(.unknown), &out)
+        }
+    }
+
+    private mutating func begin(
+        _ words: Int, _ command: StaticString, _ expectation: Expectation, _ out: inout ReplyWriter
+    ) {
+        out.array(words)
+        out.bulk(command)
+        expected.append(expectation)
+    }
+
+    private mutating func answerLocally(_ expectation: Expectation, _ out: inout ReplyWriter) {
+        begin(1, "PING", expectation, &out)
+    }
+
+    private mutating func quit(_ expectation: Expectation, _ out: inout ReplyWriter) {
+        begin(1, "QUIT", expectation, &out)
+        hasEnded = true
+    }
+}

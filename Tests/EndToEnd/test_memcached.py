@@ -1,0 +1,185 @@
+"""The Memcached protocols: compared with memcached, and used by real clients."""
+
+import random
+import re
+import struct
+import subprocess
+import time
+
+import pytest
+from pymemcache import serde
+from pymemcache.client.base import Client
+
+from support import settings
+from support.memcached import Reference, exchange, say, with_port
+from support.replication import ask
+from support.resp import Connection
+from support.waiting import wait_for
+
+
+@pytest.fixture
+def cache(start):
+    return with_port(start, cores=2)
+
+
+def random_request(chance):
+    """The lines of one request. CAS stands for the last version that the server has shown."""
+    pick = chance.choice
+    key = pick("abc")
+    # Counters keep their length: memcached pads one that shrinks with spaces.
+    value = pick(["", "x", "two\r\nlines", "v" * 3000, "500000"])
+    ttl, flags = pick([0, 0, 1000, 5000, 2592000, 2592001, -1]), pick([0, 7, 2**32 - 1])
+    quiet = pick(["", "", "", " noreply"])
+
+    def some(words):
+        return " ".join(chance.sample(words.split(), chance.randrange(5)))
+
+    return pick([
+        [f"{pick(['set', 'add', 'replace', 'append', 'prepend'])} {key} {flags} {ttl} {len(value)}{quiet}", value],
+        [f"cas {key} {flags} {ttl} {len(value)} CAS{quiet}", value],
+        [f"{pick(['get', 'gets', f'gat {ttl}', f'gats {ttl}'])} {' '.join(chance.choices('abcd', k=pick([1, 3])))}"],
+        [f"{pick(['incr', 'decr'])} {key} {pick([0, 3, 'x'])}{quiet}"],
+        [f"touch {key} {ttl}{quiet}"],
+        [f"delete {key}{pick(['', ' 0', ' 1'])}{quiet}"],
+        [f"mg {key} {some('v f s k c t q O9 T1000 R3000')}"],
+        [f"mg {key} N1000 {some('v f s k c t')}"],
+        [f"ms {key} {len(value)} M{pick('SSERAP')} {some(f'k c q O9 T{ttl} F{flags} CCAS')}", value],
+        [f"md {key} {some('k q O9 I T1000 CCAS')}"],
+        [f"ma {key} {pick(['', 'N1000 J500000'])} {some('v c t D2 MD CCAS')}"],
+    ])
+
+
+class Observer:
+    """Hides what differs between servers: the values of versions, and the passing of seconds."""
+
+    def __init__(self, connection):
+        self.connection, self.versions = connection, {}
+
+    def run(self, lines):
+        key = lines[0].split()[1]
+        seen = []
+        for line in exchange(self.connection, lines[0].replace("CAS", self.versions.get(key, str(2**62))), *lines[1:]):
+            if found := re.match(r"VALUE (\w) \d+ \d+ (\d+)", line) or re.search(r"() c([1-9]\d*)", line):
+                self.versions[found[1] or key] = found[2]
+                line = line[:found.start(2)] + line[found.end(2):]
+            line = re.sub(r" t(\d+)", lambda ttl: f" t{round(int(ttl[1]), -3)}", line)
+            # Releases of memcached differ in whether a miss repeats the key and the opaque token.
+            seen.append("EN" if line.startswith("EN ") else line.rstrip())
+        return seen
+
+
+@pytest.mark.parametrize("seed", range(settings.by_tier(4, 30)))
+def test_random_requests_are_answered_like_memcached(start, seed):
+    chance, history = random.Random(seed), []
+    cache = with_port(start, cores=1 + seed % 2)
+    with Reference() as reference, Connection(reference.memcached) as a, Connection(cache.memcached) as b:
+        theirs, ours = Observer(a), Observer(b)
+        for _ in range(1500):
+            lines = random_request(chance)
+            history.append(lines[0])
+            assert ours.run(lines) == theirs.run(lines), "\n".join(history[-15:])
+
+
+def test_edge_cases_are_answered_like_memcached(cache):
+    cases = [
+        "", "what", "get", "GET a", "set a", "set a 0 0 x", "set a 0 0 -1", "incr a", "touch a x", "gat x a", "get " + "k" * 251,
+        "mg", "mg a v v", "mg a !", "mg a Tx", "mg a O" + "o" * 40, "mg ! b", "ms a", "ms a 1 Tx|x", "me none", "stats what",
+        "verbosity 0", "flush_all x", "set a 0 0 1|xyz", f"set n 5 0 20|{2**64 - 1}|incr n 2|decr n 9|incr n -1",
+        "ms YSBi 1 b k|x|mg YSBi b k v|ms YQ== 1 b k|y|get a", "ms h 1|x|mg h h u|mg h h|mg h h",
+        "ms s 1|x|ms s 1 I C1|y|mg s v|mg s v", f"set t 0 {int(time.time()) + 900} 1|x|get t",
+    ]
+    with Reference() as reference:
+        ours, theirs = ({case: say(server, *case.split("|")) for case in cases} for server in (cache, reference))
+    assert ours == theirs
+
+
+def test_pymemcache(cache):
+    client = Client(cache.memcached, serde=serde.pickle_serde, timeout=30)
+    values = {f"key{n}": [n, "é"] for n in range(3000)} | {"large": b"x" * 3_000_000, "n": 41}
+    client.set_many(values)
+    assert client.get_many([*values, "missing"]) == values
+    assert client.incr("n", 1) == 42
+    value, version = client.gets("n")
+    assert value == 42 and client.cas("n", "text", version) and not client.cas("n", 0, version)
+    stats = client.stats()
+    assert [stats[name] for name in (b"curr_items", b"get_hits", b"get_misses", b"cas_badval")] == [3002, 3003, 1, 1]
+    assert client.stats("settings")[b"tcpport"] == cache.memcached[1]
+    client.flush_all()
+    assert client.get("n") is None
+    client.close()
+
+
+def test_php_memcached(cache):
+    script = """
+        $m = new Memcached(); $m->addServer('127.0.0.1', (int) $argv[1]);
+        $values = ['a' => [1, 2.5], 'b' => true, 'n' => 4, 'z' => str_repeat('z', 9000)];
+        $m->setMulti($values, 100);
+        $cas = $m->get('b', null, Memcached::GET_EXTENDED)['cas'];
+        echo json_encode([$m->getMulti(array_keys($values)) === $values, $m->increment('n'), $m->add('a', 1),
+            $m->cas($cas, 'b', 1), $m->cas($cas, 'b', 2), $m->delete('a'), current($m->getStats())['curr_items']]);
+    """
+    assert subprocess.check_output(["php", "-r", script, str(cache.memcached[1])]) == b"[true,5,false,true,false,true,3]"
+
+
+def test_both_protocols_share_values_and_versions(cache):
+    ask(cache, "SET", "a", "1")
+    version = ask(cache, "GETS", "a")[1]
+    assert say(cache, "gets a", f"cas a 9 0 1 {version}", "2") == [f"VALUE a 0 1 {version}", "1", "END", "STORED"]
+    assert ask(cache, "CAS", "a", say(cache, "mg a c")[0][4:], "3") == b"OK"
+    assert say(cache, "mg a v f") == ["VA 1 f0", "3"]
+    with cache.connect() as watcher:
+        watcher.ask("WATCH", "a")
+        assert say(cache, "touch a 100") == ["TOUCHED"]
+        watcher.ask("MULTI")
+        assert watcher.ask("EXEC") is None
+
+
+def test_the_resp_commands(cache):
+    with cache.connect() as connection:
+        for command, reply in [
+            (["MCSTORE", "a", "set", "5 0 1", "x"], b"STORED\r\n"),
+            (["MCREAD", "a", "delete"], b"ERR syntax"),
+            (["MCALTER", "a", "set", "5 0 1", "y"], b"ERR syntax"),
+            (["MCSTORE", "a", "set", "5 0 1"], b"ERR syntax"),
+            (["MCREAD", "a", "get"], b"VALUE a 5 1\r\nx\r\n"),
+            (["MCFLUSH", "x"], b"ERR value"),
+            (["MCSTATS"], b"STAT cmd_set 1\r\n"),
+        ]:
+            assert reply in connection.command(*command)
+
+
+def test_keyspace_notifications(cache):
+    ask(cache, "CONFIG", "SET", "notify-keyspace-events", "KA")
+    with cache.connect() as subscriber:
+        subscriber.ask("SUBSCRIBE", "__keyspace@0__:a")
+        say(cache, "set a 1 0 1", "1", "incr a 1", "touch a 100", "delete a")
+        assert [message.split()[-1] for message in subscriber.read_many(4)] == [b"set", b"incrby", b"expire", b"del"]
+
+
+def test_a_binary_client_is_told_why(cache):
+    with Connection(cache.memcached) as connection:
+        connection.send(struct.pack(">BB10xI8x", 0x80, 0x0B, 77))
+        response = connection.read_to_close()
+    assert struct.unpack(">BB4xHII8x", response[:24]) == (0x81, 0x0B, 0x83, len(response) - 24, 77)
+    assert b"binary protocol is not supported" in response
+
+
+def test_quit_after_noreply_closes_and_loses_nothing(cache):
+    with Connection(cache.memcached) as connection:
+        connection.send(b"set n 0 0 1 noreply\r\n0\r\n" + b"incr n 1 noreply\r\n" * 5000 + b"quit\r\ndelete n\r\n")
+        assert connection.read_to_close(30) == b""
+    assert ask(cache, "GET", "n") == b"5000"
+
+
+def test_limits_on_input(cache):
+    ask(cache, "CONFIG", "SET", "proto-max-bulk-len", "1mb")
+    too_large = "SERVER_ERROR object too large for cache"
+    assert say(cache, "set a 0 0 1", "x", "set a 0 0 2000000", "\n" * 2000000, "get a") == ["STORED", too_large, "END"]
+    with Connection(cache.memcached) as connection:
+        connection.send(b"x" * (4 << 20))
+        assert connection.read_to_close(30) == b"CLIENT_ERROR line too long\r\n"
+
+
+def test_keys_expire(cache):
+    assert say(cache, "set a 3 1 1", "x", "set b 3 0 1", "x") == ["STORED"] * 2
+    wait_for(lambda: ask(cache, "KEYS", "*") == [b"b"])
