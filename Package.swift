@@ -113,7 +113,7 @@ let package = Package(
         .target(
             name: "Proxy",
             dependencies: [
-                "CShims", "ClusterAdmin", "Commands", "Etcd", "Reactor", "Service", "Topology",
+                "CShims", "ClusterAdmin", "Commands", "Etcd", "Memcached", "Reactor", "Service", "Topology",
                 "Wire",
                 .product(name: "Logging", package: "swift-log"),
             ], swiftSettings: house),

@@ -7,6 +7,7 @@ import Synchronization
 
 package struct ProxyOptions: Sendable {
     package var port: UInt16 = 0
+    package var memcachedPort: UInt16?
     package var bind: [String] = []
     package var seeds: [NodeAddress] = []
     package var etcd: EtcdOptions?

@@ -9,7 +9,7 @@ import Service
 /// `coronet proxy`.
 struct ProxyCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "proxy", abstract: "Present a cluster as one server to Redis clients.")
+        commandName: "proxy", abstract: "Present a cluster as one server to Redis and Memcached clients.")
 
     @Option(help: "The port for Redis clients.")
     var port: UInt16
@@ -26,6 +26,9 @@ struct ProxyCommand: ParsableCommand {
 
     @Option(help: "The etcd key that holds the topology.")
     var etcdKey = EtcdOptions.defaultKey
+
+    @Option(help: "The port for Memcached clients. (default: none)")
+    var memcachedPort: UInt16?
 
     @Option(help: ArgumentHelp("An address to listen on. May be repeated.", valueName: "address"))
     var bind = ["127.0.0.1"]
@@ -56,7 +59,8 @@ struct ProxyCommand: ParsableCommand {
     func validate() throws {
         let rules: [(holds: Bool, message: String)] = [
             (cluster.isEmpty != (etcd == nil), "Give either --cluster or --etcd."),
-            (port != 0, "A port must be from 1 to 65535."),
+            (port != 0 && memcachedPort != 0, "A port must be from 1 to 65535."),
+            (port != memcachedPort, "--port and --memcached-port must differ."),
             (CPUList.parse(cpus ?? "0")?.isEmpty == false, "--cpus must be a list such as 0-3,8."),
             (password != "", "--password must not be empty."),
             ((1...3600).contains(timeout), "--timeout must be from 1 to 3600."),
@@ -68,7 +72,7 @@ struct ProxyCommand: ParsableCommand {
 
     func run() {
         var options = ProxyOptions()
-        (options.port, options.bind) = (port, bind)
+        (options.port, options.memcachedPort, options.bind) = (port, memcachedPort, bind)
         options.seeds = cluster
         options.cpus = cpus.flatMap(CPUList.parse)
         options.password = password ?? ServiceManager.environment("REDISCLI_AUTH")

@@ -1,9 +1,10 @@
-"""Plain Redis clients through the proxy, on a healthy cluster."""
+"""Plain Redis and Memcached clients through the proxy, on a healthy cluster."""
 
 import random
 import socket
 import subprocess
 
+import pymemcache
 import pytest
 import redis as redis_py
 
@@ -97,6 +98,19 @@ def test_shard_channels_on_several_nodes(proxy, nodes):
             assert parse(subscriber.read()) == [b"smessage", name, b"hello"]
         assert subscriber.ask("RESET") == b"RESET"
         assert subscriber.ask("GET", "a") is None
+
+
+def test_pymemcache(proxy):
+    cache = pymemcache.Client(proxy.memcached_address, timeout=20, serde=pymemcache.serde.pickle_serde)
+    data = {f"key{number}": [number] for number in range(300)}
+    cache.set_many(data)
+    assert cache.get_many([*data, "missing"]) == data
+    _, version = cache.gets("key1")
+    assert cache.cas("key1", b"5", version) and not cache.cas("key1", b"6", version)
+    assert cache.incr("key1", 2) == 7 and proxy.ask("GET", "key1") == b"7"
+    assert cache.stats()[b"pid"] == proxy.process.pid
+    assert cache.flush_all(noreply=False) and proxy.ask("DBSIZE") == 0
+    cache.quit()
 
 
 def test_redis_benchmark(proxy):

@@ -24,6 +24,13 @@ def test_clients_need_the_password(cluster):
                 assert client.line(line).startswith(b"-WRONGPASS")
             replies = [client.line(line).split()[0] for line in ("AUTH secret", "SET a 1", "RESET", "GET a", "HELLO 3 AUTH default secret")]
             assert replies == [b"+OK", b"+OK", b"+RESET", b"-NOAUTH", b"%7"]
+        with Connection(proxy.memcached_address) as client:
+            client.send(b"get a\r\n")
+            assert client.read_until(b"\r\n").startswith(b"CLIENT_ERROR")
+            client.send(b"set login 0 0 14\r\ndefault secret\r\n")
+            assert client.read_until(b"\r\n") == b"STORED\r\n"
+            client.send(b"get a\r\n")
+            assert client.read_until(b"END\r\n") == b"VALUE a 0 1\r\n1\r\nEND\r\n"
 
 
 def test_maxclients(cluster):
@@ -61,7 +68,7 @@ def test_protected_mode_follows_the_nodes(cluster):
                 client.send(b"get a\r\n")
                 return client.read_until(b"\r\n")
 
-        assert b"DENIED" in first_line(proxy.port)
+        assert b"DENIED" in first_line(proxy.port) and b"DENIED" in first_line(proxy.memcached_address[1])
         local.ask("CONFIG", "SET", "protected-mode", "no")
         eventually(lambda: first_line(proxy.port) == b"$-1\r\n", "remote clients are still refused")
         local.ask("CONFIG", "SET", "protected-mode", "yes")

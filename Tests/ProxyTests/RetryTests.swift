@@ -28,7 +28,7 @@ private final class UnreliableCluster {
         router = Router(context, log: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() })
         core = ProxyCore(
             ring: SimulatedRing(world, core: 0), router: router,
-            listeners: [ProxyListener(descriptor: -1)])
+            listeners: [ProxyListener(descriptor: -1, isMemcached: false)])
     }
 
     func random(_ bound: Int) -> Int {

@@ -37,7 +37,7 @@ enum Rules {
         "Topology": ["Wire"],
         "Etcd": ["CCurl", "Topology", "FoundationEssentials"],
         "Proxy": [
-            "CShims", "ClusterAdmin", "Commands", "Etcd", "Reactor", "Service", "Topology",
+            "CShims", "ClusterAdmin", "Commands", "Etcd", "Memcached", "Reactor", "Service", "Topology",
             "Wire",
             "Logging", "Glibc", "Synchronization",
         ],

@@ -1,3 +1,4 @@
+import Memcached
 import Wire
 
 /// A connection from an application.
@@ -10,7 +11,14 @@ final class Client: Connection {
     /// What a `Request` object counts for in the byte limits.
     static let requestOverheadBytes = 256
 
+    final class Translator {
+        var session: MemcachedSession
+
+        init(needsLogin: Bool) { session = MemcachedSession(needsLogin: needsLogin) }
+    }
+
     let id: Int
+    let memcached: Translator?
     var parser = RequestParser()
     /// Bytes at the start of `input` that have been handled.
     var parsedBytes = 0
@@ -42,8 +50,9 @@ final class Client: Connection {
     private var accesses: [Access] = []
     private var firstAccess = 0
 
-    init(id: Int, options: ProxyOptions) {
+    init(id: Int, isMemcached: Bool, options: ProxyOptions) {
         self.id = id
+        memcached = isMemcached ? Translator(needsLogin: options.password != nil) : nil
         isAuthenticated = options.password == nil
         readsFromReplicas = options.readsFromReplicas
         super.init()
@@ -85,7 +94,11 @@ final class Client: Connection {
     }
 
     func write(_ reply: RawSpan) {
-        output.append(reply)
+        if let memcached {
+            memcached.session.translateReplies(reply, into: &output)
+        } else {
+            output.append(reply)
+        }
     }
 
     func write(contentsOf reply: borrowing ByteBuffer) { write(reply.bytes) }

@@ -1,3 +1,4 @@
+import Memcached
 import Synchronization
 import Wire
 
@@ -8,9 +9,9 @@ extension Router {
         nodes and the proxy, or set 'protected-mode no' on every node.
         """
 
-    func accept(isLocal: Bool) -> Client {
+    func accept(isMemcached: Bool, isLocal: Bool) -> Client {
         let id = context.connectionsReceived.add(1, ordering: .relaxed).newValue
-        let client = Client(id: id, options: options)
+        let client = Client(id: id, isMemcached: isMemcached, options: options)
         clients[id] = client
         schedule(client)
         if context.clientCount.add(1, ordering: .relaxed).newValue > options.clientsMax {
@@ -45,7 +46,10 @@ extension Router {
 
     func receive(_ bytes: RawSpan, from client: Client) {
         guard !client.isQuitting, !client.hasEndedInput else { return }
-        if client.input.isEmpty {
+        if let memcached = client.memcached {
+            let limit = client.isAuthenticated ? options.clientBytesMax - 4096 : 512 << 10
+            memcached.session.translateRequests(bytes, valueBytesMax: limit, into: &client.input)
+        } else if client.input.isEmpty {
             let used = parse(bytes, of: client)
             if used < bytes.byteCount { client.input.append(bytes.from(used)) }
             return updateFlow(of: client)

@@ -1,4 +1,5 @@
 import Commands
+import Memcached
 import Service
 import Synchronization
 import Topology
@@ -21,6 +22,10 @@ extension Router {
         case .hello: hello(arguments.words, client, &out)
         case .command: CommandReply.write(spec.subcommand, arguments, reply: &out)
         case .info: out.verbatim(info(sections: arguments.words.dropFirst().map(Self.keyword)))
+        case .mcstats:
+            out.bulk(
+                arguments.count > 1
+                    ? "CLIENT_ERROR the proxy has only general statistics\r\n" : memcachedStatistics)
         case .select:
             if arguments[1].spells("0") {
                 out.ok()
@@ -160,5 +165,15 @@ extension Router {
         let shown = sections.filter { wantsAll || wanted.contains($0.key.lowercased()) }
         return shown.map { "# \($0.key)\r\n\($0.value.joined(separator: "\r\n"))\r\n" }.joined(
             separator: "\r\n")
+    }
+
+    private var memcachedStatistics: String {
+        let lines = [
+            "pid \(ProcessReport.processID)", "version \(MemcachedProtocol.version)",
+            "threads \(options.cpus?.count ?? 1)",
+            "curr_connections \(context.clientCount.load(ordering: .relaxed))",
+            "total_connections \(context.connectionsReceived.load(ordering: .relaxed))",
+        ]
+        return lines.map { "STAT \($0)\r\n" }.joined() + "END\r\n"
     }
 }

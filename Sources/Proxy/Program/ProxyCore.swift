@@ -5,6 +5,7 @@ import Wire
 
 struct ProxyListener {
     let descriptor: Int32
+    let isMemcached: Bool
 }
 
 /// One thread's event loop: passes the ring's events to the router, then does the I/O that the router has asked for.
@@ -58,7 +59,7 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
         }
         if event.kind == .accepted {
             let isLocal = coronet_peer_is_loopback(ring.descriptor(of: event.socket)) != 0
-            let client = router.accept(isLocal: isLocal)
+            let client = router.accept(isMemcached: listeners[Int(event.count)].isMemcached, isLocal: isLocal)
             return register(client, as: event.socket)
         }
         let index = Int(event.socket.slot)

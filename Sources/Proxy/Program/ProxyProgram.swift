@@ -57,9 +57,10 @@ package struct ProxyProgram {
     private func listen(reusePort: Bool) throws -> [ProxyListener] {
         let options = context.options
         return try options.bind.flatMap { host in
-            try [options.port].map { port in
+            try [options.port, options.memcachedPort].compactMap { $0 }.map { port in
                 ProxyListener(
-                    descriptor: try Listener.tcp(host: host, port: port, backlog: 4096, reusePort: reusePort))
+                    descriptor: try Listener.tcp(host: host, port: port, backlog: 4096, reusePort: reusePort),
+                    isMemcached: port != options.port)
             }
         }
     }

@@ -46,6 +46,7 @@ extension Router {
         }
         switch spec.id {
         case .multi, .exec, .discard, .watch, .unwatch: return controlTransaction(arguments, spec, of: client)
+        case .mcflush: return broadcast(arguments, spec, .first, of: client)
         case .pubsub where spec.subcommand == .pubsubShardChannels:
             return broadcast(arguments, spec, .concatenate, of: client)
         case .pubsub where spec.subcommand == .pubsubShardNumSub:
@@ -136,7 +137,8 @@ extension Router {
 
     /// Only the primary has CAS versions.
     private static func readsVersion(_ id: CommandID, _ arguments: Arguments) -> Bool {
-        id == .gets
+        if id == .mcread { return !arguments[2].spells("get") }
+        return id == .gets
     }
 
     private func split(

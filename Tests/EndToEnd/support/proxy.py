@@ -1,5 +1,6 @@
 """`coronet proxy` as a test server."""
 
+from .ports import free_port
 from .server import Server
 
 
@@ -7,9 +8,10 @@ class Proxy(Server):
     def __init__(self, *options, environment=None):
         super().__init__(environment={"REDISCLI_AUTH": "", **(environment or {})})
         self.options = options
+        self.memcached_address = ("127.0.0.1", free_port())
 
     def arguments(self):
-        return [self.binary, "proxy", *map(str, ["--port", self.port, *self.options])]
+        return [self.binary, "proxy", *map(str, ["--port", self.port, "--memcached-port", self.memcached_address[1], *self.options])]
 
     def ask(self, *command):
         with self.connect(timeout=60) as connection:
