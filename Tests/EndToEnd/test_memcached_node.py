@@ -140,3 +140,20 @@ def test_a_cluster_node_serves_only_its_slots(cluster):
     stored, refused, fetched, read = say(first, f"ms {own} 1 F3", "x", f"ms {foreign} 1", "x", f"get {foreign} {own}", f"mg {own} f")
     assert (stored, read) == ("HD", "HD f3")
     assert refused == fetched and refused.startswith("SERVER_ERROR MOVED")
+
+
+def test_flags_move_with_a_key(start):
+    source, target = with_port(start, cores=2), with_port(start)
+    expected = write_items(source)[0]
+    assert ask(source, "MIGRATE", *target.address, "", 0, 20000, "KEYS", *KEYS) == b"OK"
+    assert items(target)[0] == expected
+
+
+def test_flags_move_with_a_slot(cluster):
+    source, target, _ = (with_port(cluster.add) for _ in range(3))
+    cluster.form(primaries=3)
+    key = next(iter(source.keys()))
+    assert say(source, f"ms {key} 1 F3", "x") == ["HD"]
+    slot = source.run("CLUSTER", "KEYSLOT", key)
+    source.run("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", target.run("CLUSTER", "MYID"))
+    wait_for(lambda: say(target, f"mg {key} f v") == ["VA 1 f3", "x"])
