@@ -56,7 +56,7 @@ import Wire
     @Test func lists() {
         #expect(command("COMMAND LIST FILTERBY PATTERN get?") == "*1 $4 gets")
         #expect(
-            command("COMMAND LIST FILTERBY PATTERN *|getk*", .v3)
+            command("COMMAND LIST FILTERBY PATTERN *d|getk*", .v3)
                 == "*2 $15 command|getkeys $23 command|getkeysandflags")
         #expect(command("COMMAND LIST FILTERBY ACLCAT geo") == "*0")
         #expect(command("COMMAND LIST FILTERBY MODULE x") == "*0")
