@@ -18,6 +18,7 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
     private var connections: [Connection?] = []
     private var flushing: [Connection] = []
     private var nextTrim = Instant.past
+    private var pacing = TurnPacing()
 
     init(ring: consuming Ring, router: Router, listeners: [ProxyListener]) {
         self.ring = ring
@@ -43,6 +44,7 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
     mutating func turn() {
         ring.turn(until: router.nextTick, into: &events)
         router.now = ring.now()
+        if pacing.isOver(at: router.now) { pace() }
         router.adoptLatestMap()
         for index in 0..<events.count { handle(events[index]) }
         if router.now >= router.nextTick { router.tick() }
@@ -51,6 +53,12 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
             ring.trim()
             nextTrim = router.now.advanced(byMillis: 1000)
         }
+    }
+
+    /// A busy thread with many clients waits up to 50 µs for several requests, which then share a send to each node.
+    private mutating func pace() {
+        pacing.choose(at: router.now, usedNanos: ring.processorNanos(), microsMax: 50)
+        ring.coalescing = pacing.chosen
     }
 
     private mutating func handle(_ event: Event) {
@@ -66,6 +74,7 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
         guard index < connections.count, let connection = connections[index] else { return }
         switch event.kind {
         case .received:
+            pacing.noteReceived(from: event.socket)
             if !connection.isClosed {
                 connection.received(ring.bytes(of: event.buffer, count: Int(event.count)), router)
             }
