@@ -134,7 +134,8 @@ extension CoreState {
         if share.job.delayMicros == 0, instant < share.askedAt.advanced(byMicros: SnapshotShare.askedMicros) {
             // From the beginning of the turn: what it did for others is rest as well.
             let took = UInt64(Cycles.micros(Cycles.now() &- began))
-            share.restsUntil = instant.advanced(byMicros: SnapshotShare.restPerWork * took)
+            let rest = share.job.diskless == nil ? SnapshotShare.restPerWork : SnapshotShare.restPerWorkOfSync
+            share.restsUntil = instant.advanced(byMicros: rest * took)
         }
         let entries = shard.snapshotEntries
         node.persistence.keysDone.add(entries - share.entriesCounted, ordering: .relaxed)

@@ -54,6 +54,8 @@ struct SnapshotShare {
     /// where a disk's interrupts and the clients share one processor the slowest hundredth waits three times as long;
     /// with 40 it is more than twelve, and it waits no less.
     static let restPerWork: UInt64 = 16
+    /// A full sync has no disk to spare, and the journal grows until it ends: its slices just alternate with the clients.
+    static let restPerWorkOfSync: UInt64 = 1
     /// What a core may hold before writes wait: this, or a thirty-second of its data.
     static let heldMin = 16 << 20
 
