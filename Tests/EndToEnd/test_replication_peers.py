@@ -38,8 +38,11 @@ def test_a_peer_follows(start, peer, cores):
     fill(primary, 500)
     with under_load(primary):
         replica = follow(start({"propagation-error-behavior": "panic"}, binary=peer), primary)
-        ask(replica, "CLIENT", "KILL", "TYPE", "master")
         write_mix(primary)
+    # Redis 8 may forget its offset if the link is cut while it is still applying the stream.
+    assert_copies(primary, replica)
+    ask(replica, "CLIENT", "KILL", "TYPE", "master")
+    write_mix(primary, seed=2)
     assert_copies(primary, replica)
     assert ask(primary, "WAIT", 1, 0) == 1
     assert syncs(primary) == (1, 1)
