@@ -31,7 +31,7 @@
 
     /// The argument at `index`; 0 is the command's name.
     @inlinable public subscript(index: Int) -> RawSpan {
-        @_lifetime(copy self)
+        @inline(__always) @_lifetime(copy self)
         get {
             let range = ranges[index]
             let start = Int(range.offset)

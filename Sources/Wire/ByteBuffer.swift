@@ -180,6 +180,7 @@ import Glibc
     }
 
     /// Appends the first `length` bytes of `word`, then `body`, then CR LF, reserving once.
+    @inline(__always)
     @inlinable public mutating func append(word: UInt64, length: Int, lineBody body: RawSpan) {
         precondition(length >= 0 && length <= 8, "a word has eight bytes")
         reserve(body.byteCount &+ 16)
