@@ -16,6 +16,8 @@ final class ReplicaFeed {
     var stage = ReplicaRoster.Stage.awaitingSnapshot
     /// A replica finds a snapshot's end mark only at the end of what it has received, so the stream waits for its ACK.
     var awaitsAck = false
+    /// Its last send was full, so more is waiting.
+    var isBehind = false
     var acknowledgedOffset: Int64 = -1
     /// When it last took a part of the snapshot, or was sent a sign of life.
     var progressAt: Int64
@@ -155,6 +157,13 @@ extension CoreState {
 
     // MARK: Sending
 
+    /// A core that batches its clients' requests batches the stream too, unless somebody waits for an acknowledgement.
+    fileprivate var delaysStream: Bool {
+        instant < replication.nextSend && !replication.wantsAcks && replication.feedCores.isEmpty
+            && (1..<64 << 10).contains(node.journal.offset - replication.servedOffset)
+            && replication.feeds.allSatisfy { !$0.isBehind }
+    }
+
     private mutating func exceedsLimit(_ feed: ReplicaFeed) -> Bool {
         let limit = tuning.outputLimits.replica
         var bytes = feed.cursor.map { node.journal.lag(of: $0) } ?? 0
@@ -222,10 +231,13 @@ extension Core where Ring: ~Copyable {
     /// After the turn's writes are in the journal: sends to this core's replicas, and wakes the cores that feed others.
     @inline(never)
     mutating func flushFeeds() {
+        if state.delaysStream { return }
         state.requestAcksIfWanted()
         let (offset, now) = (state.node.journal.offset, state.replicationClock)
         if offset != state.replication.servedOffset {
             state.replication.servedOffset = offset
+            state.replication.nextSend =
+                state.pacing.chosen == .none ? .past : state.instant.advanced(byMicros: 500)
             for core in state.replication.feedCores where state.office.mustWake(core) {
                 ring.wake(state.peers[core.index])
             }
@@ -238,11 +250,12 @@ extension Core where Ring: ~Copyable {
         for feed in state.replication.feeds where state.fill(feed) {
             let count = state.connections[feed.index].reply.buffer.count
             state.node.replication.bytesSent.add(count, ordering: .relaxed)
+            feed.isBehind = count >= ReplicaFeed.sendBytesMax
             state.connections[feed.index].beginSend()
             // The buffer belongs to the connection and is not touched before `.sent`, `.sendFailed` or `.closed`.
             unsafe ring.send(
                 feed.request.socket, state.connections[feed.index].inFlight.unsafeBytes,
-                isAwaited: count >= ReplicaFeed.sendBytesMax)
+                isAwaited: feed.isBehind)
         }
     }
 }

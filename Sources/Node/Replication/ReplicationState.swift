@@ -27,6 +27,8 @@ struct ReplicationState {
     var feedCores: [CoreID] = []
     /// The journal's offset when the feeds were last served.
     var servedOffset: Int64 = 0
+    /// Until when a busy core collects writes for one send.
+    var nextSend = Instant.past
     var waits: [ReplicaWait] = []
     var heldWrites: [SocketID: HeldWrites] = [:]
     var wantsAcks = false
@@ -129,7 +131,9 @@ extension CoreState {
     /// appends later wakes this one.
     @inline(never)
     func replicationDeadline() -> Instant {
-        if !replication.feeds.isEmpty, node.journal.offset != replication.servedOffset { return .past }
+        if !replication.feeds.isEmpty, node.journal.offset != replication.servedOffset {
+            return replication.nextSend
+        }
         var due = replication.nextTick
         for wait in replication.waits { due = min(due, wait.deadline) }
         for held in replication.heldWrites.values { due = min(due, held.deadline ?? replicationClock + 1) }
