@@ -87,6 +87,8 @@ def test_a_file_that_cannot_be_opened_is_tried_again(disk, words):
     connection.set("before", "1")
     disk.fail_opens(".incr.aof")
     connection.execute_command(*words.split())
+    # The reply to a write that came before the failure would wait for the file.
+    wait_for(lambda: connection.info()["aof_last_write_status"] == "err", "INFO does not show the failure")
     wait_for(lambda: not accepts(lambda: connection.set("refused", "1")), "nobody has noticed")
     disk.heal()
     wait_for(lambda: accepts(lambda: connection.set("after", "1")), "it is not tried again")

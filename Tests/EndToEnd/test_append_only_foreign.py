@@ -144,7 +144,7 @@ def test_what_would_be_lost_is_not_passed_over(folder, kind):
 ])
 def test_what_a_later_server_can_do_is_not_passed_over(folder, record, name):
     path = _log_of_a_later_server(folder, ("SET", "k", "v"), record)
-    said = f"{path.name}: offset {len(encode('SELECT', 0) + encode('SET', 'k', 'v'))}: {name}; BGREWRITEAOF on the server that wrote it"
+    said = f"{path.name}: offset {len(encode('SELECT', 0) + encode('SET', 'k', 'v'))}: {name}; run BGREWRITEAOF on the server that wrote"
     assert said in refuses_to_start(folder)
     assert said in run_check(path.parent).stdout
 
