@@ -416,6 +416,18 @@ def test_writes_wait_for_the_core_that_holds_the_data(start):
             assert connection.ask("SET", f"small{number}", "v") == b"OK"
 
 
+def test_unused_capacity_of_a_query_buffer_evicts_nothing(start):
+    server = start({"maxmemory": "100mb", "maxmemory-policy": "allkeys-lru"}, cores=2)
+    with server.connect(timeout=30) as connection:
+        assert not _write(connection, range(20_000))
+        connection.send(b"*3\r\n$3\r\nSET\r\n$3\r\nbig\r\n$%d\r\n" % (41 * MIB) + b"x" * 41 * MIB)
+        wait_for(lambda: int(server.info("memory")["mem_clients_normal"]) >= 41 * MIB)
+        assert int(server.info("memory")["mem_clients_normal"]) < 50 * MIB
+        connection.send(b"\r\n")
+        assert connection.read() == b"+OK\r\n"
+        assert server.info("stats")["evicted_keys"] == "0"
+
+
 def test_a_value_that_moves_between_cores_counts_once(start):
     server = start({"maxmemory": "100mb", "maxmemory-policy": "allkeys-lru"}, cores=2)
     with server.connect(timeout=30) as connection:

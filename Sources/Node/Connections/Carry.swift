@@ -16,6 +16,8 @@ struct Carry: ~Copyable {
     var count: Int { buffer.count - start }
     var isEmpty: Bool { count == 0 }
     var capacity: Int { buffer.capacity }
+    /// Memory in use. A large buffer doubles in address space, and the part that was never written takes none.
+    var residentBytes: Int { min(buffer.capacity, buffer.count + ByteBuffer.mappedMin) }
 
     init() {}
 

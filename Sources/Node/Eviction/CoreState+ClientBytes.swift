@@ -28,7 +28,9 @@ extension CoreState {
 
 extension Connection {
     /// Bytes of buffers for what it asks.
-    var inputCapacity: Int { carry.capacity + (transaction?.bytes ?? 0) + (memcached?.session.capacity ?? 0) }
+    var inputCapacity: Int {
+        carry.residentBytes + (transaction?.bytes ?? 0) + (memcached?.session.capacity ?? 0)
+    }
     /// Bytes of buffers for what it is answered.
     var outputCapacity: Int { reply.buffer.capacity + inFlight.capacity }
     /// Bytes of all that it has asked and is answered, also on the way to other cores.
