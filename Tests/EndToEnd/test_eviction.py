@@ -416,9 +416,10 @@ def test_writes_wait_for_the_core_that_holds_the_data(start):
             assert connection.ask("SET", f"small{number}", "v") == b"OK"
 
 
-def test_unused_capacity_of_a_query_buffer_evicts_nothing(start):
-    server = start({"maxmemory": "100mb", "maxmemory-policy": "allkeys-lru"}, cores=2)
-    with server.connect(timeout=30) as connection:
+@pytest.mark.parametrize("core", [0, 1])
+def test_a_large_value_counts_once_while_it_arrives(start, core):
+    server = start({"maxmemory": "100mb", "maxmemory-policy": "allkeys-lru", "core-ports": "yes"}, cores=2)
+    with Connection(("127.0.0.1", server.port + 1 + core), timeout=30) as connection:
         assert not _write(connection, range(20_000))
         connection.send(b"*3\r\n$3\r\nSET\r\n$3\r\nbig\r\n$%d\r\n" % (41 * MIB) + b"x" * 41 * MIB)
         wait_for(lambda: int(server.info("memory")["mem_clients_normal"]) >= 41 * MIB)

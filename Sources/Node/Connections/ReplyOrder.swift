@@ -59,6 +59,9 @@ struct ReplyOrder: ~Copyable {
         parked.capacity + places.capacity * MemoryLayout<Place>.stride + Int(awaitedBytes)
     }
 
+    /// The part of that which is a large request on its way to another core; else 0.
+    var largeRequestBytes: Int { awaitedBytes >= ByteBuffer.mappedMin ? Int(awaitedBytes) : 0 }
+
     /// No reply is awaited: write straight into the reply buffer.
     var isEmpty: Bool { head == places.count }
 

@@ -125,6 +125,7 @@ extension Core where Ring: ~Copyable {
                     // Before the next request, which may be the EXEC that makes another copy.
                     carried.releasePrefix(base)
                     base = 0
+                    if state.tuning.maxMemory > 0 { state.countClientBytes() }
                 }
             case .inlineRequest(let length):
                 isComplete = executeCarriedBatch(slot: slot, carried, parsedTo: &base)

@@ -20,7 +20,8 @@ extension CoreState {
         if tuning.clientBytesMax > 0 { return sum + min(clientBudget.bytes, tuning.clientBytesMax) }
         for slot in 0..<connections.count
         where connections[slot].flags.intersection([.open, .closing]) == .open {
-            sum += connections[slot].bufferBytes
+            // A large value counts on the core that stores it, a moment before this copy is freed.
+            sum += connections[slot].bufferBytes - connections[slot].order.largeRequestBytes
         }
         return sum
     }
