@@ -33,8 +33,16 @@ let package = Package(
     targets: [
         // The C the house stands on.
         .target(
-            name: "CShims", path: "CShims", exclude: ["curl"],
+            name: "CShims", path: "CShims", exclude: ["curl", "lua", "microhttpd", "openssl"],
             linkerSettings: [.linkedLibrary("uring"), .linkedLibrary("numa"), .linkedLibrary("lzf")]),
+        .systemLibrary(name: "COpenSSL", path: "CShims/openssl", providers: [.apt(["libssl-dev"])]),
+        .systemLibrary(
+            name: "CMicroHTTP", path: "CShims/microhttpd", providers: [.apt(["libmicrohttpd-dev"])]),
+        .target(
+            name: "CLua", path: "CShims/lua",
+            linkerSettings: [
+                .linkedLibrary("lua5.1"), .linkedLibrary("lua5.1-cjson"), .linkedLibrary("lua5.1-bitop"),
+            ]),
 
         // The engine, bottom to top. Arrows point down only.
         .target(name: "Memory", dependencies: ["CShims"], swiftSettings: house),
@@ -80,9 +88,19 @@ let package = Package(
         .target(name: "Replication", dependencies: ["Wire"], swiftSettings: house),
         .target(name: "Cluster", dependencies: ["Wire"], swiftSettings: house),
         .target(name: "PubSub", dependencies: ["Wire"], swiftSettings: house),
+        .target(name: "Access", dependencies: ["COpenSSL", "Commands", "Wire"], swiftSettings: house),
+        .target(name: "TLS", dependencies: ["COpenSSL", "Reactor", "Wire"], swiftSettings: house),
+        .target(
+            name: "Scripting", dependencies: ["CLua", "COpenSSL", "Commands", "Wire"], swiftSettings: house),
+        .target(name: "Caching", dependencies: ["Wire"], swiftSettings: house),
+        .target(
+            name: "Monitoring",
+            dependencies: ["CMicroHTTP", "Access", "ClusterAdmin", "Reactor", "Service", "Wire"],
+            swiftSettings: house),
         .target(
             name: "Node",
             dependencies: [
+                "Access", "TLS", "Scripting", "Caching", "Monitoring",
                 "PubSub",
                 "Cluster",
                 "Replication",
@@ -103,7 +121,7 @@ let package = Package(
         // `coronet cluster`.
         .target(
             name: "ClusterAdmin",
-            dependencies: ["Etcd", "Topology", "Configuration", "Reactor", "Service", "Wire"],
+            dependencies: ["TLS", "Etcd", "Topology", "Configuration", "Reactor", "Service", "Wire"],
             swiftSettings: house),
 
         // The topology outside the nodes, its copy in etcd, and `coronet proxy`.
@@ -113,6 +131,7 @@ let package = Package(
         .target(
             name: "Proxy",
             dependencies: [
+                "Access", "Caching", "Monitoring", "TLS",
                 "CShims", "ClusterAdmin", "Commands", "Etcd", "Memcached", "Reactor", "Service", "Topology",
                 "Wire",
                 .product(name: "Logging", package: "swift-log"),
@@ -122,7 +141,7 @@ let package = Package(
         .target(
             name: "Bench",
             dependencies: [
-                "Wire", "Reactor",
+                "TLS", "Wire", "Reactor",
                 .product(name: "BasicContainers", package: "swift-collections"),
                 .product(name: "Histogram", package: "hdrhistogram-swift"),
             ],
@@ -133,7 +152,7 @@ let package = Package(
             name: "coronet",
             dependencies: [
                 "Node", "Doctor", "Bench", "ClusterAdmin", "Configuration", "PersistenceFiles", "Service",
-                "Etcd", "Proxy",
+                "Etcd", "Proxy", "Monitoring", "TLS",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "Logging", package: "swift-log"),
             ],
@@ -186,6 +205,10 @@ let package = Package(
             swiftSettings: house),
         .testTarget(name: "ProxyTests", dependencies: ["Proxy"], swiftSettings: house),
         .testTarget(name: "TopologyTests", dependencies: ["Topology"], swiftSettings: house),
+        .testTarget(name: "AccessTests", dependencies: ["Access"], swiftSettings: house),
+        .testTarget(name: "ScriptingTests", dependencies: ["Scripting"], swiftSettings: house),
+        .testTarget(name: "CachingTests", dependencies: ["Caching"], swiftSettings: house),
+        .testTarget(name: "MonitoringTests", dependencies: ["Monitoring"], swiftSettings: house),
         .testTarget(name: "TidyTests", swiftSettings: house),
     ]
 )

@@ -1,7 +1,7 @@
 import Wire
 
 /// Why a command refuses. Thrown by the commands, turned into its text once, in `Executor.execute`.
-enum CommandError: Error, Equatable, BitwiseCopyable {
+enum CommandError: Error, BitwiseCopyable {
     case wrongKind, syntax, notInteger, notFloat, outOfMemory, noSuchKey, sameObject
     case overflow, decrementOverflow, notFinite, offsetOutOfRange, stringTooLong
     case databaseOutOfRange, outOfIntRange, firstDatabase, secondDatabase
@@ -16,6 +16,8 @@ enum CommandError: Error, Equatable, BitwiseCopyable {
     case expireTime
     /// The argument at this index is no option of the command.
     case unsupportedOption(at: UInt32)
+    /// An error of one family: the whole text, with its code.
+    case message(StaticString)
 
     func write(for call: borrowing Call, reply: inout ReplyWriter) {
         switch self {
@@ -37,6 +39,7 @@ enum CommandError: Error, Equatable, BitwiseCopyable {
     private var text: StaticString {
         switch self {
         case .wrongKind: "WRONGTYPE Operation against a key holding the wrong kind of value"
+        case .message(let text): text
         case .syntax: "ERR syntax error"
         case .notInteger: "ERR value is not an integer or out of range"
         case .notFloat: "ERR value is not a valid float"

@@ -105,18 +105,17 @@ public enum Executor {
         case .flushdb: try Keys.flushdb(call, on: &shard, reply: &reply)
         case .swapdb: try Keys.swapdb(call, on: &shard, reply: &reply)
 
-        case .mcflush, .mcstats,
-            .bgrewriteaof, .waitaof, .asking, .auth, .bgsave, .client, .cluster, .command, .config, .debug,
-            .echo, .function, .hello,
-            .info,
-            .lastsave, .latency, .lolwut, .migrate, .monitor, .ping, .quit, .readonly, .readwrite, .reset,
-            .save,
-            .select, .shutdown,
-            .slowlog, .time, .discard, .exec, .multi, .unwatch, .watch, .replicaof, .slaveof, .psync, .sync,
-            .replconf, .role, .wait, .failover, .subscribe, .unsubscribe, .psubscribe, .punsubscribe,
-            .ssubscribe, .sunsubscribe, .publish, .spublish, .pubsub:
-            preconditionFailure(
-                "A command whose route is .connection runs on its connection, not on a shard.")
+        default: try runBody(call, on: &shard, reply: &reply)
         }
+    }
+
+    @inline(never)
+    private static func runBody(
+        _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter
+    ) throws(CommandError) {
+        guard let body = CommandBody.all[Int(call.command.rawValue)] else {
+            preconditionFailure("A command that runs on a shard names its function in its spec.")
+        }
+        try body.run(call, &shard, &reply)
     }
 }

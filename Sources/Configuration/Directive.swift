@@ -90,6 +90,8 @@ public struct Directive: Sendable {
         case cluster = "Cluster"
         case values = "Value encodings and scripts"
         case tls = "TLS"
+        case caching = "Leases, tracking and hot keys"
+        case monitoring = "Monitoring"
     }
 
     /// The name, as `CONFIG GET` shows it.

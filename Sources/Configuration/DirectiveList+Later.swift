@@ -11,24 +11,9 @@ extension Directive {
 
     private static let laterOfBoth: [Directive] = [
         .init(
-            "locale-collate", .text, "", .live, .accepted(Reason.scripts), .values,
-            "locale that scripts sort by"),
-        .init(
-            "set-max-listpack-entries", .large, "128", .live, .accepted(Reason.types), .values,
-            "members of a packed set"),
-        .init(
-            "set-max-listpack-value", .bytes, "64", .live, .accepted(Reason.types), .values,
-            "longest member of a packed set"),
-        .init(
             "max-new-connections-per-cycle", .natural, "10", .live,
             .accepted("the kernel accepts connections as they come"),
             .network, "connections accepted at a time"),
-        .init(
-            "max-new-tls-connections-per-cycle", .natural, "1", .live, .accepted(Reason.tls), .tls,
-            "TLS connections accepted at a time"),
-        .init(
-            "tls-auth-clients-user", .text, "off", .live, .accepted(Reason.tls), .tls,
-            "user by a field of the certificate"),
         .init(
             "hide-user-data-from-log", .flag, "no", .live,
             .accepted("the log names commands and offsets, no keys or values"),
@@ -184,9 +169,6 @@ extension Directive {
             "rdma-completion-vector", .integer(-1...1024), "-1", .atStart, .accepted("RDMA is not supported"),
             .network,
             "its interrupt"),
-        .init(
-            "tls-auto-reload-interval", .natural, "0", .live, .accepted(Reason.tls), .tls,
-            "seconds between looks at certificates"),
         .init(
             "unixsocketgroup", .text, "", .atStart,
             .refused("the socket belongs to the group of the process"), .network,

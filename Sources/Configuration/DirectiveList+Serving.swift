@@ -49,17 +49,6 @@ extension Directive {
         .init(
             "enable-module-command", .choice(["no", "yes", "local"]), "no", .atStart,
             .accepted(Reason.modules), .security, "who may use MODULE"),
-        .init(
-            "aclfile", .text, "", .atStart,
-            .refused("there are no users besides the default one yet; requirepass sets its password"),
-            .security,
-            "file of users"),
-        .init(
-            "acllog-max-len", .large, "128", .live, .accepted(Reason.users), .security,
-            "entries of the ACL log"),
-        .init(
-            "acl-pubsub-default", .choice(["allchannels", "resetchannels"]), "resetchannels", .live,
-            .accepted(Reason.users), .security, "channels of a new user"),
     ]
 
     static let coreDirectives: [Directive] = [
@@ -250,10 +239,6 @@ extension Directive {
             "pipeline-order", .choice(["parallel", "strict"]), "parallel", .live, .honoured, .clients,
             "parallel: cores run their parts of a pipeline at the same time; strict: in Redis's order, but slower"
         ),
-        .init(
-            "tracking-table-max-keys", .large, "1000000", .live,
-            .accepted("client-side caching is not built yet"), .clients,
-            "keys remembered for client-side caching"),
         .init(
             "notify-keyspace-events", .keyspaceEvents, "", .live, .honoured, .clients,
             "classes of events to publish"),

@@ -2,9 +2,13 @@
 extension Directive {
     /// Every directive, group by group. `DirectiveID` counts in this order.
     public static let all: [Directive] =
-        networkDirectives + securityDirectives + coreDirectives + memoryDirectives + clientDirectives
-        + logDirectives + processDirectives + persistenceDirectives + replicationDirectives
-        + clusterDirectives + valueDirectives + tlsDirectives + laterDirectives
+        [
+            networkDirectives, securityDirectives, accessDirectives, coreDirectives, memoryDirectives,
+            clientDirectives,
+            logDirectives, processDirectives, persistenceDirectives, replicationDirectives,
+            clusterDirectives, valueDirectives, scriptDirectives, tlsDirectives, cachingDirectives,
+            monitoringDirectives, laterDirectives,
+        ].flatMap { $0 }
 
     /// Names and aliases, in lower case, to places.
     private static let places: [String: DirectiveID] = {

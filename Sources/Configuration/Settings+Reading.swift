@@ -75,6 +75,12 @@ extension Settings {
 
         log = Log(store)
         replication = ReplicationSettings(store)
+        access = AccessSettings(store)
+        tls = TLSSettings(store)
+        scripts = ScriptSettings(store)
+        caching = CachingSettings(store)
+        monitoring = MonitoringSettings(store)
+        values = ValueSettings(store)
         keyEvents = KeyEventClasses(letters: store["notify-keyspace-events"])
         folder = store["dir"]
         let numbers = store["save"].split(separator: " ").compactMap { Int64($0) }

@@ -176,6 +176,12 @@ public struct Settings: Sendable, Equatable {
     /// The append-only file.
     public var log: Log
     package var replication: ReplicationSettings
+    package var access: AccessSettings
+    package var tls: TLSSettings
+    package var scripts: ScriptSettings
+    package var caching: CachingSettings
+    package var monitoring: MonitoringSettings
+    package var values: ValueSettings
     package var keyEvents: KeyEventClasses
 
     // Process.

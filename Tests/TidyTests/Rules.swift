@@ -21,7 +21,15 @@ enum Rules {
         "Replication": ["Wire"],
         "Cluster": ["Wire"],
         "PubSub": ["Wire", "Synchronization"],
+        "Access": ["COpenSSL", "Commands", "Wire", "Glibc", "Synchronization"],
+        "TLS": ["COpenSSL", "Reactor", "Wire", "Glibc", "Synchronization"],
+        "Scripting": ["CLua", "COpenSSL", "Commands", "Wire", "Glibc", "Synchronization"],
+        "Caching": ["Wire", "Glibc", "Synchronization"],
+        "Monitoring": [
+            "CMicroHTTP", "Access", "ClusterAdmin", "Reactor", "Service", "Wire", "Glibc", "Synchronization",
+        ],
         "Node": [
+            "Access", "TLS", "Scripting", "Caching", "Monitoring",
             "PubSub",
             "Cluster",
             "Replication",
@@ -32,17 +40,18 @@ enum Rules {
             "Synchronization", "BasicContainers",
         ],
         "Doctor": ["Configuration", "Service", "Node", "Reactor"],
-        "Bench": ["Wire", "Reactor", "BasicContainers", "Histogram", "Glibc", "Synchronization"],
-        "ClusterAdmin": ["Etcd", "Topology", "Configuration", "Reactor", "Service", "Wire", "Glibc"],
+        "Bench": ["TLS", "Wire", "Reactor", "BasicContainers", "Histogram", "Glibc", "Synchronization"],
+        "ClusterAdmin": ["TLS", "Etcd", "Topology", "Configuration", "Reactor", "Service", "Wire", "Glibc"],
         "Topology": ["Wire"],
         "Etcd": ["CCurl", "Topology", "FoundationEssentials"],
         "Proxy": [
+            "Access", "Caching", "Monitoring", "TLS",
             "CShims", "ClusterAdmin", "Commands", "Etcd", "Memcached", "Reactor", "Service", "Topology",
             "Wire",
             "Logging", "Glibc", "Synchronization",
         ],
         "coronet": [
-            "Etcd", "Proxy",
+            "Etcd", "Proxy", "Monitoring", "TLS",
             "Configuration", "PersistenceFiles", "Service", "Node", "Doctor", "Bench", "ArgumentParser",
             "ClusterAdmin", "Logging", "Glibc",
         ],
@@ -75,7 +84,7 @@ enum Rules {
     }
 
     /// Where `unsafe` may stand: whole modules, and single files with the reason.
-    static let unsafeModules: Set<String> = ["Memory", "Reactor", "Keyspace"]
+    static let unsafeModules: Set<String> = ["Memory", "Reactor", "Keyspace", "TLS", "Scripting"]
     static let unsafeFiles: [String: String] = [
         "Wire/ByteBuffer.swift": "the one growable buffer under everything that is written",
         "Configuration/ConfigFiles.swift": "system calls that take paths and buffers",

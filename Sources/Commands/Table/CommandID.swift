@@ -33,6 +33,37 @@ public enum CommandID: UInt16, CaseIterable, BitwiseCopyable, Sendable {
 
     // Memcached
     case mcread, mcalter, mcstore, mcflush, mcstats
+    // Leases and hot keys
+    case leaseGet, leaseSet, leaseRelease, leaseRestore, hotkeys
+    // Access control
+    case acl
+    // Scripts
+    case eval, evalRO, evalsha, evalshaRO, fcall, fcallRO, script
+    // Hashes
+    case hdel, hexists, hget, hgetall, hincrby, hincrbyfloat, hkeys, hlen, hmget, hmset, hrandfield, hscan,
+        hset, hsetnx, hstrlen, hvals, hexpire, hexpireat, hexpiretime, hpersist, hpexpire, hpexpireat,
+        hpexpiretime, hpttl, httl
+    // Lists
+    case blmove, blmpop, blpop, brpop, brpoplpush, lindex, linsert, llen, lmove, lmpop, lpop, lpos, lpush,
+        lpushx, lrange, lrem, lset, ltrim, rpop, rpoplpush, rpush, rpushx
+    // Sets
+    case sadd, scard, sdiff, sdiffstore, sinter, sintercard, sinterstore, sismember, smembers, smismember,
+        smove, spop, srandmember, srem, sscan, sunion, sunionstore
+    // Sorted sets
+    case bzmpop, bzpopmax, bzpopmin, zadd, zcard, zcount, zdiff, zdiffstore, zincrby, zinter, zintercard,
+        zinterstore, zlexcount, zmpop, zmscore, zpopmax, zpopmin, zrandmember, zrange, zrangebylex,
+        zrangebyscore, zrangestore, zrank, zrem, zremrangebylex, zremrangebyrank, zremrangebyscore, zrevrange,
+        zrevrangebylex, zrevrangebyscore, zrevrank, zscan, zscore, zunion, zunionstore
+    // Sorting
+    case sort, sortRO
+    // Streams
+    case xack, xadd, xautoclaim, xclaim, xdel, xgroup, xinfo, xlen, xpending, xrange, xread, xreadgroup,
+        xrevrange, xsetid, xtrim
+    // HyperLogLog
+    case pfadd, pfcount, pfmerge
+    // Geospatial indexes
+    case geoadd, geodist, geohash, geopos, georadius, georadiusRO, georadiusbymember, georadiusbymemberRO,
+        geosearch, geosearchstore
 
     /// Gives a key another name.
     public var isRename: Bool { self == .rename || self == .renamenx }

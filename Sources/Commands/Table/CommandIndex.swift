@@ -3,9 +3,9 @@ import Wire
 /// The command table as a core reads it, several times a request: names by open addressing, and a profile each.
 /// A core owns one; a global would be asked at every use whether it has been made already.
 ///
-/// Half a kilobyte of slots, at most a third full. Not copyable, so that it is read where it lies.
+/// The slots are at most a third full. Not copyable, so that it is read where it lies.
 public struct CommandIndex: ~Copyable, Sendable {
-    private static let slotBits: UInt64 = 9
+    private static let slotBits: UInt64 = 10
 
     private let slots: [CommandID?]
     private let names: [PackedName]
@@ -22,7 +22,7 @@ public struct CommandIndex: ~Copyable, Sendable {
         precondition(MemoryLayout<CommandProfile>.size <= 16, "A profile is one sixteen-byte read.")
         let names = specs.map { PackedName(folding: $0.name.utf8) }
         var slots = [CommandID?](repeating: nil, count: mask + 1)
-        for (name, spec) in zip(names, specs) where !hidden.contains(spec.id) {
+        for (name, spec) in zip(names, specs) where !hidden.contains(spec.id) && !spec.isReserved {
             var slot = Int(truncatingIfNeeded: name.hash >> (64 - Self.slotBits))
             while slots[slot] != nil { slot = (slot + 1) & mask }
             slots[slot] = spec.id

@@ -4,6 +4,8 @@ public struct CommandSpec: Sendable {
     /// The family a command belongs to in documentation.
     public enum Group: String, Sendable {
         case string, bitmap, generic, connection, server, cluster, scripting, transactions, pubsub
+        case hash, list, set, stream, hyperloglog, geo
+        case sortedSet = "sorted-set"
     }
 
     /// Which command this is; a subcommand has its container's id here.
@@ -47,6 +49,11 @@ public struct CommandSpec: Sendable {
     public private(set) var subcommands: [CommandSpec] = []
     /// How it appears in the journal.
     let propagation: Propagation
+    /// What it does to a shard, unless `Executor` calls it directly.
+    private(set) var body: CommandBody?
+
+    /// An ID that has no command.
+    package var isReserved: Bool { since.isEmpty }
 
     /// A command that does not write.
     init(_ id: CommandID, _ name: String, _ arity: Int, _ flags: CommandFlags, _ group: Group, since: String)
@@ -75,6 +82,13 @@ public struct CommandSpec: Sendable {
         case .scripting: categories.insert(.scripting)
         case .transactions: categories.insert(.transaction)
         case .generic: categories.insert(.keyspace)
+        case .hash: categories.insert(.hash)
+        case .list: categories.insert(.list)
+        case .set: categories.insert(.set)
+        case .sortedSet: categories.insert(.sortedSet)
+        case .stream: categories.insert(.stream)
+        case .hyperloglog: categories.insert(.hyperloglog)
+        case .geo: categories.insert(.geo)
         case .server, .cluster, .pubsub: break
         }
     }
@@ -103,6 +117,7 @@ extension CommandSpec {
         }
     }
 
+    func runs(_ run: @escaping CommandBody.Run) -> CommandSpec { with { $0.body = CommandBody(run: run) } }
     func route(_ route: Route) -> CommandSpec { with { $0.route = route } }
     func arguments(_ list: ArgumentSpec...) -> CommandSpec { with { $0.arguments = list } }
     func tips(_ list: StaticString...) -> CommandSpec { with { $0.tips = list } }

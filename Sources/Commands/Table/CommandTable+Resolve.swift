@@ -100,7 +100,8 @@ extension CommandID {
     @inline(__always)
     public var isContainer: Bool {
         switch self {
-        case .client, .cluster, .command, .config, .function, .latency, .memory, .object, .pubsub, .slowlog:
+        case .client, .cluster, .command, .config, .function, .latency, .memory, .object, .pubsub, .slowlog,
+            .acl, .script, .xgroup, .xinfo:
             true
         default: false
         }

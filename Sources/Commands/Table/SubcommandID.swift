@@ -19,6 +19,14 @@ public enum SubcommandID: UInt16, CaseIterable, BitwiseCopyable, Sendable {
         clusterSetConfigEpoch, clusterSaveConfig, clusterCountFailureReports, clusterLinks
     case pubsubChannels, pubsubNumSub, pubsubNumPat, pubsubShardChannels, pubsubShardNumSub, pubsubHelp
     case clusterMigrateSlots, clusterGetSlotMigrations, clusterCancelSlotMigrations, clusterSyncSlots
+    case clientTracking, clientCaching, clientUnblock
+    case aclCat, aclDelUser, aclDryRun, aclGenPass, aclGetUser, aclList, aclLoad, aclLog, aclSave, aclSetUser,
+        aclUsers, aclWhoAmI, aclHelp
+    case scriptExists, scriptFlush, scriptKill, scriptLoad, scriptHelp
+    case functionDelete, functionDump, functionKill, functionList, functionLoad, functionRestore,
+        functionStats
+    case xgroupCreate, xgroupCreateConsumer, xgroupDelConsumer, xgroupDestroy, xgroupSetID, xgroupHelp
+    case xinfoConsumers, xinfoGroups, xinfoStream, xinfoHelp
 
     /// The command it belongs to.
     public var container: CommandID {
@@ -54,6 +62,18 @@ public enum SubcommandID: UInt16, CaseIterable, BitwiseCopyable, Sendable {
         case .pubsubChannels, .pubsubNumSub, .pubsubNumPat, .pubsubShardChannels, .pubsubShardNumSub,
             .pubsubHelp:
             .pubsub
+        case .clientTracking, .clientCaching, .clientUnblock: .client
+        case .aclCat, .aclDelUser, .aclDryRun, .aclGenPass, .aclGetUser, .aclList, .aclLoad, .aclLog,
+            .aclSave, .aclSetUser, .aclUsers, .aclWhoAmI, .aclHelp:
+            .acl
+        case .scriptExists, .scriptFlush, .scriptKill, .scriptLoad, .scriptHelp: .script
+        case .functionDelete, .functionDump, .functionKill, .functionList, .functionLoad, .functionRestore,
+            .functionStats:
+            .function
+        case .xgroupCreate, .xgroupCreateConsumer, .xgroupDelConsumer, .xgroupDestroy, .xgroupSetID,
+            .xgroupHelp:
+            .xgroup
+        case .xinfoConsumers, .xinfoGroups, .xinfoStream, .xinfoHelp: .xinfo
         }
     }
 }

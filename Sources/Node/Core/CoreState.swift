@@ -28,6 +28,12 @@ struct CoreState: ~Copyable {
     var links = Links()
     var replication = ReplicationState()
     var pubsub = PubSubState()
+    var access = AccessState()
+    var tls = TLSState()
+    var scripting = ScriptingState()
+    var caching = CachingState()
+    var monitoring = MonitoringState()
+    var blocking = BlockingState()
     var cluster: ClusterState
     var keyTransfers = KeyTransfers()
 

@@ -55,6 +55,11 @@ struct CoreTuning: Sendable {
     var admitsToProtectedConfigs = Settings.Admission.no
     var log = LogTuning()
     var replication = ReplicationSettings()
+    var access = AccessSettings()
+    var tls = TLSSettings()
+    var scripts = ScriptSettings()
+    var caching = CachingSettings()
+    var values = ValueSettings()
     var keyEvents: KeyEventClasses = []
     /// False only in debug builds, for the test that shows what the ordering is for.
     var ordersMultiShardCalls = true

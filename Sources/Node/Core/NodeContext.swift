@@ -24,6 +24,11 @@ final class NodeContext: Sendable {
     let journal = Journal()
     let replication = SharedReplication()
     let subscriptions = SubscriptionDirectory()
+    let access = SharedAccess()
+    let tls = SharedTLS()
+    let scripting = SharedScripting()
+    let caching = SharedCaching()
+    let monitoring = SharedMonitoring()
     let disk: any Disk
     let logFolder: LogFolder
     let logFigures = LogFigures()

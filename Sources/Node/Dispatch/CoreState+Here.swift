@@ -80,6 +80,8 @@ extension CoreState {
         case .punsubscribe: unsubscribe(slot, call, .pattern)
         case .ssubscribe: subscribe(slot, call, .shardChannel)
         case .sunsubscribe: unsubscribe(slot, call, .shardChannel)
+        case .eval, .evalRO, .evalsha, .evalshaRO, .fcall, .fcallRO: return performScript(slot, call)
+        case .hotkeys: return performHotKeys(slot, call)
         case .replicaof, .slaveof, .psync, .sync, .replconf, .role, .wait, .failover:
             return performReplication(slot, call)
         default: preconditionFailure("a command has no code here: \(command)")
@@ -92,13 +94,14 @@ extension CoreState {
         case .commandCount, .commandDocs, .commandGetKeys, .commandGetKeysAndFlags, .commandHelp,
             .commandInfo, .commandList:
             CommandReply.write(command, call.arguments, node.renames, reply: &connections[slot].reply)
-        case .configHelp, .memoryHelp, .latencyHelp, .slowlogHelp, .functionHelp:
+        case .configHelp, .memoryHelp, .latencyHelp, .slowlogHelp, .functionHelp, .scriptHelp, .aclHelp:
             CommandReply.help(of: command.container, reply: &connections[slot].reply)
         case .configGet: configGet(slot, call)
         case .configSet: return configSet(slot, call)
         case .configResetStat: return resetStatistics(slot)
         case .configRewrite: configRewrite(slot)
-        case .functionFlush: functionFlush(slot, call)
+        case .clientTracking, .clientCaching: return performTracking(slot, command, call)
+        case .clientUnblock: return clientUnblock(slot, call)
         case .latencyDoctor: return latencyDoctor(slot)
         case .latencyGraph: return latencyGraph(slot, call)
         case .latencyHistogram: return latencyHistogram(slot, call)
@@ -110,6 +113,10 @@ extension CoreState {
         case .memoryStats: return memoryStats(slot)
         case .slowlogGet, .slowlogLen, .slowlogReset: return slowLog(slot, command, call)
         default:
+            if command.container == .acl { return performACL(slot, command, call) }
+            if command.container == .script || command.container == .function {
+                return performScript(slot, command, call)
+            }
             if command.container == .pubsub { return reportSubscriptions(slot, command, call) }
             if command.container == .client { return performClient(slot, command, call) }
             precondition(command.container == .cluster, "a subcommand has no code: \(command)")

@@ -116,6 +116,11 @@ extension CoreTuning {
         ordersMultiShardCalls = settings.ordersMultiShardCalls
         log = LogTuning(settings)
         replication = settings.replication
+        access = settings.access
+        tls = settings.tls
+        scripts = settings.scripts
+        caching = settings.caching
+        values = settings.values
         keyEvents = settings.keyEvents
     }
 }

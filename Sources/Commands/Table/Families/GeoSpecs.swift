@@ -1,0 +1,4 @@
+extension CommandTable {
+    @CommandFamily static var geo: [CommandSpec] {
+    }
+}

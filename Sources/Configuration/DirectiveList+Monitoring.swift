@@ -1,0 +1,3 @@
+extension Directive {
+    static let monitoringDirectives: [Directive] = []
+}

@@ -1,0 +1,4 @@
+/// What the monitoring directives say.
+package struct MonitoringSettings: Sendable, Equatable {
+    package init(_ store: SettingsStore = SettingsStore()) {}
+}

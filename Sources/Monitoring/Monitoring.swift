@@ -1,0 +1,2 @@
+// Metrics, health checks and the live views.
+// HTTP is served on a thread of its own.

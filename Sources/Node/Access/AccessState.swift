@@ -1,0 +1,3 @@
+struct AccessState {}
+
+final class SharedAccess: Sendable {}

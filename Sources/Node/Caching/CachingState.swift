@@ -1,0 +1,3 @@
+struct CachingState {}
+
+final class SharedCaching: Sendable {}

@@ -1,0 +1,3 @@
+struct MonitoringState {}
+
+final class SharedMonitoring: Sendable {}

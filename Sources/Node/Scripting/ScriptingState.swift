@@ -1,0 +1,3 @@
+struct ScriptingState {}
+
+final class SharedScripting: Sendable {}

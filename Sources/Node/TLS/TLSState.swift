@@ -1,0 +1,3 @@
+struct TLSState {}
+
+final class SharedTLS: Sendable {}

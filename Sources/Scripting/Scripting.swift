@@ -1,0 +1,2 @@
+// Lua scripts and functions.
+// Each core has its own interpreter.
