@@ -74,7 +74,10 @@ final class SlotMover {
             try client.wait(for: "\(source.address) to start", seconds: timeoutSeconds) {
                 let reply = try client.request(command, on: source.address).text
                 if reply == "OK" { return nil }
-                if reply.hasSuffix("is importing slots") { return reply }
+                // A source that knows of a new target only by gossip learns what it is from its first heartbeat.
+                if reply.hasSuffix("is importing slots") || reply.contains("not known to be a Coronet node") {
+                    return reply
+                }
                 throw AdminError(
                     "\(source.address): CLUSTER MIGRATESLOTS to \(target.address) failed: \(reply)")
             }
