@@ -30,6 +30,9 @@ public enum Executor {
             shard.keepsExpired = false
         }
         defer { shard.keepsExpired = keepsExpired }
+        if CommandTable.profile(of: call.command).hasBody {
+            return CommandBody.execute(call, on: &shard, reply: &reply, effects: &effects)
+        }
         let changes = shard.changes
         let place = reply.place()
         do throws(CommandError) {
@@ -82,16 +85,23 @@ public enum Executor {
 
         case .bitop, .copy, .lcs, .msetnx, .rename, .renamenx:
             try MultiKey.execute(call, on: &shard, reply: &reply)
+            shard.wakeWaiters(of: call)
 
-        case .del, .unlink: Keys.del(call, on: &shard, reply: &reply)
+        case .del, .unlink:
+            Keys.del(call, on: &shard, reply: &reply)
+            shard.wakeWaiters(of: call)
         case .dump: Keys.dump(call, on: &shard, reply: &reply)
         case .exists: Keys.exists(call, on: &shard, reply: &reply)
         case .keys: Keys.keys(call, on: &shard, reply: &reply)
         case .memory: try Keys.memory(call, on: &shard, reply: &reply)
-        case .move: try Keys.move(call, on: &shard, reply: &reply)
+        case .move:
+            try Keys.move(call, on: &shard, reply: &reply)
+            shard.wakeWaiters(of: call)
         case .object: try Keys.object(call, on: &shard, reply: &reply)
         case .randomkey: Keys.randomkey(call, on: &shard, reply: &reply)
-        case .restore, .restoreAsking: try Keys.restore(call, on: &shard, reply: &reply)
+        case .restore, .restoreAsking:
+            try Keys.restore(call, on: &shard, reply: &reply)
+            shard.wakeWaiters(of: call)
         case .scan: try Keys.scan(call, on: &shard, reply: &reply)
         case .touch: Keys.touch(call, on: &shard, reply: &reply)
         case .type: Keys.type(call, on: &shard, reply: &reply)
@@ -101,21 +111,17 @@ public enum Executor {
         case .persist: try Keys.persist(call, on: &shard, reply: &reply)
 
         case .dbsize: Keys.dbsize(call, on: &shard, reply: &reply)
-        case .flushall: try Keys.flushall(call, on: &shard, reply: &reply)
-        case .flushdb: try Keys.flushdb(call, on: &shard, reply: &reply)
-        case .swapdb: try Keys.swapdb(call, on: &shard, reply: &reply)
+        case .flushall:
+            try Keys.flushall(call, on: &shard, reply: &reply)
+            shard.wakeWaiters(of: call)
+        case .flushdb:
+            try Keys.flushdb(call, on: &shard, reply: &reply)
+            shard.wakeWaiters(of: call)
+        case .swapdb:
+            try Keys.swapdb(call, on: &shard, reply: &reply)
+            shard.wakeWaiters(of: call)
 
-        default: try runBody(call, on: &shard, reply: &reply)
+        default: try CommandBody.execute(call, on: &shard, reply: &reply)
         }
-    }
-
-    @inline(never)
-    private static func runBody(
-        _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter
-    ) throws(CommandError) {
-        guard let body = CommandBody.all[Int(call.command.rawValue)] else {
-            preconditionFailure("A command that runs on a shard names its function in its spec.")
-        }
-        try body.run(call, &shard, &reply)
     }
 }

@@ -17,6 +17,8 @@ enum Propagation: BitwiseCopyable, Sendable {
     case expiry
     /// A Memcached command: `expiry` if it can have changed nothing else, otherwise `value`.
     case item
+    /// As what its function records (`Records`), or as the writes of its plan.
+    case asRecorded
     /// It changes no key itself.
     case never
 }
@@ -25,7 +27,7 @@ extension EffectLog {
     /// A call has changed the shard.
     public mutating func note(_ call: borrowing Call, on shard: inout Shard) {
         switch CommandTable.profile(of: call.command).propagation {
-        case .never: break
+        case .never, .asRecorded: break
         case .verbatim: repeatCall(call)
         case .valueIfOptions where call.arguments.count <= 3: repeatCall(call)
         case .value, .valueIfOptions:

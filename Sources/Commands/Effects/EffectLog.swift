@@ -32,6 +32,12 @@ public struct EffectLog: ~Copyable {
     /// The open transaction: `commandCount` before it, and the offset of its first command.
     private var transaction: (commandsBefore: Int, start: Int?)?
 
+    /// Requests so far, of all batches.
+    private(set) var recordCount = 0
+    /// What is written here goes into a block that has a MULTI and an EXEC of its own.
+    private(set) var isPartOfBlock = false
+    var spareRecords = Records()
+
     /// A stream that nobody reads yet.
     public init() {}
 
@@ -62,6 +68,13 @@ public struct EffectLog: ~Copyable {
         var batch = EffectLog()
         batch.isBatch = true
         batch.isOn = isOn
+        return batch
+    }
+
+    /// An empty batch that collects commands for blocks.
+    package static func blockPart() -> EffectLog {
+        var batch = batch(isOn: true)
+        batch.isPartOfBlock = true
         return batch
     }
 
@@ -112,6 +125,7 @@ public struct EffectLog: ~Copyable {
         if let presupposed { LogAnnotation.appendAfter(presupposed, to: &writer.buffer) }
         if let open = transaction, open.start == nil { transaction = (open.commandsBefore, count) }
         commandCount &+= 1
+        recordCount &+= 1
     }
 
     mutating func word(_ bytes: RawSpan) { writer.bulk(bytes) }

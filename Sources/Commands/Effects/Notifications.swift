@@ -73,7 +73,9 @@ extension Shard {
         notify(event.name, event.kind, key: call.arguments[write.keyIndex], in: write.database.number)
     }
 
-    private mutating func notify(
+    /// An event on the key at an argument index.
+    @inline(__always)
+    mutating func notify(
         _ name: StaticString, _ kind: KeyEventClasses, _ call: borrowing Call, key index: Int = 1
     ) {
         notify(name, kind, key: call.arguments[index], in: call.database.number)

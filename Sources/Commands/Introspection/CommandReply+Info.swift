@@ -65,6 +65,15 @@ extension CommandReply {
         reply.bulk("find_keys" as StaticString)
         reply.map(2)
         reply.bulk("type" as StaticString)
+        if keys.search == .counted {
+            for word in ["keynum", "spec"] { reply.bulk(word) }
+            reply.map(3)
+            for (name, value) in [("keynumidx", 0), ("firstkey", 1), ("keystep", 1)] {
+                reply.bulk(name)
+                reply.integer(value)
+            }
+            return
+        }
         reply.bulk("range" as StaticString)
         reply.bulk("spec" as StaticString)
         reply.map(3)
@@ -73,6 +82,6 @@ extension CommandReply {
         reply.bulk("keystep" as StaticString)
         reply.integer(keys.step)
         reply.bulk("limit" as StaticString)
-        reply.integer(0)
+        reply.integer(keys.search == .streams ? 2 : 0)
     }
 }

@@ -23,55 +23,15 @@ extension CommandReply {
         guard spec.accepts(argumentCount: count) else {
             return reply.error("ERR Invalid number of arguments specified for command" as StaticString)
         }
-        let place = reply.place()
-        var found = 0
-        for keys in id == .migrate ? keySpecs(ofMigrate: arguments) : spec.keySpecs {
-            let last = keys.last < 0 ? count + keys.last : keys.first + keys.last
-            for index in stride(from: keys.first, through: last, by: keys.step) {
-                if withFlags { reply.array(2) }
-                reply.bulk(arguments[index + 2])
-                if withFlags { reply.names(of: flags(keys, of: id, arguments), KeyFlags.names) }
-                found += 1
-            }
+        let keys = spec.keys(in: arguments, from: 2)
+        guard !keys.isEmpty || spec.flags.contains(.noMandatoryKeys) else {
+            return reply.error("ERR Invalid arguments specified for command" as StaticString)
         }
-        reply.makeArray(of: found, from: place)
-    }
-
-    private static func keySpecs(ofMigrate arguments: borrowing Arguments) -> [KeySpec] {
-        MigrateRequest(arguments, from: 2).keys.map { .at($0 - 2, [.readWrite, .access, .delete]) }
-    }
-
-    /// What happens to a key when the arguments decide: SET reads only where it is told to, BITFIELD writes only
-    /// where one of its operations does.
-    private static func flags(
-        _ keys: KeySpec, of id: CommandID, _ arguments: borrowing Arguments
-    ) -> KeyFlags {
-        guard keys.flags.contains(.variable) else { return keys.flags }
-        if id == .set {
-            for index in 5..<max(arguments.count, 5)
-            where arguments[index].spells("get") || arguments[index].spells("ifeq")
-                || arguments[index].spells("ifne")
-            {
-                return [.readWrite, .access, .update]
-            }
-            return [.overwrite, .update]
+        reply.array(keys.count)
+        for (index, flags) in keys {
+            if withFlags { reply.array(2) }
+            reply.bulk(arguments[index])
+            if withFlags { reply.names(of: flags, KeyFlags.names) }
         }
-        return onlyGets(arguments) ? [.readOnly, .access] : [.readWrite, .access, .update]
-    }
-
-    /// True if every operation of the BITFIELD call that stands behind COMMAND GETKEYSANDFLAGS is a well-formed GET.
-    private static func onlyGets(_ arguments: borrowing Arguments) -> Bool {
-        var index = 4
-        while index < arguments.count {
-            let rest = arguments.count - index - 1
-            if arguments[index].spells("get"), rest >= 2 {
-                index += 3
-            } else if arguments[index].spells("overflow"), rest >= 1 {
-                index += 2
-            } else {
-                return false
-            }
-        }
-        return true
     }
 }

@@ -16,6 +16,9 @@ public struct KeyImage: Sendable {
     /// How often it is used, as OBJECT FREQ has it.
     public var frequency = Shard.frequencyOfNew
     var tag = ItemTag()
+    /// What a `SpanningCommand` has read, or why it could not.
+    var piece: (any Sendable)?
+    var error: CommandError?
 
     static let missing = KeyImage(kind: nil)
 
@@ -44,5 +47,7 @@ public struct KeyWrite: Sendable {
     public var makesOwn = false
     /// The value is this argument of the call, and `change` holds no copy of it.
     var valueIndex: Int?
+    /// Done in place of `change`, which then only says whether memory is needed.
+    var action: Action?
     var tag = ItemTag()
 }

@@ -1,3 +1,5 @@
+import Wire
+
 /// Everything there is to say about one command or subcommand, declared once in `Families/`.
 /// COMMAND, dispatch, key extraction, access control, metrics and tests all read it.
 public struct CommandSpec: Sendable {
@@ -108,16 +110,37 @@ extension CommandSpec {
         }
     }
 
-    /// A command with keys runs where its first key lives unless `route` says otherwise.
+    /// A command with keys runs where its first key lives unless they are movable, it blocks, or `route` says otherwise.
     func keys(_ specs: KeySpec...) -> CommandSpec {
         with {
             $0.keySpecs = specs
             $0.keyRange = KeyRange(covering: specs)
-            $0.route = .firstKey
+            $0.route = $0.flags.isDisjoint(with: [.movableKeys, .blocking]) ? .firstKey : .multiKey
         }
     }
 
-    func runs(_ run: @escaping CommandBody.Run) -> CommandSpec { with { $0.body = CommandBody(run: run) } }
+    /// The function that runs it on one shard.
+    func runs(_ run: @escaping CommandBody.Run) -> CommandSpec { withBody { $0.run = run } }
+
+    /// The same for a function that says what is journaled in the command's place.
+    func runs(_ run: @escaping CommandBody.RunAndRecord) -> CommandSpec { withBody { $0.runAndRecord = run } }
+
+    /// How it runs with keys on several cores; on one core too, unless `runs` names a function.
+    func spans(_ command: any SpanningCommand.Type) -> CommandSpec {
+        withBody { $0.spanning = command }.route(.multiKey)
+    }
+
+    /// Which requests may block, if not all do.
+    func blocks(when test: @escaping @Sendable (borrowing Arguments) -> Bool) -> CommandSpec {
+        withBody { $0.blocks = test }
+    }
+
+    private func withBody(_ change: (inout CommandBody) -> Void) -> CommandSpec {
+        var body = body ?? CommandBody()
+        change(&body)
+        return with { $0.body = body }
+    }
+
     func route(_ route: Route) -> CommandSpec { with { $0.route = route } }
     func arguments(_ list: ArgumentSpec...) -> CommandSpec { with { $0.arguments = list } }
     func tips(_ list: StaticString...) -> CommandSpec { with { $0.tips = list } }

@@ -1,6 +1,6 @@
 /// What dispatch needs to know of a command, in one sixteen-byte read.
 ///
-///     | flags 4 | first 2 | last 2 | step 2 | arity 2 | route 2 | propagation 1 |
+///     | flags 4 | first 2 | last 2 | step 2 | arity 2 | route 2 | propagation 1 | has body 1 |
 public struct CommandProfile: BitwiseCopyable, Sendable {
     /// What it may do and when it may run.
     public let flags: CommandFlags
@@ -11,12 +11,17 @@ public struct CommandProfile: BitwiseCopyable, Sendable {
     /// Where it runs.
     public let route: Route
     let propagation: Propagation
+    /// Its spec names its code (`CommandBody`).
+    let hasBody: Bool
 
     init(_ spec: CommandSpec) {
-        flags = spec.flags
+        // A container that runs on a shard writes if one of its subcommands does.
+        let writing = spec.route == .connection ? [] : spec.subcommands.filter { $0.flags.contains(.write) }
+        flags = writing.reduce(spec.flags) { $0.union($1.flags.intersection([.write, .denyOOM])) }
         arity = Int16(spec.arity)
         route = spec.route
-        propagation = spec.propagation
+        hasBody = spec.body != nil
+        propagation = writing.first?.propagation ?? spec.propagation
         let inside = spec.subcommands.lazy.map(\.keyRange).first { $0 != .none }
         keys = spec.route == .connection ? .none : inside ?? spec.keyRange
     }
@@ -34,7 +39,7 @@ public struct CommandProfile: BitwiseCopyable, Sendable {
         keys.step < 2 || (argumentCount - Int(keys.first)) % Int(keys.step) == 0
     }
 
-    /// The indices of the keys in a call with this many arguments; empty where it names none.
+    /// The indices of the keys at fixed positions in a call with this many arguments; empty where it names none.
     @inlinable
     public func keyIndices(argumentCount: Int) -> KeyIndices {
         guard keys.first > 0, Int(keys.first) < argumentCount else {
@@ -50,6 +55,10 @@ public struct KeyIndices: RandomAccessCollection, BitwiseCopyable, Sendable {
     let first: Int
     let end: Int
     let step: Int
+    /// A key in front of the others, or 0.
+    var leading = 0
+
+    static var none: KeyIndices { KeyIndices(first: 0, end: 0, step: 1) }
 
     @usableFromInline
     init(first: Int, end: Int, step: Int) {
@@ -61,9 +70,11 @@ public struct KeyIndices: RandomAccessCollection, BitwiseCopyable, Sendable {
     /// Position of the first key among the keys.
     public var startIndex: Int { 0 }
     /// Number of keys.
-    public var endIndex: Int { end > first ? (end - first + step - 1) / step : 0 }
+    public var endIndex: Int { (end > first ? (end - first + step - 1) / step : 0) + (leading > 0 ? 1 : 0) }
     /// The argument index of the key at this position among the keys.
-    public subscript(position: Int) -> Int { first + position * step }
+    public subscript(position: Int) -> Int {
+        leading == 0 ? first + position * step : position == 0 ? leading : first + (position - 1) * step
+    }
 }
 
 extension CommandTable {

@@ -22,13 +22,13 @@ public struct KeyFlags: OptionSet, Hashable, Sendable {
     @inlinable public static var insert: KeyFlags { KeyFlags(rawValue: 1 << 6) }
     /// Deletes data on purpose.
     @inlinable public static var delete: KeyFlags { KeyFlags(rawValue: 1 << 7) }
-    /// The arguments decide which of the flags hold for one call (`CommandReply+Keys`).
+    /// The arguments decide which of the flags hold for one call (`CommandSpec.keys(in:)`).
     @inlinable public static var variable: KeyFlags { KeyFlags(rawValue: 1 << 8) }
     /// The spec may miss keys; COMMAND GETKEYS finds all.
     static var incomplete: KeyFlags { KeyFlags(rawValue: 1 << 10) }
 
     /// Not a key, but routed like one: a shard channel.
-    static var notKey: KeyFlags { KeyFlags(rawValue: 1 << 9) }
+    package static var notKey: KeyFlags { KeyFlags(rawValue: 1 << 9) }
 
     static let names: [(KeyFlags, StaticString)] = [
         (.readOnly, "RO"), (.readWrite, "RW"), (.overwrite, "OW"), (.remove, "RM"), (.access, "access"),
@@ -54,6 +54,37 @@ public struct KeySpec: Hashable, Sendable {
     public var notes: String?
     /// If set, the keys follow this word, which is searched for from index `first`.
     var keyword: String?
+    var search = Search.range
+
+    /// How the keys are found from index `first`.
+    enum Search: Hashable {
+        case range
+        /// That argument says how many keys follow it.
+        case counted
+        /// The first half of what follows STREAMS.
+        case streams
+        /// One key behind the last STORE or STOREDIST. `skipping` says how many values other options have.
+        case option(skipping: [String: Int])
+    }
+
+    /// As many keys as the argument at an index says, right behind it.
+    static func counted(at index: Int, _ flags: KeyFlags, notes: String? = nil) -> KeySpec {
+        KeySpec(first: index, last: -1, step: 1, flags: flags, notes: notes, search: .counted)
+    }
+
+    /// The streams of XREAD and XREADGROUP.
+    static func streams(from index: Int, _ flags: KeyFlags) -> KeySpec {
+        KeySpec(first: index, last: -1, step: 1, flags: flags, keyword: "STREAMS", search: .streams)
+    }
+
+    /// The key of a STORE or STOREDIST option.
+    static func option(
+        _ keyword: String, from index: Int, skipping: [String: Int] = [:], _ flags: KeyFlags
+    ) -> KeySpec {
+        KeySpec(
+            first: index, last: 0, step: 1, flags: flags, keyword: keyword,
+            search: .option(skipping: skipping))
+    }
 
     /// All arguments after a keyword.
     static func after(_ keyword: String, _ flags: KeyFlags) -> KeySpec {
@@ -94,9 +125,10 @@ public struct KeyRange: Hashable, BitwiseCopyable, Sendable {
         self.step = step
     }
 
-    /// The smallest range that holds every key of the specs, which stand in argument order.
+    /// The smallest range that holds the keys at fixed positions of the specs, which stand in argument order.
     init(covering specs: [KeySpec]) {
-        guard let head = specs.first, let tail = specs.last(where: { $0.keyword == nil }) else {
+        let specs = specs.filter { $0.keyword == nil && $0.search == .range }
+        guard let head = specs.first, let tail = specs.last else {
             self = .none
             return
         }

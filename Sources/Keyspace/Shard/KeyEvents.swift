@@ -1,8 +1,8 @@
 /// The classes of `notify-keyspace-events` that a shard can produce.
 package struct KeyEventClasses: OptionSet, Sendable {
-    package let rawValue: UInt8
+    package let rawValue: UInt16
 
-    package init(rawValue: UInt8) { self.rawValue = rawValue }
+    package init(rawValue: UInt16) { self.rawValue = rawValue }
 
     package static var generic: Self { Self(rawValue: 1) }
     package static var string: Self { Self(rawValue: 2) }
@@ -13,13 +13,18 @@ package struct KeyEventClasses: OptionSet, Sendable {
     /// The channels to publish on: `__keyspace@0__:key` and `__keyevent@0__:event`.
     package static var byKey: Self { Self(rawValue: 64) }
     package static var byEvent: Self { Self(rawValue: 128) }
+    package static var list: Self { Self(rawValue: 1 << 8) }
+    package static var set: Self { Self(rawValue: 1 << 9) }
+    package static var hash: Self { Self(rawValue: 1 << 10) }
+    package static var sortedSet: Self { Self(rawValue: 1 << 11) }
+    package static var stream: Self { Self(rawValue: 1 << 12) }
 
     /// From the directive's letters. Empty unless they name a kind of channel.
     package init(letters: String) {
         let meanings: [Character: Self] = [
             "g": .generic, "$": .string, "x": .expired, "e": .evicted, "m": .miss, "n": .new, "K": .byKey,
-            "E": .byEvent,
-            "A": [.generic, .string, .expired, .evicted],
+            "E": .byEvent, "l": .list, "s": .set, "h": .hash, "z": .sortedSet, "t": .stream,
+            "A": [.generic, .string, .expired, .evicted, .list, .set, .hash, .sortedSet, .stream],
         ]
         let all = letters.reduce(into: Self()) { $0.formUnion(meanings[$1] ?? []) }
         self = all.isDisjoint(with: [.byKey, .byEvent]) ? [] : all

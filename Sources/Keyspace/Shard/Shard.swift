@@ -48,6 +48,7 @@ import Memory
     /// Which events are recorded, and those since the core last took them, which it does every turn.
     package var eventClasses: KeyEventClasses = []
     package var events: [KeyEvent] = []
+    package var awaited = AwaitedKeys()
     var absences = Absences()
     var groups = KeyGroupCounts()
     /// Versions that `noteGrowth` and `noteZeros` have given, and those before.

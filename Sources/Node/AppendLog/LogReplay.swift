@@ -25,6 +25,8 @@ struct LogReplay: ~Copyable {
     /// Records that data of several cores went into; the one waited for, if one is.
     private var tables = 0
     private var isAwaiting = false
+    /// Of the record that is waited for.
+    private var plan: Plan?
     /// What the next record, a removal, presupposes has been lost.
     private var isSkipping = false
     /// Keys that are there only because of that. What follows, in any file, takes them for gone.
@@ -167,7 +169,7 @@ struct LogReplay: ~Copyable {
         if command == .select { return try select(arguments, of: state.tuning.databases) }
         let profile = CommandTable.profile(of: command)
         if !kept.isEmpty {
-            removeKept(profile.keyIndices(argumentCount: arguments.count), arguments, on: &state)
+            removeKept(command.keyIndices(in: arguments), arguments, on: &state)
         }
         guard profile.flags.contains(.write) else {
             return passOver(command, arguments, "changes no data", on: state)
@@ -287,7 +289,7 @@ struct LogReplay: ~Copyable {
             return try run(command, arguments, on: &state)
         }
         var own: [ArgumentRange] = [arguments.ranges[0]]
-        for index in profile.keyIndices(argumentCount: arguments.count)
+        for index in command.keyIndices(in: arguments)
         where state.owner(of: arguments[index]) == state.id {
             for offset in 0..<step { own.append(arguments.ranges[index + offset]) }
         }
@@ -301,38 +303,39 @@ struct LogReplay: ~Copyable {
     private mutating func runTogether(
         _ command: CommandID, _ arguments: Arguments, _ profile: CommandProfile, on state: inout CoreState
     ) throws(Failure) {
-        let indices = profile.keyIndices(argumentCount: arguments.count)
+        let indices = command.keyIndices(in: arguments)
         var owners: Set<CoreID> = []
         for index in indices { owners.insert(state.owner(of: arguments[index])) }
-        if owners.count == 1 {
-            if owners.contains(state.id) { try run(command, arguments, on: &state) }
+        if owners.count <= 1, state.coreCount == 1 || !command.readsUndeclaredKeys(arguments) {
+            if (owners.first ?? CoreState.director) == state.id { try run(command, arguments, on: &state) }
             return
         }
         let call = call(command, arguments, on: state)
-        if !isAwaiting {
-            var images: [(index: Int, image: KeyImage)] = []
-            for index in indices where state.owner(of: arguments[index]) == state.id {
-                images.append((index, MultiKey.gather(call, keyIndex: index, on: &state.shard)))
-            }
-            tables += 1
-            job.give(images, of: tables)
-        }
-        var found = job.take(of: tables)
-        // The others are about to get there: cheaper than a turn of the loop.
-        for _ in 0..<Self.looksForOthers where found == nil {
-            sched_yield()
-            found = job.take(of: tables)
-        }
-        guard let images = found else {
-            isAwaiting = true
-            return
-        }
-        isAwaiting = false
+        var plan = self.plan.take() ?? Plan(call, version: .v2)
         var reply = ReplyWriter(version: .v2)
-        let writes = MultiKey.combine(call, images, reply: &reply)
-        try judge(reply.buffer.bytes, to: command, arguments, on: state)
-        for write in writes where state.owner(of: arguments[write.keyIndex]) == state.id {
-            guard MultiKey.apply(write, of: call, on: &state.shard) else { throw failure("no memory") }
+        var unread = EffectLog()
+        while true {
+            if !isAwaiting {
+                let own = indices.filter { state.owner(of: arguments[$0]) == state.id }
+                tables += 1
+                job.give(plan.read(call, keys: own, on: &state.shard, effects: &unread), of: tables)
+            }
+            var found = job.take(of: tables)
+            // The others are about to get there: cheaper than a turn of the loop.
+            for _ in 0..<Self.looksForOthers where found == nil {
+                sched_yield()
+                found = job.take(of: tables)
+            }
+            isAwaiting = found == nil
+            guard let images = found else { return self.plan = plan }
+            guard let writes = plan.decide(call, images, reply: &reply) else { continue }
+            try judge(reply.buffer.bytes, to: command, arguments, on: state)
+            for write in writes where state.owner(of: arguments[write.keyIndex]) == state.id {
+                guard MultiKey.apply(write, of: call, on: &state.shard, effects: &unread) else {
+                    throw failure("no memory")
+                }
+            }
+            return
         }
     }
 }

@@ -207,7 +207,7 @@ extension CoreState {
         ]
         // Whoever asks all cores is blocked meanwhile, which nobody should notice.
         let shown = connections[slot].flags.subtracting(
-            connections[slot].flags.contains(.paused) ? [] : .blocked)
+            connections[slot].flags.contains(anyOf: [.paused, .awaitsKeys]) ? [] : .blocked)
         let text = String(letters.filter { shown.contains($0.0) }.map(\.1))
         return text.isEmpty ? "N" : text
     }

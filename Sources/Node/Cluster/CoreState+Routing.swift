@@ -39,7 +39,7 @@ extension CoreState {
     mutating func checkSlot(
         _ connection: Int, _ command: CommandID, _ profile: CommandProfile, _ arguments: Arguments
     ) -> Progress? {
-        guard profile.keys.first == 1, profile.keys.last == 1 else {
+        guard profile.keys.first == 1, profile.keys.last == 1, !profile.flags.contains(.movableKeys) else {
             return checkKeys(connection, command, profile, arguments)
         }
         let slot = Slot.of(key: arguments[1])
@@ -75,7 +75,7 @@ extension CoreState {
             case .spublish: .get
             default: isUsage ? .object : command
             }
-        return commands.profile(of: model).keyIndices(argumentCount: arguments.count)
+        return model.keyIndices(in: arguments)
     }
 
     /// For any number of keys but exactly one.
@@ -88,6 +88,9 @@ extension CoreState {
         if command == .swapdb || command == .select && Decimal.parse(arguments[1]) ?? 0 != 0 {
             return redirect(
                 connection, command, "ERR \(arguments[0].text.uppercased()) is not allowed in cluster mode")
+        }
+        if command.readsUndeclaredKeys(arguments) {
+            return redirect(connection, command, "ERR BY and GET patterns of SORT are denied in cluster mode")
         }
         let keys = routedKeys(command, arguments)
         guard let first = keys.first else { return nil }
@@ -174,6 +177,8 @@ extension CoreState {
         let hash = shard.hash(call.arguments[routedKeys(call.command, call.arguments)[0]])
         let checked = Call(
             call.command, call.arguments, hash: hash, database: call.database, now: call.now, flags: flags)
+        let profile = commands.profile(of: call.command)
+        if mayBlock(call, profile) { return attempt(connection, checked, profile, checkedOwner: owner) }
         _ = hop(connection, checked, to: owner)
         _ = stopUntilAnswered(connection)
         return .stopAfter

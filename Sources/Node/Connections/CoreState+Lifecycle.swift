@@ -183,6 +183,7 @@ extension CoreState {
 
     /// What CLIENT PAUSE holds back is forgotten: the same client may have said something newer elsewhere.
     private mutating func giveUp(slot: Int) {
+        if endWait(of: connections[slot].socket, .clientLeft) { return }
         if cutReplicaWaitShort(on: connections[slot].socket) { return }
         if !answerLogWait(of: connections[slot].socket) { closeAfterReply(slot: slot) }
     }
@@ -225,6 +226,7 @@ extension CoreState {
         connections[Int(socket.slot)].flags.insert(.closing)
         uncount(slot: Int(socket.slot))
         closeList.append(socket)
+        abandonWait(of: socket)
     }
 
     /// The ring is done with the socket: the slot is free.
@@ -232,6 +234,7 @@ extension CoreState {
         let slot = Int(socket.slot)
         guard isCurrent(socket) else { return }
         if connections[slot].flags.contains(.monitor) { forgetMonitor(socket) }
+        abandonWait(of: socket)
         endSubscriptions(of: slot)
         uncount(slot: slot)
         clientBudget.bytes -= connections[slot].countedBytes

@@ -15,6 +15,13 @@ enum SocketAddress {
     /// Whether there is still somebody at the other end.
     static func hasPeer(_ descriptor: Int32) -> Bool { coronet_has_peer(descriptor) != 0 }
 
+    /// Whether the peer has closed its side, or the connection is broken.
+    static func hasHungUp(_ descriptor: Int32) -> Bool {
+        let readSideClosed: Int16 = 0x2000  // POLLRDHUP
+        var asked = pollfd(fd: descriptor, events: readSideClosed, revents: 0)
+        return unsafe poll(&asked, 1, 0) > 0
+    }
+
     private static func text(
         _ descriptor: Int32, _ read: (Int32, UnsafeMutablePointer<CChar>?, Int) -> Int32
     ) -> String {

@@ -60,6 +60,7 @@ extension CoreState {
         }
         if loading != nil { continueLoading() }
         if pause.isActive { endPauseIfDue() }
+        if blocking.isInUse { lookAfterWaiters() }
         if replication.isInUse { advanceReplication() }
     }
 
@@ -210,6 +211,7 @@ extension CoreState {
         if feedsAOF, hasAOFNews { return .past }
         var deadline = background.nextRound
         if replication.isInUse { deadline = min(deadline, replicationDeadline()) }
+        if blocking.isInUse, let due = waitersDeadline { deadline = min(deadline, due) }
         if cluster.isOn { deadline = min(deadline, clusterDeadline) }
         // Whoever holds keys here wakes this core when he lets them go.
         if expiresActively, !isExpirySuspended, ordering.heldSince.isEmpty, let due = shard.nextExpiryDue {

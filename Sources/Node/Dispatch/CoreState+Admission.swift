@@ -82,7 +82,7 @@ extension CoreState {
         // A transaction has been let in as a whole. And what has to wait because of CLIENT PAUSE is looked at again afterwards.
         if connections[slot].flags.contains(.executing) || pause.isTimed { return nil }
         if isTooLarge(arguments) { return refuse(slot, command, profile) }
-        let keys = profile.keyIndices(argumentCount: arguments.count).count
+        let keys = command.keyIndices(in: arguments).count
         return switch makeRoom(for: EvictionWork.bytesBrought(byteCount: arguments.byteCount, keys: keys)) {
         case .made: nil
         case .none: refuse(slot, command, profile)

@@ -107,6 +107,7 @@ extension CoreState {
         connections[slot].lastCommand = index
         noteExecution(slot, of: index, replySince: start, call)
         endReply(slot: slot, since: start)
+        if shard.awaited.hasWritten, !call.flags.contains(.holdsKeys) { serveWaiters() }
     }
 
     /// The same with a log: the connection's replies wait for what this one changes.

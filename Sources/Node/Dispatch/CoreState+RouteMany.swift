@@ -8,6 +8,7 @@ extension CoreState {
     /// A command with several keys, or for every shard. If all its keys belong to one core it goes there as if it had one;
     /// otherwise it becomes a gathering (reads) or a multi-shard call (writes).
     mutating func routeMany(_ slot: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Progress {
+        if mayBlock(call, profile) { return attempt(slot, call, profile) }
         if coreCount == 1, connections[slot].flags.isDisjoint(with: .spread),
             ordering.locks.isIdle || call.flags.contains(.holdsKeys) || profile.keys.first > 0
         {
@@ -21,8 +22,10 @@ extension CoreState {
             return executeInTurn(slot, call)
         }
         connections[slot].lastCommand = StatIndex(call.command)
-        // MSET with a key and no value cannot be split by key; any core refuses it.
-        if !profile.pairsUp(argumentCount: call.arguments.count) {
+        // MSET with a key and no value cannot be split by key, nor a call with a bad number of keys; any core refuses them.
+        if !profile.pairsUp(argumentCount: call.arguments.count)
+            || profile.route == .multiKey && call.keyIndices.isEmpty
+        {
             executeHere(slot, call)
             return .goOn
         }
@@ -62,9 +65,7 @@ extension CoreState {
         case .connection: return nil
         case .everyShard: return coreCount == 1 ? id : nil
         case .firstKey, .eachKey, .multiKey:
-            let hasKeys =
-                Int(profile.keys.first) < call.arguments.count
-                && profile.pairsUp(argumentCount: call.arguments.count)
+            let hasKeys = !call.keyIndices.isEmpty && profile.pairsUp(argumentCount: call.arguments.count)
             return hasKeys ? soleOwner(of: call, profile) : id
         }
     }
@@ -72,7 +73,8 @@ extension CoreState {
     /// The core that owns all keys of a command; nil if there are several.
     private func soleOwner(of call: borrowing Call, _ profile: CommandProfile) -> CoreID? {
         if case .everyShard = profile.route { return nil }
-        let indices = profile.keyIndices(argumentCount: call.arguments.count)
+        if coreCount > 1, call.command.readsUndeclaredKeys(call.arguments) { return nil }
+        let indices = call.keyIndices
         let sole = owner(of: call.arguments[indices[0]])
         for index in indices.dropFirst() where owner(of: call.arguments[index]) != sole { return nil }
         return sole
@@ -80,10 +82,10 @@ extension CoreState {
 
     /// Which shards a command involves, and with which keys: the positions among its arguments; nil for all of the shard.
     func parts(of call: borrowing Call, _ profile: CommandProfile) -> [(core: CoreID, keyIndices: [Int]?)] {
-        if case .everyShard = profile.route {
+        if profile.isForEveryShard || call.command.readsUndeclaredKeys(call.arguments) {
             return (0..<coreCount).map { (CoreID(rawValue: UInt16($0)), nil) }
         }
-        let indices = profile.keyIndices(argumentCount: call.arguments.count)
+        let indices = call.keyIndices
         var parts: [(core: CoreID, keyIndices: [Int]?)] = []
         for (count, index) in indices.enumerated() {
             let core = owner(of: call.arguments[index])
@@ -103,6 +105,8 @@ extension CoreState {
 extension CommandProfile {
     /// Over several shards it runs as a multi-shard call, not as a gathering.
     var isMultiShardCall: Bool { flags.contains(.write) || route == .multiKey }
+
+    var isForEveryShard: Bool { if case .everyShard = route { true } else { false } }
 
     /// Looks into one shard after the other.
     var isShardByShard: Bool { route == .everyShard(.cursor) || route == .everyShard(.draw) }

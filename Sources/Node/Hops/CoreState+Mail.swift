@@ -161,6 +161,7 @@ extension CoreState {
         }
         swap(&replies, &body.replies)
         if spent >= tuning.noteworthyCycles { noteSlow(spent, at: index, in: &body, of: origin) }
+        if shard.awaited.hasWritten, !request.flags.contains(.holdsKeys) { serveWaiters() }
     }
 
     // MARK: Replies

@@ -21,6 +21,7 @@ enum OrderingStep {
     case order
     case lock
     case arrived
+    case gather
     case store
     case stored
     case apply

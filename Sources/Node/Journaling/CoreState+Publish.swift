@@ -7,7 +7,7 @@ struct JournalingState: ~Copyable {
     /// Who receives this core's writes. A consumer is added in an all-shard step only, so it gets no part of a call.
     var audience: Journal.Audience = []
     /// Changes places with `effects` while commands are collected for a block; empty otherwise.
-    var spare = EffectLog.batch(isOn: true)
+    var spare = EffectLog.blockPart()
     var isCollecting = false
     /// This turn has appended something that the AOF's core may be sleeping over.
     var mustWakeAOF = false

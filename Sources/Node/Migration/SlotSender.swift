@@ -103,7 +103,7 @@ final class SlotSender {
 
     private func noteKeys(of arguments: Arguments) -> StreamScanner.Verdict {
         guard let command = CommandTable.find(arguments[0]) else { return .apply }
-        for index in CommandTable.profile(of: command).keyIndices(argumentCount: arguments.count)
+        for index in command.keyIndices(in: arguments)
         where slots.contains(Int(Slot.of(key: arguments[index]).rawValue)) {
             noteChange(of: arguments[index].copied())
         }

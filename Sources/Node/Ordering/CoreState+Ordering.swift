@@ -34,6 +34,7 @@ extension CoreState {
             parts: parts(of: call, profile).map { MultiPart(core: $0.core, keyIndices: $0.keyIndices) },
             isWrite: profile.flags.contains(.write), now: call.now,
             storesForNow: call.command == .mset && tuning.ordersMultiShardCalls)
+        if profile.route == .multiKey { shared.plan = Plan(call, version: shared.version) }
         connections[slot].flags.insert(.ordering)
         if call.flags.contains(.holdsKeys) { shared.parent = connections[slot].transaction?.call }
         for part in shared.parts { part.charge(to: account) }
@@ -90,6 +91,7 @@ extension CoreState {
         case .order: order(call)
         case .lock: announce(call)
         case .arrived: arrived(call)
+        case .gather: gatherAgain(call)
         case .store: store(call)
         case .stored: stored(call)
         case .apply: apply(call)
@@ -111,7 +113,10 @@ extension CoreState {
     private mutating func announce(_ call: MultiCall) {
         guard isOrdered(call) else { return arrive(call) }
         let keys = lockKeys(of: call)
-        if call.endsOnArrival, !ordering.locks.areLocked(keys) { return arrive(call) }
+        if call.endsOnArrival, !ordering.locks.areLocked(keys) {
+            arrive(call)
+            return serveWaiters()
+        }
         let (place, holds) = ordering.locks.announce(call, keys: keys)
         call.part(of: id).place = place
         guard holds else { return }
@@ -147,6 +152,18 @@ extension CoreState {
         } else if !call.isWrite || call.isIndependent {
             executePart(part, of: call)
         }
+        part.cycles &+= Cycles.now() &- began
+        endCollecting(for: call)
+        outbox.post(.ordering(.arrived, call), to: call.origin)
+    }
+
+    /// The call needs to know more of its keys, which it still holds.
+    private mutating func gatherAgain(_ call: MultiCall) {
+        chooseExpiryView(for: call.flags)
+        let part = call.part(of: id)
+        let began = Cycles.now()
+        beginCollecting(for: part)
+        gather(part, of: call)
         part.cycles &+= Cycles.now() &- began
         endCollecting(for: call)
         outbox.post(.ordering(.arrived, call), to: call.origin)
@@ -206,6 +223,7 @@ extension CoreState {
                 if effects.isOn { expireBetweenCalls() }
                 evictBetweenCalls()
             }
+            if !blocking.queues.isEmpty { serveDeferredWaiters(after: call) }
             for grant in ordering.locks.finish(place) {
                 switch grant {
                 case .call(let next):
@@ -237,7 +255,7 @@ extension CoreState {
         if call.isHeldByConnection { return beginExecuting(call) }
         call.partsAwaited = call.parts.count
         if call.transaction != nil { return tell(call, .apply) }
-        if case .multiKey = call.route { combine(call) }
+        if case .multiKey = call.route, !combine(call) { return tell(call, .gather) }
         call.isStaged = call.parts.count { !$0.writes.isEmpty } > 1
         tell(call, call.isStaged ? .store : .apply)
     }
@@ -306,8 +324,11 @@ extension CoreState {
     func lockKeys(of call: borrowing Call) -> [Locks.Key]? {
         let profile = commands.profile(of: call.command)
         if case .everyShard = profile.route { return nil }
-        let indices = profile.keyIndices(argumentCount: call.arguments.count)
-        guard indices.count > 1 else { return [.init(hash: call.hash.rawValue)] }
+        if call.command.readsUndeclaredKeys(call.arguments) { return nil }
+        let indices = call.keyIndices
+        guard indices.count > 1 || indices.count == 1 && profile.keys.first == 0 else {
+            return [.init(hash: call.hash.rawValue)]
+        }
         return lockKeys(indices, of: call.arguments)
     }
 

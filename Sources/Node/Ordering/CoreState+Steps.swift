@@ -9,22 +9,24 @@ extension CoreState {
     /// Reads what the call needs of this shard's keys.
     mutating func gather(_ part: MultiPart, of call: MultiCall) {
         let request = call.request
-        part.images = MultiKey.gather(
-            self.call(of: call, request.arguments), keys: part.keyIndices ?? [], on: &shard)
+        let mine = self.call(of: call, request.arguments)
+        let keys = part.keyIndices ?? mine.keyIndices.filter { owner(of: request.arguments[$0]) == id }
+        part.images = call.plan?.read(mine, keys: keys, on: &shard, effects: &effects) ?? []
     }
 
-    /// All keys have been read: decides what to write where. On the origin.
-    mutating func combine(_ call: MultiCall) {
+    /// All keys have been read: decides what to write where, or returns false for another round. On the origin.
+    mutating func combine(_ call: MultiCall) -> Bool {
         let images = call.parts.flatMap(\.images).sorted { $0.index < $1.index }.map(\.image)
         var reply = ReplyWriter(version: call.version)
         let request = call.request
-        let writes = MultiKey.combine(
-            self.call(of: call, request.arguments), images, copiesValues: false, reply: &reply)
+        guard let writes = call.plan?.decide(self.call(of: call, request.arguments), images, reply: &reply)
+        else { return false }
         call.reply = reply.buffer.bytes.copied()
         for write in writes {
             let owner = owner(of: request.arguments[write.keyIndex])
             call.part(of: owner).writes.append(write)
         }
+        return true
     }
 
     /// Stores what was decided for this shard. Where there is no room for something, nothing of it stays.
@@ -32,12 +34,12 @@ extension CoreState {
         let request = call.request
         for write in part.writes {
             guard case .store = write.change else { continue }
-            guard MultiKey.apply(write, of: self.call(of: call, request.arguments), on: &shard) else {
+            let mine = self.call(of: call, request.arguments)
+            guard MultiKey.apply(write, of: mine, on: &shard, effects: &effects) else {
                 part.hasFailed = true
                 return undoStores(part, of: call)
             }
             part.stores += 1
-            noteEffect(write, of: call)
         }
     }
 
@@ -50,16 +52,16 @@ extension CoreState {
         for write in part.writes {
             guard case .remove = write.change else { continue }
             let changes = shard.changes
-            _ = MultiKey.apply(write, of: self.call(of: call, request.arguments), on: &shard)
+            _ = MultiKey.apply(
+                write, of: self.call(of: call, request.arguments), on: &shard, effects: &effects)
             // The other half of a RENAME has been counted where it was stored.
             if call.command.isRename, shard.changes != changes { shard.joinChanges() }
-            noteEffect(write, of: call)
         }
         // Before the origin hears of it: from then on what has moved counts where it is.
         if call.isStaged, tuning.maxMemory > 0 { showMemory() }
     }
 
-    /// One write of the call has been applied, or taken back: what has become of its key goes to the log.
+    /// One write of the call has been taken back: what has become of its key goes to the log.
     private mutating func noteEffect(_ write: KeyWrite, of call: MultiCall) {
         guard effects.isOn else { return }
         let request = call.request
@@ -154,6 +156,9 @@ extension CoreState {
             ReplyMerge.write(call.route.merge, call.parts.map { ($0.keyIndices, $0.reply) }, into: &reply)
         }
         for part in call.parts { part.charge?.release() }
+        if let (waiter, key) = call.retried {
+            return concludeRetry(waiter, for: key, reply: reply.buffer.bytes)
+        }
         noteMultiCall(call, reply: reply.buffer.bytes)
         fulfil(call.asker, ticket: call.ticket, with: reply.buffer.bytes)
     }

@@ -15,6 +15,7 @@ import Wire
 ///       │                  │ ── lock (in order) ──▶│  queue the keys; when they are ours: gather
 ///       │ ◀─────────────────────────── arrived ────│
 ///       │ combine                                  │
+///       │ ── gather ──────────────────────────────▶│  only if it needs another round, which ends like the first
 ///       │ ── store ───────────────────────────────▶│  if several shards write: what needs memory first,
 ///       │ ◀──────────────────────────── stored ────│  so that a full shard can still stop all of it
 ///       │ ── apply ───────────────────────────────▶│  write, release the keys
@@ -81,6 +82,10 @@ final class MultiCall: @unchecked Sendable {
     var isStaged = false
     /// A shard has no room: nothing is written, or what was is taken back. Set by the origin before `apply`.
     var isRefused = false
+    /// Of a command whose data flows between keys. Changed by the origin between rounds.
+    var plan: Plan?
+    /// The blocked client whose command this is, and the key that has woken it.
+    var retried: (waiter: Waiter, key: KeyHash)?
     /// The reply of `combine`; written and read by the origin only.
     var reply: [UInt8] = []
 

@@ -79,7 +79,7 @@ extension CoreState {
     private func note(_ requests: borrowing HopBatch.Body, in keys: inout KeyList) {
         for request in requests.requests {
             let arguments = requests.arguments(of: request)
-            let indices = commands.profile(of: request.command).keyIndices(argumentCount: arguments.count)
+            let indices = request.command.keyIndices(in: arguments)
             for index in indices { keys.append(arguments[index]) }
         }
     }

@@ -113,6 +113,7 @@ final class Transaction: @unchecked Sendable {
 
         if profile.flags.contains(.denyOOM) { noteGrowth(call) }
         if case .everyShard = profile.route { wantsAllKeys = true }
+        if call.command.readsUndeclaredKeys(call.arguments) { wantsAllKeys = true }
         // It may end the log, which must not be in the middle of somebody's write.
         if call.command == .config { wantsAllKeys = true }
         if let owner, owners.count == count { owners.append(owner) }

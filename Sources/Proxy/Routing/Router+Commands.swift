@@ -38,6 +38,10 @@ extension Router {
             return true
         }
         if let error = obstacle(to: spec, for: client) { return refuse(client, error) }
+        if spec.id.readsUndeclaredKeys(arguments) {
+            return refuse(client, unroutable(spec, "BY and GET patterns may name keys of other nodes"))
+        }
+        if spec.id == .migrate { return refuse(client, unroutable(spec, "it concerns one node")) }
         if client.transaction != nil, ![.exec, .discard, .multi, .watch, .quit, .reset].contains(spec.id) {
             return queueInTransaction(arguments, spec, of: client)
         }
@@ -72,7 +76,6 @@ extension Router {
             return unroutable(spec, "it administers one node")
         }
         if spec.flags.contains(.blocking) { return unroutable(spec, "it would block a shared connection") }
-        if spec.flags.contains(.movableKeys) { return unroutable(spec, "its keys have no fixed positions") }
         return nil
     }
 
@@ -89,13 +92,8 @@ extension Router {
 
     /// The slot of each key, in order.
     func slots(_ arguments: Arguments, _ spec: CommandSpec) -> [Slot] {
-        let keys = spec.keyRange
-        guard keys.first > 0 else { return [] }
-        let last = keys.last < 0 ? arguments.count + Int(keys.last) : min(Int(keys.last), arguments.count - 1)
         var slots: [Slot] = []
-        for index in stride(from: Int(keys.first), through: last, by: Int(keys.step)) {
-            slots.append(Slot.of(key: arguments[index]))
-        }
+        for key in spec.keys(in: arguments) { slots.append(Slot.of(key: arguments[key.index])) }
         return slots
     }
 

@@ -25,7 +25,7 @@ struct CoreReport: Sendable {
     /// Those of them that no connection uses.
     var spareBufferBytes = 0
     var monitors = 0
-    /// Those that wait for the disk (WAITAOF).
+    /// Those that wait for keys, the end of a pause, or the disk (WAITAOF).
     var clientsBlocked = 0
     /// The largest buffers that a connection holds now.
     var inputBufferMax = 0
@@ -99,7 +99,7 @@ extension CoreState {
     private func addClients(to report: inout CoreReport) {
         report.clients = connectionCount
         (report.clientBytes, report.spareBufferBytes) = (eviction.clientBytes, eviction.spareBufferBytes)
-        report.clientsBlocked = logWaits.count
+        report.clientsBlocked = logWaits.count + blocking.waiters.count
         for slot in 0..<connections.count where connections[slot].flags.contains(.open) {
             report.inputBufferMax = max(report.inputBufferMax, connections[slot].inputCapacity)
             report.outputBufferMax = max(report.outputBufferMax, connections[slot].outputCapacity)

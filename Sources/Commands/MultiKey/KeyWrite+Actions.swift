@@ -1,0 +1,90 @@
+import Keyspace
+import Wire
+
+extension KeyWrite {
+    /// A write that is more than a string or a removal.
+    enum Action: Sendable {
+        case replace(@Sendable (borrowing Call, inout Shard) throws(CommandError) -> Void)
+        case command(CommandID, [[UInt8]])
+    }
+
+    /// Whether it needs no memory, so that it can wait until the others have found theirs.
+    package var frees: Bool { if case .remove = change { true } else { false } }
+
+    /// Changes a key as `body` does, which throws only for lack of memory. The journal gets the key's new value.
+    static func replacing(
+        _ keyIndex: Int, of call: borrowing Call,
+        _ body: @escaping @Sendable (borrowing Call, inout Shard) throws(CommandError) -> Void
+    ) -> KeyWrite {
+        var write = KeyWrite(keyIndex: keyIndex, database: call.database, change: .store([], .raw, .keep))
+        write.action = .replace(body)
+        return write
+    }
+
+    /// Runs an ordinary command whose only key is its first argument; the journal and notifications get that command.
+    static func running(_ words: [[UInt8]], key keyIndex: Int, of call: borrowing Call, frees: Bool = false)
+        -> KeyWrite
+    {
+        let name = words[0]
+        guard let command = CommandTable.find(name.span.raw) else {
+            preconditionFailure("a write runs a command of the table")
+        }
+        var write = KeyWrite(
+            keyIndex: keyIndex, database: call.database, change: frees ? .remove : .store([], .raw, .keep))
+        write.action = .command(command, words)
+        return write
+    }
+}
+
+extension MultiKey {
+    /// Makes one change and journals it. False if there is no room; then nothing has changed.
+    package static func apply(
+        _ write: KeyWrite, of call: borrowing Call, on shard: inout Shard, effects: inout EffectLog
+    ) -> Bool {
+        let changes = shard.changes
+        switch write.action {
+        case .command(let command, let words): return run(command, words, call, on: &shard, effects: &effects)
+        case .replace(let body):
+            do throws(CommandError) { try body(call, &shard) } catch { return false }
+            guard shard.changes != changes else { return true }
+        case nil: guard apply(write, of: call, on: &shard) else { return false }
+        }
+        shard.wakeWaiters(of: call)
+        if effects.isOn {
+            effects.noteRemovals(of: &shard, at: call.now)
+            effects.note(write, of: call, on: &shard)
+        }
+        return true
+    }
+
+    private static func run(
+        _ command: CommandID, _ words: [[UInt8]], _ call: borrowing Call, on shard: inout Shard,
+        effects: inout EffectLog
+    ) -> Bool {
+        var bytes: [UInt8] = []
+        var ranges: [ArgumentRange] = []
+        for word in words {
+            ranges.append(ArgumentRange(offset: UInt32(bytes.count), length: UInt32(word.count)))
+            bytes += word
+        }
+        let arguments = Arguments(bytes: bytes.span.raw, ranges: ranges.span)
+        let inner = Call(
+            command, arguments, hash: shard.hash(arguments[1]), database: call.database, now: call.now,
+            flags: call.flags, stringLengthMax: call.stringLengthMax, databaseCount: call.databaseCount)
+        var reply = ReplyWriter()
+        if effects.isOn {
+            Executor.execute(inner, on: &shard, reply: &reply, effects: &effects)
+        } else {
+            Executor.execute(inner, on: &shard, reply: &reply)
+        }
+        return reply.buffer.bytes.byte(at: 0) != UInt8(ascii: "-")
+    }
+}
+
+extension Shard {
+    /// Looks up any argument of a call as a key.
+    mutating func find(_ call: borrowing Call, key index: Int, _ mode: LookupMode) -> EntryID? {
+        let key = call.arguments[index]
+        return find(key, hash(key), in: call.database, at: call.now, mode)
+    }
+}

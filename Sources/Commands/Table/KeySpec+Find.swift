@@ -1,0 +1,137 @@
+import Wire
+
+extension KeySpec {
+    /// The indices of this spec's keys in a request whose name is argument `start`. Empty where the request is malformed.
+    func indices(in arguments: borrowing Arguments, from start: Int = 0) -> KeyIndices {
+        let (begin, count) = (start + first, arguments.count)
+        switch search {
+        case .range:
+            let end = last < 0 ? count + last + 1 : min(begin + last + 1, count)
+            return KeyIndices(first: begin, end: end, step: step)
+        case .counted:
+            guard begin < count, let keys = Decimal.parse(arguments[begin]), keys > 0, keys < count - begin
+            else { return .none }
+            return KeyIndices(first: begin + 1, end: begin + 1 + Int(keys), step: 1)
+        case .streams:
+            var index = begin
+            while index < count, !arguments[index].spells("streams") {
+                index += arguments[index].spells("group") ? 3 : 1
+            }
+            let rest = count - index - 1
+            guard rest > 0, rest % 2 == 0 else { return .none }
+            return KeyIndices(first: index + 1, end: index + 1 + rest / 2, step: 1)
+        case .option(let skipping):
+            var (index, found) = (begin, KeyIndices.none)
+            while index + 1 < count {
+                let word = arguments[index]
+                if word.spells("store") || word.spells("storedist") {
+                    found = KeyIndices(first: index + 1, end: index + 2, step: 1)
+                    index += 1
+                }
+                for (option, values) in skipping where word.isWord(option) { index += values }
+                index += 1
+            }
+            return found
+        }
+    }
+}
+
+extension RawSpan {
+    /// Whether the bytes are this word, given in upper case, in any letter case.
+    fileprivate func isWord(_ word: String) -> Bool {
+        guard byteCount == word.utf8.count else { return false }
+        for (offset, letter) in word.utf8.enumerated() where byte(at: offset) & ~0x20 != letter {
+            return false
+        }
+        return true
+    }
+}
+
+extension CommandID {
+    /// The arguments of a request that are routed and locked as keys, in order. Allocates nothing.
+    package func keyIndices(in arguments: borrowing Arguments) -> KeyIndices {
+        let profile = CommandTable.profile(of: self)
+        guard profile.flags.contains(.movableKeys) else {
+            return profile.keyIndices(argumentCount: arguments.count)
+        }
+        // MIGRATE finds and locks its keys itself.
+        guard self != .migrate else { return .none }
+        let specs = Self.keySpecs[Int(rawValue)]
+        var indices = specs[specs.count - 1].indices(in: arguments)
+        if specs.count > 1, specs[0].first < arguments.count { indices.leading = specs[0].first }
+        return indices
+    }
+
+    /// Whether a request reads keys that it does not name: SORT with a pattern behind BY or GET.
+    package func readsUndeclaredKeys(_ arguments: borrowing Arguments) -> Bool {
+        guard self == .sort || self == .sortRO else { return false }
+        var index = 2
+        while index + 1 < arguments.count {
+            let word = arguments[index]
+            let takesPattern = word.spells("by") || word.spells("get")
+            if takesPattern, arguments[index + 1].copied().contains(UInt8(ascii: "*")) { return true }
+            index += takesPattern || word.spells("store") ? 2 : 1
+        }
+        return false
+    }
+
+    private static let keySpecs = CommandTable.specs.map(\.keySpecs)
+}
+
+extension CommandSpec {
+    /// Every key of a request with what happens to it. Shard channels have the flag `notKey`.
+    /// - Parameter start: the index of the command's name.
+    package func keys(in arguments: borrowing Arguments, from start: Int = 0)
+        -> [(index: Int, flags: KeyFlags)]
+    {
+        if id == .migrate {
+            return MigrateRequest(arguments, from: start).keys.map { ($0, [.readWrite, .access, .delete]) }
+        }
+        var keys: [(index: Int, flags: KeyFlags)] = []
+        for spec in keySpecs {
+            let flags = spec.flags.contains(.variable) ? flags(of: spec, arguments, start) : spec.flags
+            // STORE and STOREDIST name one key between them.
+            for index in spec.indices(in: arguments, from: start) where keys.last?.index != index {
+                keys.append((index, flags))
+            }
+        }
+        return keys
+    }
+
+    /// SET reads only where it is told to, BITFIELD writes only where one of its operations does.
+    private func flags(of spec: KeySpec, _ arguments: borrowing Arguments, _ start: Int) -> KeyFlags {
+        switch id {
+        case .set:
+            for index in start + 3..<max(arguments.count, start + 3)
+            where arguments[index].spells("get") || arguments[index].spells("ifeq")
+                || arguments[index].spells("ifne")
+            {
+                return [.readWrite, .access, .update]
+            }
+            return [.overwrite, .update]
+        case .bitfield where Self.onlyGets(arguments, from: start + 2): return [.readOnly, .access]
+        default: return spec.flags.subtracting(.variable)
+        }
+    }
+
+    /// True if every operation of a BITFIELD is a well-formed GET.
+    private static func onlyGets(_ arguments: borrowing Arguments, from first: Int) -> Bool {
+        var index = first
+        while index < arguments.count {
+            let rest = arguments.count - index - 1
+            if arguments[index].spells("get"), rest >= 2 {
+                index += 3
+            } else if arguments[index].spells("overflow"), rest >= 1 {
+                index += 2
+            } else {
+                return false
+            }
+        }
+        return true
+    }
+}
+
+extension Call {
+    /// The arguments that are its keys.
+    package var keyIndices: KeyIndices { command.keyIndices(in: arguments) }
+}
