@@ -3,11 +3,13 @@
 
 import ClusterAdmin
 import Etcd
+import Reactor
 import Synchronization
 
 package struct ProxyOptions: Sendable {
     package var port: UInt16 = 0
     package var memcachedPort: UInt16?
+    package var metricsPort: UInt16?
     package var bind: [String] = []
     package var seeds: [NodeAddress] = []
     package var etcd: EtcdOptions?
@@ -33,6 +35,8 @@ final class ProxyContext: Sendable {
     let wantsRefresh = Atomic(false)
     /// Every node has `protected-mode no`.
     let isUnprotected = Atomic(false)
+    let startedAt = SystemClock.monotonic
+    let isServing = Atomic(false)
     let isStopping = Atomic(false)
     let failure = Mutex<String?>(nil)
 

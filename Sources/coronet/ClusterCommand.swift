@@ -105,6 +105,11 @@ struct ClusterLocalCommand: ParsableCommand {
     var port: Int?
     @Option(
         help:
+            "The first node's metrics port; the others follow. 0 for none. (default: --port + 500, or any free ports)"
+    )
+    var metricsPort: Int?
+    @Option(
+        help:
             "Keep the cluster and its data here, and restart it from here. (default: a temporary directory)",
         completion: .directory)
     var dir: String?
@@ -120,6 +125,7 @@ struct ClusterLocalCommand: ParsableCommand {
         var options = LocalOptions()
         (options.primaries, options.replicas, options.port) = (primaries, replicas, port)
         (options.directory, options.maxmemory, options.password) = (dir, maxmemory, password)
+        options.metricsPort = metricsPort
         options.nodeArguments = directives
         ClusterCommand.perform { try LocalCluster.run(options, say: Terminal.say) }
     }

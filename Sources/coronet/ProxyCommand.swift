@@ -30,6 +30,9 @@ struct ProxyCommand: ParsableCommand {
     @Option(help: "The port for Memcached clients. (default: none)")
     var memcachedPort: UInt16?
 
+    @Option(help: "The HTTP port for Prometheus metrics, health checks and the status page. (default: none)")
+    var metricsPort: UInt16?
+
     @Option(help: ArgumentHelp("An address to listen on. May be repeated.", valueName: "address"))
     var bind = ["127.0.0.1"]
 
@@ -60,6 +63,7 @@ struct ProxyCommand: ParsableCommand {
         let rules: [(holds: Bool, message: String)] = [
             (cluster.isEmpty != (etcd == nil), "Give either --cluster or --etcd."),
             (port != 0 && memcachedPort != 0, "A port must be from 1 to 65535."),
+            (metricsPort != 0, "--metrics-port must be from 1 to 65535."),
             (port != memcachedPort, "--port and --memcached-port must differ."),
             (CPUList.parse(cpus ?? "0")?.isEmpty == false, "--cpus must be a list such as 0-3,8."),
             (password != "", "--password must not be empty."),
@@ -73,6 +77,7 @@ struct ProxyCommand: ParsableCommand {
     func run() {
         var options = ProxyOptions()
         (options.port, options.memcachedPort, options.bind) = (port, memcachedPort, bind)
+        options.metricsPort = metricsPort
         options.seeds = cluster
         options.cpus = cpus.flatMap(CPUList.parse)
         options.password = password ?? ServiceManager.environment("REDISCLI_AUTH")

@@ -41,7 +41,10 @@ enum Rules {
         ],
         "Doctor": ["Configuration", "Service", "Node", "Reactor"],
         "Bench": ["TLS", "Wire", "Reactor", "BasicContainers", "Histogram", "Glibc", "Synchronization"],
-        "ClusterAdmin": ["TLS", "Etcd", "Topology", "Configuration", "Reactor", "Service", "Wire", "Glibc"],
+        "ClusterAdmin": [
+            "Synchronization", "TLS", "Etcd", "Topology", "Configuration", "Reactor", "Service", "Wire",
+            "Glibc",
+        ],
         "Topology": ["Wire"],
         "Etcd": ["CCurl", "Topology", "FoundationEssentials"],
         "Proxy": [
@@ -110,6 +113,8 @@ enum Rules {
         "ClusterAdmin/Nodes/NodeConnection.swift": "the resolver and socket calls take structs and buffers",
         "ClusterAdmin/Local/ChildProcess.swift": "posix_spawn(3) takes structs and C strings",
         "ClusterAdmin/Local/LocalDirectory.swift": "system calls that take paths",
+        "ClusterAdmin/Top/TopScreen.swift": "the terminal's system calls take structs and buffers",
+        "Monitoring/HTTP/HTTPServer.swift": "libmicrohttpd takes handles, C strings and a callback",
         "Etcd/HTTPSession.swift": "libcurl takes a handle, C strings and a callback",
         "Proxy/Program/ProxyCore.swift": "a buffer is lent to the ring until its send is over",
         "coronet/Terminal.swift": "write(2) before there is a log",

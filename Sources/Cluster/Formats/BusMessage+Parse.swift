@@ -172,6 +172,8 @@ private struct FrameReader {
             guard MemberAddress.isValid(hostname: heartbeat.hostname) else {
                 throw FrameError(reason: "invalid host name")
             }
+        } else if type == BusMessage.metricsPortExtension {
+            heartbeat.layout?.metricsPort = try data.short(bytes)
         } else if type == BusMessage.layoutExtension {
             let layout = try MemberLayout(
                 coreCount: Int(data.short(bytes)), corePortBase: data.short(bytes),

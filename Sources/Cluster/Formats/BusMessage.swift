@@ -52,6 +52,8 @@ package struct BusMessage: Equatable, Sendable {
     static let headerBytes = 2256
     static let hostnameExtension: UInt64 = 0
     static let layoutExtension: UInt64 = 0x4352
+    /// Follows the layout.
+    static let metricsPortExtension: UInt64 = 0x434D
 
     var kind: Kind
     var sender: NodeID
@@ -173,6 +175,12 @@ extension ByteBuffer {
             number(UInt64(layout.stripeWidth), 2)
             number(UInt64(layout.weight), 4)
             padded(layout.zone, length - 10)
+            written += 1
+        }
+        if let port = heartbeat.layout?.metricsPort, port != 0 {
+            number(16, 4)
+            number(BusMessage.metricsPortExtension << 16, 4)
+            number(UInt64(port) << 48, 8)
             written += 1
         }
         return written

@@ -79,6 +79,8 @@ package struct MemberLayout: Equatable, Sendable {
     package var stripeWidth = 16
     package var weight: UInt32 = 1
     package var zone = ""
+    /// 0 without a metrics port.
+    package var metricsPort: UInt16 = 0
 
     func core(of slot: Int) -> Int { slot / stripeWidth % coreCount }
 }

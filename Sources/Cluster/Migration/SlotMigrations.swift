@@ -22,6 +22,8 @@ package final class SlotMigrations {
     var incoming: SlotImport?
     /// Finished jobs, newest first.
     var history: [MigrationJob] = []
+    var completedCount = 0
+    var failedCount = 0
     var actions: [MigrationAction] = []
     /// Set by the node before each event.
     package var node = MigrationInputs()
@@ -83,8 +85,10 @@ package final class SlotMigrations {
         machine.viewVersion += 1
         let subject = "migration of \(job.slots.count) slots from node \(job.source) to node \(job.target)"
         if let failure = job.failure {
+            failedCount += 1
             machine.warn("\(subject) stopped: \(failure)")
         } else {
+            completedCount += 1
             machine.notice("\(subject) is complete")
         }
     }

@@ -15,6 +15,8 @@ package final class LocalCluster {
     private let directory: LocalDirectory
     private let say: (String) -> Void
     private var layout: LocalLayout
+    /// In the order of the nodes; 0 for none.
+    private let metricsPorts: [UInt16]
     /// The nodes whose end has not been reported yet.
     private var children: [NodeAddress: ChildProcess] = [:]
     /// False under nohup(1). A blocked signal is still delivered to `Signals.next` while it is ignored.
@@ -58,6 +60,7 @@ package final class LocalCluster {
                 }
             }
         }
+        metricsPorts = try options.metricsPorts(for: layout)
         self.options = options
         self.layout = layout
         self.say = say
@@ -71,8 +74,8 @@ package final class LocalCluster {
         )
         try directory.store(layout)
         let configurations = try options.directives(for: layout, cpus: Affinity.allowedCPUs().map(\.number))
-        for (node, directives) in zip(nodes, configurations) {
-            try directory.configure(node, with: directives)
+        for (node, (directives, metricsPort)) in zip(nodes, zip(configurations, metricsPorts)) {
+            try directory.configure(node, with: directives + [["metrics-port", String(metricsPort)]])
         }
         for node in nodes {
             children[node] = try ChildProcess(command(for: node), log: directory.logFile(of: node))
@@ -129,8 +132,11 @@ package final class LocalCluster {
             isKept ? "Data is saved when the cluster stops." : "Data is discarded when the cluster stops.",
             "",
             "Connect:  \(environment)redis-cli -c -p \(first.port)",
-            "Status:   \(environment)\(Self.shellWord(CommandLine.arguments[0])) cluster status \(first)", "",
+            "Status:   \(environment)\(Self.shellWord(CommandLine.arguments[0])) cluster status \(first)",
+            "Live:     \(environment)\(Self.shellWord(CommandLine.arguments[0])) top \(first)",
         ]
+        if metricsPorts[0] != 0 { lines.append("Browser:  http://\(first.host):\(metricsPorts[0])/") }
+        lines.append("")
         lines += status.problems.map { "Problem: \($0)" }
         lines.append("Cluster \(status.servesAllSlots ? "ready" : "down"). Press Ctrl-C to stop it.")
         say(lines.joined(separator: "\n"))

@@ -5,6 +5,7 @@ package struct LocalOptions {
     package var primaries: Int?
     package var replicas: Int?
     package var port: Int?
+    package var metricsPort: Int?
     package var directory: String?
     package var password: String?
     package var maxmemory = "256mb"
@@ -14,6 +15,7 @@ package struct LocalOptions {
     /// Directives that must differ between nodes, or that supervision depends on.
     private static let reserved: Set = [
         "port", "bind", "dir", "cluster-enabled", "cluster-port", "core-port-base", "unixsocket", "daemonize",
+        "metrics-port",
     ]
 
     package init() {}

@@ -129,6 +129,7 @@ extension ClusterOptions {
         layout.corePortBase = node.corePorts.first ?? 0
         layout.stripeWidth = cluster.stripeWidth
         layout.weight = cluster.weight
+        layout.metricsPort = settings.monitoring.metricsPort
         layout.zone = String(decoding: cluster.zone.utf8.prefix(255), as: UTF8.self)
         endpointType = EndpointType(rawValue: cluster.endpointType) ?? .ip
         // At least two ticks, and small enough to be multiplied.

@@ -66,7 +66,10 @@ extension CoreState {
 
     /// Once a millisecond: what others may have said about snapshots.
     private mutating func lookAround() {
-        if id == Self.director { stopIfAsked() }
+        if id == Self.director {
+            stopIfAsked()
+            reportIfAsked()
+        }
         followCongestion()
     }
 

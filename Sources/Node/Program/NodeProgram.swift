@@ -4,6 +4,7 @@ import Configuration
 import Glibc
 import Keyspace
 import Logging
+import Monitoring
 import Reactor
 import Wire
 
@@ -70,6 +71,15 @@ public enum NodeProgram {
             coreCount: cpus.count, identity: .new(coreCount: cpus.count), store: store,
             sink: sink, corePorts: doors.corePorts, listeners: doors.tcpListeners, cluster: cluster)
         let gate = StartGate(coreCount: cpus.count)
+        let metrics: HTTPServer?
+        do {
+            metrics = try MetricsPort.open(node, settings, gate)
+        } catch {
+            logger.critical("\(error.message)")
+            doors.close()
+            return 1
+        }
+        defer { metrics?.stop() }
         let preparation = StartPreparation(node, settings, gate)
         do throws(PinnedThread.Failure) {
             try node.diskThread.begin()
@@ -97,6 +107,7 @@ public enum NodeProgram {
         voice.beat()
         serve(node, gate, sink, logger, &voice)
         voice.stopping()
+        metrics?.stop()
         node.lockForShutdown()
         doors.shut()
         stop(node, gate)

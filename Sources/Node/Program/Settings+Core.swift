@@ -3,6 +3,7 @@ import Service
 import Configuration
 import Glibc
 import Keyspace
+import Monitoring
 import Reactor
 import Wire
 
@@ -59,6 +60,7 @@ extension Settings {
     public func descriptorsNeeded(coreCount: Int) -> UInt {
         // Two bus links for each of 128 peers; more take what clients leave.
         UInt(maxClients) + ProcessReport.descriptorsReserved(coreCount: coreCount) + (cluster.isOn ? 256 : 0)
+            + (monitoring.metricsPort == 0 ? 0 : UInt(bind.count) * UInt(HTTPServer.connectionsMax + 8))
     }
 }
 

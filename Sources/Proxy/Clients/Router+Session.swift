@@ -8,7 +8,7 @@ import Wire
 // Commands that the proxy answers itself.
 extension Router {
     /// The Redis version that nodes report.
-    private static let redisVersion = "7.4.0"
+    static let redisVersion = "7.4.0"
     private static let wrongPassword = "WRONGPASS invalid username-password pair or user is disabled."
     private static let badName = "ERR Client names cannot contain spaces, newlines or special characters."
 
@@ -21,7 +21,9 @@ extension Router {
         case .auth: authenticate(arguments.words, client, &out)
         case .hello: hello(arguments.words, client, &out)
         case .command: CommandReply.write(spec.subcommand, arguments, reply: &out)
-        case .info: out.verbatim(info(sections: arguments.words.dropFirst().map(Self.keyword)))
+        case .info:
+            let sections = arguments.words.dropFirst().map(Self.keyword)
+            out.verbatim(context.info(sections: sections, map: map, uncounted: commandCount))
         case .mcstats:
             out.bulk(
                 arguments.count > 1
@@ -135,36 +137,6 @@ extension Router {
         out.integer(client.id)
         for text in ["mode", "standalone", "role", "master", "modules"] { out.bulk(text) }
         out.emptyArray()
-    }
-
-    private func info(sections wanted: [String]) -> String {
-        let sections: KeyValuePairs<String, [String]> = [
-            "Server": [
-                "redis_version:\(Self.redisVersion)", "coronet_version:\(options.version)",
-                "redis_mode:standalone",
-                "process_id:\(ProcessReport.processID)", "tcp_port:\(options.port)",
-            ],
-            "Clients": [
-                "connected_clients:\(context.clientCount.load(ordering: .relaxed))",
-                "maxclients:\(options.clientsMax)",
-            ],
-            "Persistence": ["loading:0"],
-            "Stats": [
-                "total_connections_received:\(context.connectionsReceived.load(ordering: .relaxed))",
-                "total_commands_processed:\(context.commandsProcessed.load(ordering: .relaxed) + commandCount)",
-            ],
-            "Replication": ["role:master"],
-            "Cluster": ["cluster_enabled:0"],
-            "Proxy": [
-                "proxy_epoch:\(map.topology.epoch)", "proxy_primaries:\(map.primaries.count)",
-                "proxy_redirects:\(context.redirects.load(ordering: .relaxed))",
-                "proxy_held_requests:\(context.heldRequests.load(ordering: .relaxed))",
-            ],
-        ]
-        let wantsAll = wanted.isEmpty || wanted.contains { ["all", "everything", "default"].contains($0) }
-        let shown = sections.filter { wantsAll || wanted.contains($0.key.lowercased()) }
-        return shown.map { "# \($0.key)\r\n\($0.value.joined(separator: "\r\n"))\r\n" }.joined(
-            separator: "\r\n")
     }
 
     private var memcachedStatistics: String {

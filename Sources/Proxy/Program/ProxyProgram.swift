@@ -34,6 +34,8 @@ package struct ProxyProgram {
             log.warning("the limit of \(files) open files is below --maxclients")
         }
 
+        let metrics = try ProxyMetrics.serve(context)
+        defer { metrics?.stop() }
         let discovery = Discovery(context, log: log)
         try start("discovery") { try discovery.pollNodes() }
         if let etcd = options.etcd { try start("etcd") { try discovery.watch(etcd) } }
@@ -43,6 +45,7 @@ package struct ProxyProgram {
         for listener in try listen(reusePort: false) { close(listener.descriptor) }
         for cpu in cpus { try startCore(on: cpu) }
         guard try wait(until: { runningCores.value.load(ordering: .relaxed) == cpus.count }) else { return }
+        context.isServing.store(true, ordering: .relaxed)
         log.notice("ready to accept connections on port \(options.port)")
         if let problem = ServiceManager()?.tell(["READY=1"]) {
             log.warning("cannot notify systemd: \(problem)")

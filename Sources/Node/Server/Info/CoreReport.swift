@@ -1,3 +1,4 @@
+import Cluster
 import Commands
 import Statistics
 import Service
@@ -58,6 +59,9 @@ struct CoreReport: Sendable {
 
     var log = CoreLogReport()
     var replication = ReplicationReport()
+    /// From the first core of a cluster node.
+    var cluster: ClusterSummary?
+    var monitoring = MonitoringState()
 
     var counters = CoreCounters()
     var rates: (commands: Double, input: Double, output: Double) = (0, 0, 0)
@@ -85,6 +89,7 @@ extension CoreState {
         report.counters = statistics.counters
         report.log = logReport
         report.replication = replicationReport
+        (report.cluster, report.monitoring) = (cluster.bus?.machine.summary, monitoring)
         report.rates = statistics.rates.perSecond
         report.commands = (0..<StatIndex.count).map { statistics.byCommand[$0] }
         if withLatencies { report.latencies = (0..<StatIndex.count).map { statistics.latencies[$0] } }

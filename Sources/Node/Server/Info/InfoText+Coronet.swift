@@ -34,6 +34,7 @@ extension InfoText {
         field("accepts_failed", report.sum(\.counters.acceptsFailed))
         field("closed_for_input_limit", report.sum(\.counters.queryBufferLimitDisconnections))
         field("closed_for_output_limit", report.sum(\.counters.outputLimitDisconnections))
+        writeFailover()
         writeRings()
     }
 

@@ -1,0 +1,93 @@
+/// What a node or a proxy reports at one moment. Every response of the metrics port is a pure function of it.
+package struct Snapshot {
+    package static let hotKeysMax = 10
+
+    let isProxy: Bool
+    let fields: InfoFields
+    package var latencies: [CommandLatency] = []
+    /// Hottest first, at most `hotKeysMax`.
+    package var hotKeys: [HotKey] = []
+    /// Why it should get no clients now.
+    package var notReady: String?
+    /// Empty on a standalone node.
+    package var members: [Member] = []
+    package var migrations: [Migration] = []
+
+    /// - Parameter info: The text of `INFO everything`.
+    package init(info: String, isProxy: Bool = false) {
+        self.isProxy = isProxy
+        fields = InfoFields(info)
+    }
+
+    var metrics: [Metric] { isProxy ? MetricList.proxy : MetricList.node }
+}
+
+extension Snapshot {
+    package struct HotKey {
+        let key: [UInt8]
+        let perSecond: Double
+
+        package init(key: [UInt8], perSecond: Double) { (self.key, self.perSecond) = (key, perSecond) }
+    }
+
+    /// A node of the cluster.
+    package struct Member {
+        let id: String
+        let host: String
+        let port: UInt16
+        let primaryID: String?
+        /// Computed on demand: a scrape does not need them.
+        let slots: () -> [ClosedRange<Int>]
+        package var hostname = ""
+        /// 0 if it has none.
+        package var metricsPort: UInt16 = 0
+        package var isMyself = false
+        package var isFailing = false
+
+        package init(
+            id: String, host: String, port: UInt16, primaryID: String?,
+            slots: @escaping () -> [ClosedRange<Int>]
+        ) {
+            (self.id, self.host, self.port, self.primaryID) = (id, host, port, primaryID)
+            self.slots = slots
+        }
+    }
+
+    /// Slots on their way between two nodes, which are named by ID.
+    package struct Migration {
+        let source: String
+        let target: String
+        let slots: [ClosedRange<Int>]
+        let state: String
+        let keysSent: Int
+
+        package init(source: String, target: String, slots: [ClosedRange<Int>], state: String, keysSent: Int)
+        {
+            (self.source, self.target, self.slots) = (source, target, slots)
+            (self.state, self.keysSent) = (state, keysSent)
+        }
+    }
+}
+
+/// One command's execution times, in the buckets that are exported.
+package struct CommandLatency {
+    package static let boundsMicros: [Double] = [
+        1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 10_000, 100_000, 1_000_000,
+    ]
+
+    let command: String
+    /// The calls up to each bound, and then all calls.
+    let counts: [UInt64]
+    let seconds: Double
+
+    package init(command: String, counts: [UInt64], seconds: Double) {
+        precondition(counts.count == Self.boundsMicros.count + 1, "one count per bound, and the total")
+        (self.command, self.counts, self.seconds) = (command, counts, seconds)
+    }
+}
+
+enum Address {
+    static func text(host: String, port: some CustomStringConvertible) -> String {
+        host.utf8.contains(UInt8(ascii: ":")) ? "[\(host)]:\(port)" : "\(host):\(port)"
+    }
+}
