@@ -11,6 +11,6 @@ struct Coronet: ParsableCommand {
         version: "coronet \(NodeProgram.version)",
         subcommands: [
             NodeCommand.self, ClusterCommand.self, ProxyCommand.self, CheckCommand.self, DoctorCommand.self,
-            BenchCommand.self,
+            TopCommand.self, BenchCommand.self,
         ])
 }

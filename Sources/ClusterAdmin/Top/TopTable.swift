@@ -1,0 +1,206 @@
+import Reactor
+import Wire
+
+/// The text of `coronet top`: a pure function of the readings.
+struct TopTable {
+    struct Line {
+        enum Style { case plain, title, heading, problem }
+
+        let text: String
+        var style = Style.plain
+    }
+
+    private struct Row {
+        let address: NodeAddress
+        let member: ClusterView.Member?
+        let reading: TopReading
+
+        var isPrimary: Bool { reading.now?.isPrimary ?? (member?.primaryID == nil) }
+        var isFailing: Bool { member?.flags.isDisjoint(with: ["fail", "fail?"]) == false }
+    }
+
+    private static let hotKeysMax = 5
+    private static let keyBytesShown = 120
+
+    let readings: [NodeAddress: TopReading]
+    let members: [ClusterView.Member]
+
+    /// Every node has been sampled twice, or has failed.
+    var isComplete: Bool { readings.values.allSatisfy { $0.before != nil || $0.failure != nil } }
+
+    /// Primaries by address, each followed by its replicas.
+    private var rows: [Row] {
+        let byAddress = Dictionary(members.map { ($0.address, $0) }) { $0.flags.contains("fail") ? $1 : $0 }
+        let addresses = Dictionary(members.map { ($0.id, $0.address) }) { first, _ in first }
+        func order(_ row: Row) -> (NodeAddress, Int, NodeAddress) {
+            let head = row.member.map { addresses[$0.primaryID ?? $0.id] ?? row.address }
+            return (head ?? NodeAddress(host: "", port: 0), row.isPrimary ? 0 : 1, row.address)
+        }
+        return readings.map { Row(address: $0.key, member: byAddress[$0.key], reading: $0.value) }
+            .sorted { order($0) < order($1) }
+    }
+
+    /// Printable ASCII only, whatever the nodes have sent.
+    var lines: [Line] {
+        let rows = rows
+        let failures = rows.compactMap { $0.reading.failure }.map {
+            Line(text: Self.printable($0.utf8), style: .problem)
+        }
+        let sections = [summary(rows), nodes(rows) + failures, hotKeys(rows), cores(rows)]
+        return Array(sections.filter { !$0.isEmpty }.joined(separator: [Line(text: "")]))
+    }
+
+    private func summary(_ rows: [Row]) -> [Line] {
+        // Replicas repeat the writes and the data of their primaries.
+        let primaries = rows.filter(\.isPrimary).map(\.reading)
+        func total(_ value: (TopReading) -> Double?) -> Double? {
+            let values = primaries.compactMap(value)
+            return values.isEmpty ? nil : values.reduce(0, +)
+        }
+        let answering = rows.filter { $0.reading.now != nil }
+        let served = answering.filter { !$0.isFailing }.reduce(0) { $0 + ($1.member?.slotCount ?? 0) }
+        var title = "coronet top: \(answering.count) of \(counted(rows.count, "node")) up"
+        if !members.isEmpty { title += ", \(served) of \(Slot.count) slots served" }
+        let all = rows.map(\.reading)
+        let figures = [
+            "ops/s \(Self.count(total { $0.rate("total_commands_processed") }))",
+            "hit rate \(Self.percent(TopReading.hitRate(of: all)))",
+            "p99 \(Self.duration(micros: TopReading.p99(of: all)))",
+            "keys \(Self.count(total(Self.keys)))",
+            "memory \(Self.size(total { $0.now?.number("used_memory") }))",
+            "evicted/s \(Self.count(total { $0.rate("evicted_keys") }))",
+        ]
+        return [Line(text: title, style: .title), Line(text: figures.joined(separator: "  "))]
+    }
+
+    private func nodes(_ rows: [Row]) -> [Line] {
+        var lags: [String: Double] = [:]
+        for link in rows.flatMap({ $0.reading.now?.rows("slave") ?? [] }) {
+            lags["\(link["ip"] ?? ""):\(link["port"] ?? "")"] = Double(link["lag_ms"] ?? "")
+        }
+        let cells = rows.map { row in
+            let (reading, sample) = (row.reading, row.reading.now)
+            let used = sample?.number("used_memory")
+            let limit = sample?.number("maxmemory") ?? 0
+            let share = used.flatMap { limit > 0 ? " \(Self.whole($0 * 100 / limit))%" : nil } ?? ""
+            let role = sample?.info["proxy_epoch"] != nil ? "proxy" : row.isPrimary ? "primary" : "replica"
+            return [
+                (row.isPrimary ? "" : " ") + row.address.description,
+                sample == nil && row.member == nil ? "-" : role, state(of: row),
+                Self.count(reading.rate("total_commands_processed")),
+                Self.percent(TopReading.hitRate(of: [reading])),
+                Self.duration(micros: TopReading.p99(of: [reading])), Self.size(used) + share,
+                Self.duration(micros: lags["\(row.address.host):\(row.address.port)"].map { $0 * 1000 }),
+                Self.count(Self.keys(reading)), Self.count(sample?.number("connected_clients")),
+                row.isPrimary ? row.member.map { String($0.slotCount) } ?? "-" : "-",
+            ]
+        }
+        var lines = Self.table(
+            ["NODE", "ROLE", "STATE", "OPS/S", "HIT", "P99", "MEMORY", "LAG", "KEYS", "CLIENTS", "SLOTS"],
+            cells,
+            numbers: 3..<11)
+        for index in cells.indices where cells[index][2] != "ok" { lines[index + 1].style = .problem }
+        return lines
+    }
+
+    private func state(of row: Row) -> String {
+        if row.member?.flags.contains("fail") == true { return "failed" }
+        guard let info = row.reading.now?.info else { return row.reading.failure == nil ? "-" : "no-reply" }
+        if row.isFailing { return "suspected" }
+        if info["loading"] == "1" { return "loading" }
+        if info["master_sync_in_progress"] == "1" { return "syncing" }
+        if info["master_link_status"] == "down" { return "link-down" }
+        return info["cluster_up"] == "0" ? "cluster-down" : "ok"
+    }
+
+    private func hotKeys(_ rows: [Row]) -> [Line] {
+        let keys = rows.flatMap { row in (row.reading.now?.hotKeys ?? []).map { (row.address, $0) } }
+        let cells = keys.sorted { $0.1.perSecond > $1.1.perSecond }.prefix(Self.hotKeysMax).map { node, hot in
+            [
+                node.description, Self.count(Double(hot.perSecond)), Self.count(Double(hot.writesPerSecond)),
+                Self.printable(hot.key.prefix(Self.keyBytesShown))
+                    + (hot.key.count > Self.keyBytesShown ? "..." : ""),
+            ]
+        }
+        return Self.table(["NODE", "REQUESTS/S", "WRITES/S", "HOT KEY"], cells, numbers: 1..<3)
+    }
+
+    private func cores(_ rows: [Row]) -> [Line] {
+        let cells = rows.flatMap { row in
+            (row.reading.now?.rows("core") ?? []).enumerated().map { core, parts in
+                func rate(_ part: String) -> Double? {
+                    row.reading.rate { Double(NodeState.parts(of: $0.info["core\(core)"] ?? "")[part] ?? "") }
+                }
+                let load = rate("cpu_seconds")
+                let marks = Self.whole(min(load ?? 0, 1) * 10)
+                let bar = String(repeating: "|", count: marks) + String(repeating: " ", count: 10 - marks)
+                return [
+                    core == 0 ? row.address.description : "", String(core), Self.count(rate("commands")),
+                    Self.count(rate("hops")), Self.count(Double(parts["clients"] ?? "")),
+                    Self.count(Double(parts["keys"] ?? "")), Self.percent(load), "[\(bar)]",
+                ]
+            }
+        }
+        return Self.table(
+            ["NODE", "CORE", "OPS/S", "HOPS/S", "CLIENTS", "KEYS", "LOAD", ""], cells, numbers: 1..<7)
+    }
+
+    private static func keys(_ reading: TopReading) -> Double? {
+        guard let info = reading.now?.info, info["proxy_epoch"] == nil else { return nil }
+        return info.filter { $0.key.hasPrefix("db") }.compactMap {
+            Double(NodeState.parts(of: $0.value)["keys"] ?? "")
+        }
+        .reduce(0, +)
+    }
+}
+
+// MARK: Formats
+
+extension TopTable {
+    /// Empty without rows. The columns in `numbers` are aligned to the right.
+    private static func table(_ heading: [String], _ cells: [[String]], numbers: Range<Int>) -> [Line] {
+        guard !cells.isEmpty else { return [] }
+        var rows = ([heading] + cells).map { $0.map { printable($0.utf8) } }
+        for column in numbers {
+            // At least as wide as most values get, so that columns do not jump.
+            let width = rows.reduce(5) { max($0, $1[column].count) }
+            for index in rows.indices {
+                let cell = rows[index][column]
+                rows[index][column] = String(repeating: " ", count: width - cell.count) + cell
+            }
+        }
+        return tableLines(rows).enumerated().map { Line(text: $1, style: $0 == 0 ? .heading : .plain) }
+    }
+
+    /// Other bytes become `\xNN`, so that no key name or error can control the terminal.
+    static func printable(_ bytes: some Sequence<UInt8>) -> String {
+        bytes.map {
+            (32...126).contains($0)
+                ? String(Unicode.Scalar($0)) : "\\x" + String(0x100 | Int($0), radix: 16).dropFirst()
+        }.joined()
+    }
+
+    private static func whole(_ value: Double) -> Int { value > 0 ? Int(min(value, 1e15).rounded()) : 0 }
+
+    private static func scaled(_ value: Double?, by step: Double, _ units: [String]) -> String {
+        guard var value else { return "-" }
+        var index = 0
+        while value >= 999.5, index < units.count - 1 { (value, index) = (value / step, index + 1) }
+        let tenths = whole(value * 10)
+        return (index > 0 && tenths < 1000 ? "\(tenths / 10).\(tenths % 10)" : "\(whole(value))")
+            + units[index]
+    }
+
+    private static func count(_ value: Double?) -> String { scaled(value, by: 1000, ["", "k", "M", "G"]) }
+    private static func size(_ value: Double?) -> String {
+        scaled(value, by: 1024, ["B", "K", "M", "G", "T"])
+    }
+
+    private static func duration(micros: Double?) -> String {
+        micros == 0 ? "0" : scaled(micros, by: 1000, ["us", "ms", "s"])
+    }
+
+    private static func percent(_ share: Double?) -> String {
+        share.map { whole($0 * 1000) }.map { $0 == 1000 ? "100%" : "\($0 / 10).\($0 % 10)%" } ?? "-"
+    }
+}
