@@ -152,6 +152,16 @@ public struct EventBatch: ~Copyable {
         count &+= 1
     }
 
+    mutating func replace(at index: Int, with event: Event) {
+        precondition(UInt(bitPattern: index) < UInt(bitPattern: count), "no such event in the batch")
+        unsafe storage[index] = event
+    }
+
+    mutating func truncate(to kept: Int) {
+        precondition(kept >= 0 && kept <= count, "a batch cannot be truncated to more events than it has")
+        count = kept
+    }
+
     /// Forgets all of them.
     public mutating func removeAll() { count = 0 }
 }

@@ -22,6 +22,11 @@ public struct RemoteAddress: Equatable, Hashable, Sendable, CustomStringConverti
     let storage: sockaddr_storage
     let length: UInt32
 
+    /// The name or numeric address that was asked for; empty for a Unix socket.
+    let host: String
+    /// Encrypts connections to this address.
+    package var security: (any ChannelSource)?
+
     var family: Int32 { Int32(storage.ss_family) }
 
     /// By the name asked for: what the resolver said for it does not change within a run.
@@ -48,6 +53,7 @@ public struct RemoteAddress: Equatable, Hashable, Sendable, CustomStringConverti
         length = unsafe coronet_unix_address(path, &storage)
         self.storage = storage
         description = path
+        host = ""
     }
 
     /// The TCP address of a numeric address or a host name; of several the one that `Listener.tcp` takes. Asks the resolver, so it may block.
@@ -75,6 +81,7 @@ public struct RemoteAddress: Equatable, Hashable, Sendable, CustomStringConverti
                 from: UnsafeRawBufferPointer(start: found.pointee.ai_addr, count: length))
         }
         description = name
+        self.host = host
         self.storage = storage
         self.length = UInt32(length)
     }

@@ -14,7 +14,7 @@ public struct Listeners {
     }
 
     /// Indices are below.
-    public static var limit: Int { 88 }
+    public static var limit: Int { 176 }
     /// An array: the ring that holds it is lent to functions by copying it.
     var entries = [Entry](repeating: Entry(), count: Listeners.limit)
     /// The earliest of the `resumeAt`; 0 if there is none.

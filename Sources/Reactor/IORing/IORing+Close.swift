@@ -17,6 +17,11 @@ extension IORing {
     /// Cancels what is in flight and closes.
     public mutating func close(_ socket: SocketID) {
         requireOpen(socket)
+        if sockets[socket.slot].flags.contains(.secure) { return closeSecurely(socket) }
+        closeRaw(socket)
+    }
+
+    mutating func closeRaw(_ socket: SocketID) {
         let slot = socket.slot
         if sockets[slot].flags.contains(.starved) { sockets.removeStarved(slot: slot) }
         sockets[slot].flags.remove(.receiveWanted)

@@ -9,6 +9,9 @@ import Glibc
 extension IORing {
     /// Opens a connection; `.connected` or `.connectFailed` follows. Fails at once only for want of a descriptor.
     public mutating func connect(to address: RemoteAddress) throws(RemoteAddress.Failure) -> SocketID {
+        if address.security != nil, secureSockets() == nil {
+            throw RemoteAddress.Failure(address: address.description, errno: errno, reason: errorName(errno))
+        }
         let descriptor = socket(
             address.family, Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
         guard descriptor >= 0 else {
@@ -19,6 +22,12 @@ extension IORing {
             _ = coronet_set_socket_option(descriptor, Int32(IPPROTO_TCP), TCP_NODELAY, 1)
         }
         let socket = sockets.insert(descriptor)
+        if let source = address.security, let secure {
+            register(
+                SecureSocket(
+                    socket, source: source, listener: nil, host: address.host, peer: address.description),
+                in: secure)
+        }
         let copy = UnsafeMutablePointer<sockaddr_storage>.allocate(capacity: 1)
         unsafe copy.initialize(to: address.storage)
         unsafe sockets[socket.slot].unsent = UnsafeRawPointer(copy)

@@ -12,6 +12,11 @@ extension IORing {
     /// Lets received bytes flow, at first or again.
     public mutating func startReceiving(_ socket: SocketID) {
         requireOpen(socket)
+        if sockets[socket.slot].flags.contains(.secure) { return startReceivingSecurely(socket) }
+        startReceivingRaw(socket)
+    }
+
+    mutating func startReceivingRaw(_ socket: SocketID) {
         sockets[socket.slot].flags.insert(.receiveWanted)
         // While a cancellation is under way the end of the old receive arms the new one.
         guard sockets[socket.slot].flags.isDisjoint(with: [.receiveArmed, .starved]) else { return }

@@ -14,6 +14,14 @@ extension IORing {
     /// Sends all of `bytes`; short sends are continued inside.
     public mutating func send(_ socket: SocketID, _ bytes: UnsafeRawBufferPointer, isAwaited: Bool) {
         requireOpen(socket)
+        if sockets[socket.slot].flags.contains(.secure) {
+            return unsafe sendSecurely(socket, bytes, isAwaited: isAwaited)
+        }
+        unsafe sendRaw(socket, bytes, isAwaited: isAwaited)
+    }
+
+    @inline(__always)
+    mutating func sendRaw(_ socket: SocketID, _ bytes: UnsafeRawBufferPointer, isAwaited: Bool) {
         precondition(!sockets[socket.slot].flags.contains(.sending), "one send in flight per socket")
         precondition(unsafe !bytes.isEmpty, "a send of nothing would look like a failure")
         unsafe sockets[socket.slot].unsent = bytes.baseAddress

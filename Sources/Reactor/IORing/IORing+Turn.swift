@@ -13,8 +13,14 @@ import Synchronization
 extension IORing {
     /// Submits, waits and reaps; see the protocol.
     public mutating func turn(until deadline: Instant?, into events: inout EventBatch) {
-        counters.turns &+= 1
         events.removeAll()
+        if let secure { return turnSecurely(until: deadline, into: &events, secure) }
+        turnRaw(until: deadline, into: &events)
+    }
+
+    /// Appends the kernel's events as they are.
+    mutating func turnRaw(until deadline: Instant?, into events: inout EventBatch) {
+        counters.turns &+= 1
         rearmStarved()
         let deadline = hasUnsettledSends ? .past : resumeListeners(orWaitUntil: deadline)
 

@@ -38,6 +38,8 @@ public struct IORing: RingDriver, ~Copyable {
     var listeners = Listeners()
     var buffers: ReceiveBuffers
     var files = FileTable()
+    /// Nil until a listener or a connection is encrypted.
+    var secure: SecureSockets?
     /// Slots whose sends report only failures, submitted or about to be, until they have been seen to be through.
     var silentSends = UniqueArray<UInt32>()
     /// Some of them could not be told in the last turn.

@@ -16,7 +16,7 @@ import Synchronization
 /// less CPU time so at pipeline 1, 11 % at 16.
 ///
 ///     ring:    | bufs[0] | bufs[1] | ... | bufs[count-1] |     16 bytes each; bytes 14-15 of bufs[0] hold the tail
-///     memory:  | buffer 0 | buffer 1 | ... |                   `size` bytes each
+///     memory:  | buffer 0 | buffer 1 | ... | extra buffers |   `size` bytes each
 @safe
 struct ReceiveBuffers: ~Copyable {
     /// Buffers in all: a power of two up to 32,768.
@@ -36,6 +36,8 @@ struct ReceiveBuffers: ~Copyable {
     private(set) var coldCount = 0
     /// The fewest spare ones since the last `trim`: so many were not needed.
     private var restedCount = 0
+    /// Buffers from `count` on, which the kernel never gets, that are not on loan: one bit each.
+    private var freeExtras = UInt32.max
 
     // Unsafe because the kernel writes into `memory` and reads `ring`: both are mapped for the ring's life.
     // Every index is checked against `count`, every length against `size`.
@@ -54,11 +56,13 @@ struct ReceiveBuffers: ~Copyable {
     /// Buffers at most that lose their memory in one call: some hundred microseconds.
     private static var cooledMax: Int { 64 }
 
+    private static var extraCount: Int { UInt32.bitWidth }
+
     /// Maps the memory; nothing is resident before the kernel has used it.
     init(count: Int, size: Int) throws(RingError) {
         precondition(
             count > 0 && count <= 32_768 && count & (count - 1) == 0, "a buffer ring holds a power of two")
-        let memoryBytes = count * size
+        let memoryBytes = (count + Self.extraCount) * size
         let ringBytes = count * MemoryLayout<io_uring_buf>.stride
         guard let memory = unsafe coronet_reserve(memoryBytes), let ring = unsafe coronet_reserve(ringBytes)
         else {
@@ -106,12 +110,32 @@ struct ReceiveBuffers: ~Copyable {
     /// Hands a buffer to the kernel again, or keeps it where the kernel has enough.
     @inline(__always)
     mutating func giveBack(_ buffer: BufferID) {
-        precondition(Int(buffer.rawValue) < count, "no such receive buffer")
+        guard Int(buffer.rawValue) < count else { return giveBackExtra(Int(buffer.rawValue) - count) }
         precondition(onLoan > 0, "a receive buffer is given back once")
         onLoan &-= 1
         guard published < allotment else { return spare.append(buffer.rawValue) }
         publish(Int(buffer.rawValue))
         unsafe sharedTail.pointee.store(tail, ordering: .releasing)
+    }
+
+    /// A buffer for bytes that do not come straight from the kernel; nil if all are on loan.
+    mutating func lendExtra() -> BufferID? {
+        guard freeExtras != 0 else { return nil }
+        defer { freeExtras &= freeExtras - 1 }
+        return BufferID(rawValue: UInt16(count + freeExtras.trailingZeroBitCount))
+    }
+
+    @inline(never)
+    private mutating func giveBackExtra(_ index: Int) {
+        precondition(index < Self.extraCount, "no such receive buffer")
+        precondition(freeExtras & 1 << UInt32(index) == 0, "a receive buffer is given back once")
+        freeExtras |= 1 << UInt32(index)
+    }
+
+    /// All of a buffer that is on loan, to be written to.
+    func room(of buffer: BufferID) -> UnsafeMutableRawBufferPointer {
+        precondition(Int(buffer.rawValue) < count &+ Self.extraCount, "no such receive buffer")
+        return unsafe UnsafeMutableRawBufferPointer(start: memory + Int(buffer.rawValue) &* size, count: size)
     }
 
     /// A socket has found no buffer: the kernel gets more, as far as there are any.
@@ -155,7 +179,7 @@ struct ReceiveBuffers: ~Copyable {
     @_lifetime(borrow self)
     @inline(__always)
     func bytes(of buffer: BufferID, count bytes: Int) -> RawSpan {
-        precondition(Int(buffer.rawValue) < count, "no such receive buffer")
+        precondition(Int(buffer.rawValue) < count &+ Self.extraCount, "no such receive buffer")
         precondition(bytes >= 0 && bytes <= size, "more bytes than a receive buffer holds")
         let start = unsafe UnsafeRawPointer(memory + Int(buffer.rawValue) &* size)
         return unsafe _overrideLifetime(RawSpan(_unsafeStart: start, byteCount: bytes), borrowing: self)

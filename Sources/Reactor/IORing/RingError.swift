@@ -136,6 +136,7 @@ func smallFile(_ path: String) -> String? {
 
 /// An errno value in words, for messages only.
 public func errorName(_ errno: Int32) -> String {
+    if let name = ChannelErrors.name(of: errno) { return name }
     guard let text = unsafe strerror(errno) else { return "error \(errno)" }
     return unsafe String(cString: text)
 }

@@ -28,6 +28,8 @@ struct SocketEntry {
         static let connecting = Flags(rawValue: 1 << 8)
         /// The send in flight reports only that it failed.
         static let silent = Flags(rawValue: 1 << 9)
+        /// Its bytes pass through a `SecureChannel`.
+        static let secure = Flags(rawValue: 1 << 10)
     }
 
     /// The first byte not yet sent, while a send is in flight. Borrowed from the loop until the send ends.

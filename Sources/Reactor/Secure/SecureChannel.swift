@@ -1,0 +1,77 @@
+import Glibc
+import Synchronization
+
+/// One connection's encryption, without I/O: ciphertext goes in and comes out through memory. One thread uses it at a time.
+package protocol SecureChannel: AnyObject {
+    /// Takes a copy of received bytes.
+    func feed(_ ciphertext: RawSpan)
+
+    /// Advances the handshake as far as the bytes fed allow. Takes milliseconds, so a core never calls it.
+    func handshake() -> HandshakeStep
+
+    /// Decrypts into the front of `buffer`.
+    func read(into buffer: UnsafeMutableRawBufferPointer) -> (count: Int, rest: ChannelInput)
+
+    /// Encrypts all of `plaintext` into the output. Returns the cause of a failure.
+    func write(_ plaintext: UnsafeRawBufferPointer) -> String?
+
+    /// The ciphertext produced since the last call. It stays in place until the next call or `trim`.
+    func takeOutput() -> UnsafeRawBufferPointer
+
+    /// Frees large buffers. What `takeOutput` returned must have been sent.
+    func trim()
+
+    /// Adds the notice of an orderly close to the output, unless the channel has failed.
+    func shutDown()
+}
+
+package enum HandshakeStep: Equatable, Sendable {
+    case needsInput
+    case done
+    case failed(String)
+}
+
+/// What follows the bytes that a channel has decrypted.
+package enum ChannelInput: Equatable, Sendable {
+    /// Nothing until more is fed.
+    case drained
+    /// The buffer was too small.
+    case more
+    /// The peer has closed its side in order.
+    case ended
+    case failed(String)
+}
+
+/// Makes the channels of a listener or of outgoing connections. Shared by all rings.
+package protocol ChannelSource: Sendable {
+    var workers: HandshakeWorkers { get }
+
+    /// - Parameter host: The server that is being connected to; nil for an accepted connection.
+    func makeChannel(host: String?) -> any SecureChannel
+
+    /// Reports why a connection is closed. `peer` is its address.
+    func report(_ cause: String, peer: String)
+}
+
+/// Numbers the causes of channel failures, so that an event can carry one in place of an errno value. `errorName` knows them.
+enum ChannelErrors {
+    private static let first: Int32 = 1 << 20
+    /// Causes are fixed phrases. Beyond this many, new ones become EPROTO.
+    private static let countMax = 1024
+    private static let names = Mutex<[String]>([])
+
+    static func code(for cause: String) -> Int32 {
+        let name = "TLS: \(cause)"
+        return names.withLock { names in
+            if let index = names.firstIndex(of: name) { return first + Int32(index) }
+            guard names.count < countMax else { return EPROTO }
+            names.append(name)
+            return first + Int32(names.count - 1)
+        }
+    }
+
+    static func name(of code: Int32) -> String? {
+        guard code >= first else { return nil }
+        return names.withLock { Int(code - first) < $0.count ? $0[Int(code - first)] : nil }
+    }
+}
