@@ -8,6 +8,8 @@ package struct RoutingTable: Sendable {
         package var acceptsReplica = false
         package var isAsking = false
         package var isOnCorePort = false
+        /// The client uses TLS and the bus does not, or the reverse.
+        package var usesOtherPort = false
 
         package init(slot: Int) { self.slot = slot }
     }
@@ -23,13 +25,15 @@ package struct RoutingTable: Sendable {
     struct Endpoint {
         let host: String
         let port: UInt16
+        let otherPort: UInt16
         let layout: MemberLayout?
         let slots: SlotSet
 
         func redirect(_ code: String, _ request: Request) -> String {
-            var port = Int(port)
-            if request.isOnCorePort, let layout, layout.corePortBase != 0 {
-                port = Int(layout.corePortBase) + layout.core(of: request.slot)
+            var port = Int(request.usesOtherPort && otherPort != 0 ? otherPort : port)
+            if request.isOnCorePort, let layout {
+                let base = request.usesOtherPort ? layout.otherCorePortBase : layout.corePortBase
+                if base != 0 { port = Int(base) + layout.core(of: request.slot) }
             }
             return "\(code) \(request.slot) \(host):\(port)"
         }
@@ -83,7 +87,8 @@ extension ClusterMachine {
     package func routingTable() -> RoutingTable {
         func endpoint(_ member: Member) -> RoutingTable.Endpoint {
             .init(
-                host: options.host(of: member) ?? "", port: member.address.port, layout: member.layout,
+                host: options.host(of: member) ?? "", port: member.address.port, otherPort: member.otherPort,
+                layout: member.layout,
                 slots: member.slots)
         }
         var table = RoutingTable()

@@ -24,8 +24,8 @@ extension Directive {
             "cluster-announce-port", .port, "0", .live, .honoured, .cluster,
             "client port announced to other nodes; 0: port"),
         .init(
-            "cluster-announce-tls-port", .port, "0", .live, .accepted(Reason.cluster), .cluster,
-            "TLS port told"),
+            "cluster-announce-tls-port", .port, "0", .live, .honoured, .cluster,
+            "TLS port announced to other nodes; 0: tls-port"),
         .init(
             "cluster-announce-bus-port", .port, "0", .live, .honoured, .cluster,
             "bus port announced to other nodes; 0: the real one"),

@@ -1,49 +1,51 @@
 extension Directive {
     static let tlsDirectives: [Directive] = [
+        tls("tls-port", .port, "0", .afterRestart, "TCP port for TLS; 0: off"),
+        tls("tls-core-port-base", .port, "0", .atStart, "TLS port of the first core; 0: tls-port + 1"),
+        tls("tls-memcached", .flag, "no", .atStart, "use TLS on memcached-port"),
+        tls("tls-cert-file", .text, "", .live, "PEM file with the certificate and any intermediate ones"),
+        tls("tls-key-file", .text, "", .live, "PEM file with the private key"),
+        tls("tls-key-file-pass", .text, "", .live, "password of tls-key-file"),
+        tls(
+            "tls-client-cert-file", .text, "", .live,
+            "certificate for outgoing connections; empty: tls-cert-file"),
+        tls("tls-client-key-file", .text, "", .live, "private key of tls-client-cert-file"),
+        tls("tls-client-key-file-pass", .text, "", .live, "password of tls-client-key-file"),
+        tls("tls-dh-params-file", .text, "", .live, "PEM file with parameters for DHE ciphers"),
+        tls("tls-ca-cert-file", .text, "", .live, "PEM file with the trusted CA certificates"),
+        tls(
+            "tls-ca-cert-dir", .text, "", .live, "directory of trusted CA certificates, after openssl rehash"),
+        tls(
+            "tls-auth-clients", .choice(["no", "yes", "optional"]), "yes", .live,
+            "require a client certificate: yes, no or optional"),
+        tls("tls-replication", .flag, "no", .live, "connect to the primary with TLS"),
+        tls(
+            "tls-cluster", .flag, "no", .afterRestart,
+            "use TLS for the cluster bus, slot migration and MIGRATE"),
+        tls("tls-protocols", .text, "", .live, "allowed versions; empty: TLSv1.2 TLSv1.3"),
+        tls("tls-ciphers", .text, "", .live, "OpenSSL cipher list for TLS 1.2 and older"),
+        tls("tls-ciphersuites", .text, "", .live, "cipher suites for TLS 1.3"),
+        tls("tls-prefer-server-ciphers", .flag, "no", .live, "choose the cipher in the server's order"),
+        tls("tls-session-caching", .flag, "yes", .live, "let clients resume sessions"),
+        tls("tls-session-cache-size", .natural, "20480", .live, "sessions in the cache; 0: no limit"),
+        tls(
+            "tls-session-cache-timeout", .natural, "300", .live, "seconds for which a session can be resumed"),
         .init(
-            "tls-port", .port, "0", .live, .refused("TLS is not built yet: this port would not be served"),
-            .tls,
-            "port for TLS"),
-        .init("tls-cert-file", .text, "", .live, .accepted(Reason.tls), .tls, "certificate"),
-        .init("tls-key-file", .text, "", .live, .accepted(Reason.tls), .tls, "its key"),
-        .init("tls-key-file-pass", .text, "", .live, .accepted(Reason.tls), .tls, "its key's password"),
+            "max-new-tls-connections-per-cycle", .natural, "1", .live,
+            .accepted("handshakes run on their own threads"), .tls, "TLS connections accepted at a time"),
         .init(
-            "tls-client-cert-file", .text, "", .live, .accepted(Reason.tls), .tls, "certificate as a client"),
-        .init("tls-client-key-file", .text, "", .live, .accepted(Reason.tls), .tls, "its key"),
-        .init(
-            "tls-client-key-file-pass", .text, "", .live, .accepted(Reason.tls), .tls, "its key's password"),
-        .init(
-            "tls-dh-params-file", .text, "", .live, .accepted(Reason.tls), .tls, "Diffie-Hellman parameters"),
-        .init("tls-ca-cert-file", .text, "", .live, .accepted(Reason.tls), .tls, "authorities' certificates"),
-        .init("tls-ca-cert-dir", .text, "", .live, .accepted(Reason.tls), .tls, "folder of those"),
-        .init(
-            "tls-auth-clients", .choice(["no", "yes", "optional"]), "yes", .live, .accepted(Reason.tls), .tls,
-            "ask clients for a certificate"),
-        .init(
-            "tls-replication", .flag, "no", .live,
-            .refused("TLS is not built yet: links would be in the clear"),
-            .tls, "TLS to the primary"),
-        .init(
-            "tls-cluster", .flag, "no", .live, .refused("TLS is not built yet: links would be in the clear"),
-            .tls,
-            "TLS on the cluster bus"),
-        .init("tls-protocols", .text, "", .live, .accepted(Reason.tls), .tls, "versions allowed"),
-        .init("tls-ciphers", .text, "", .live, .accepted(Reason.tls), .tls, "ciphers up to TLS 1.2"),
-        .init("tls-ciphersuites", .text, "", .live, .accepted(Reason.tls), .tls, "ciphers of TLS 1.3"),
-        .init("tls-prefer-server-ciphers", .flag, "no", .live, .accepted(Reason.tls), .tls, "our order wins"),
-        .init("tls-session-caching", .flag, "yes", .live, .accepted(Reason.tls), .tls, "resume sessions"),
-        .init(
-            "tls-session-cache-size", .natural, "20480", .live, .accepted(Reason.tls), .tls, "sessions kept"),
-        .init(
-            "tls-session-cache-timeout", .natural, "300", .live, .accepted(Reason.tls), .tls, "seconds kept"),
-        .init(
-            "max-new-tls-connections-per-cycle", .natural, "1", .live, .accepted(Reason.tls), .tls,
-            "TLS connections accepted at a time"),
-        .init(
-            "tls-auth-clients-user", .text, "off", .live, .accepted(Reason.tls), .tls,
+            "tls-auth-clients-user", .text, "off", .live,
+            .accepted("a certificate does not log a client in; use AUTH"), .tls,
             "user by a field of the certificate"),
         .init(
-            "tls-auto-reload-interval", .natural, "0", .live, .accepted(Reason.tls), .tls,
-            "seconds between looks at certificates"),
+            "tls-auto-reload-interval", .natural, "0", .live,
+            .accepted("reload certificates with CONFIG SET or SIGHUP"), .tls,
+            "seconds between certificate reloads"),
     ]
+
+    private static func tls(_ name: String, _ kind: Kind, _ value: String, _ change: Change, _ help: String)
+        -> Directive
+    {
+        Directive(name, kind, value, change, .honoured, .tls, help)
+    }
 }

@@ -62,7 +62,6 @@ enum Reason {
     static let types = "strings are the only value type so far"
     static let scripts = "scripts are not built yet"
     static let users = "there are no users besides the default one yet"
-    static let tls = "TLS is not built yet"
     static let noFork = "Coronet never forks"
     static let cores = "every core does its own I/O; see cpus"
     static let table = "tables grow in small steps on every write"

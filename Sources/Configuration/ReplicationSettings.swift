@@ -40,8 +40,9 @@ package struct ReplicationSettings: Sendable, Equatable {
         user = store["masteruser"]
         password = store["masterauth"]
         announcedHost = store["replica-announce-ip"]
+        let ownPort = store.flag("tls-replication") && store["tls-port"] != "0" ? "tls-port" : "port"
         announcedPort = store.integer(
-            store["replica-announce-port"] == "0" ? "port" : "replica-announce-port")
+            store["replica-announce-port"] == "0" ? ownPort : "replica-announce-port")
         isAnnounced = store.flag("replica-announced")
         priority = store.integer("replica-priority")
         isReadOnly = store.flag("replica-read-only")

@@ -28,7 +28,8 @@ extension Settings {
         init(_ store: SettingsStore) {
             isOn = store.flag("cluster-enabled")
             fileName = store["cluster-config-file"]
-            let (port, given): (Int, UInt16) = (store.integer("port"), store.integer("cluster-port"))
+            let port: Int = store.integer(store.flag("tls-cluster") ? "tls-port" : "port")
+            let given: UInt16 = store.integer("cluster-port")
             busPort = given != 0 ? given : UInt16(exactly: port + 10000)
             announcedPort = store.integer("cluster-announce-port")
             announcedBusPort = store.integer("cluster-announce-bus-port")
@@ -56,7 +57,12 @@ extension SettingsStore {
     /// Why a cluster node cannot start with these settings.
     func clusterProblem(_ settings: Settings) -> String? {
         guard settings.cluster.isOn else { return nil }
-        if settings.port == 0 || settings.bind.isEmpty {
+        let tls = settings.tls
+        if tls.coversCluster, tls.port == 0 { return complaint(about: "tls-cluster", "set tls-port too") }
+        if !tls.coversCluster, settings.port == 0, tls.port != 0 {
+            return complaint(about: "tls-cluster", "must be yes on a cluster node that has only a tls-port")
+        }
+        if settings.port == 0 && tls.port == 0 || settings.bind.isEmpty {
             return complaint(about: "cluster-enabled", "a cluster node needs a TCP port")
         }
         if settings.cluster.busPort == nil {

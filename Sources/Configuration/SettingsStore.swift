@@ -58,18 +58,19 @@ public struct SettingsStore: Sendable {
     package var problem: String? {
         let settings = Settings(self)
         if let problem = clusterProblem(settings) { return problem }
-        if settings.corePorts, settings.port == 0, integer("core-port-base") == 0 {
+        if settings.corePorts, settings.port == 0, settings.tls.port == 0, integer("core-port-base") == 0 {
             return complaint(about: "core-ports", "set core-port-base, because port is 0")
         }
         if settings.corePorts, settings.port == .max, integer("core-port-base") == 0 {
             return complaint(
                 about: "core-ports", "there is no port above \(settings.port): set core-port-base")
         }
-        guard settings.port == 0 && settings.memcachedPort == 0 || settings.bind.isEmpty, !settings.corePorts,
+        let hasPort = settings.port != 0 || settings.tls.port != 0 || settings.memcachedPort != 0
+        guard !hasPort || settings.bind.isEmpty, !settings.corePorts,
             settings.unixSocket.isEmpty
         else { return nil }
         return complaint(
-            about: settings.port == 0 ? "port" : "bind",
+            about: settings.port == 0 && settings.tls.port == 0 ? "port" : "bind",
             "nothing to listen on: port is 0 or bind is empty, and there is no unixsocket")
     }
 

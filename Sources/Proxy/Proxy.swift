@@ -5,9 +5,15 @@ import ClusterAdmin
 import Etcd
 import Reactor
 import Synchronization
+import TLS
 
 package struct ProxyOptions: Sendable {
+    /// 0: only `tlsPort`.
     package var port: UInt16 = 0
+    package var tlsPort: UInt16?
+    package var isMemcachedTLS = false
+    package var clientTLS: TLSOptions?
+    package var nodeTLS: TLSOptions?
     package var memcachedPort: UInt16?
     package var metricsPort: UInt16?
     package var bind: [String] = []
@@ -29,6 +35,7 @@ package struct ProxyOptions: Sendable {
 /// What the threads of a proxy share.
 final class ProxyContext: Sendable {
     let options: ProxyOptions
+    let tls: ProxyTLS
     let map = Mutex(SlotMap())
     let mapVersion = Atomic(0)
     /// A request was redirected or held, so the map may be out of date.
@@ -46,7 +53,10 @@ final class ProxyContext: Sendable {
     let redirects = Atomic(0)
     let heldRequests = Atomic(0)
 
-    init(_ options: ProxyOptions) { self.options = options }
+    init(_ options: ProxyOptions, tls: ProxyTLS = ProxyTLS()) {
+        self.options = options
+        self.tls = tls
+    }
 
     func publish(_ new: SlotMap) {
         map.withLock { $0 = new }

@@ -99,6 +99,8 @@ struct BenchCommand: ParsableCommand {
     @Flag(help: "Print only errors.")
     var quiet = defaults.quiet
 
+    @OptionGroup(title: "TLS") var tls: TLSFlags
+
     func run() throws {
         throw ExitCode(BenchProgram.run(options))
     }
@@ -115,6 +117,7 @@ struct BenchCommand: ParsableCommand {
         (options.mix, options.mgetKeys, options.ttl) = (mix, mgetKeys, ttl)
         (options.commands, options.populate, options.verify) = (command, populate, verify)
         (options.seed, options.json, options.quiet) = (seed, json, quiet)
+        options.security = tls.source
         return options
     }
 }

@@ -26,9 +26,10 @@ struct ClusterLogin: ParsableArguments {
     var user: String?
     @Option(name: [.long, .customShort("a")], help: "The password of the nodes. (default: $REDISCLI_AUTH)")
     var password: String?
+    @OptionGroup(title: "TLS") var tls: TLSFlags
 
     private var effectivePassword: String? { password ?? ServiceManager.environment("REDISCLI_AUTH") }
-    var client: AdminClient { AdminClient(user: user, password: effectivePassword) }
+    var client: AdminClient { AdminClient(user: user, password: effectivePassword, tls: tls.source) }
 
     func validate() throws {
         if user != nil && effectivePassword == nil { throw ValidationError("--user needs a password.") }

@@ -11,8 +11,8 @@ struct ProxyCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "proxy", abstract: "Present a cluster as one server to Redis and Memcached clients.")
 
-    @Option(help: "The port for Redis clients.")
-    var port: UInt16
+    @Option(help: "The port for Redis clients. Optional with --tls-port.")
+    var port: UInt16?
 
     @Option(
         help: ArgumentHelp("A node of the cluster. May be repeated.", valueName: "host:port"),
@@ -59,12 +59,25 @@ struct ProxyCommand: ParsableCommand {
     @Option(help: "The limit in MiB on one request, one transaction, and one client's unread replies.")
     var clientBufferMb = ProxyOptions().clientBytesMax >> 20
 
+    @OptionGroup(title: "TLS for clients") var clientTLS: ProxyTLSFlags
+    @OptionGroup(title: "TLS to the nodes") var nodeTLS: TLSFlags
+
     func validate() throws {
+        let tlsPort = clientTLS.tlsPort
         let rules: [(holds: Bool, message: String)] = [
             (cluster.isEmpty != (etcd == nil), "Give either --cluster or --etcd."),
-            (port != 0 && memcachedPort != 0, "A port must be from 1 to 65535."),
+            (port != nil || tlsPort != nil, "Give --port or --tls-port."),
+            (
+                (port != 0 || tlsPort != nil) && tlsPort != 0 && memcachedPort != 0,
+                "A port must be from 1 to 65535."
+            ),
             (metricsPort != 0, "--metrics-port must be from 1 to 65535."),
-            (port != memcachedPort, "--port and --memcached-port must differ."),
+            (
+                tlsPort == nil || ![port, memcachedPort].contains(tlsPort),
+                "--tls-port must differ from the other ports."
+            ),
+            (!clientTLS.tlsMemcached || memcachedPort != nil, "--tls-memcached needs --memcached-port."),
+            (port == nil || port != memcachedPort, "--port and --memcached-port must differ."),
             (CPUList.parse(cpus ?? "0")?.isEmpty == false, "--cpus must be a list such as 0-3,8."),
             (password != "", "--password must not be empty."),
             ((1...3600).contains(timeout), "--timeout must be from 1 to 3600."),
@@ -76,7 +89,9 @@ struct ProxyCommand: ParsableCommand {
 
     func run() {
         var options = ProxyOptions()
-        (options.port, options.memcachedPort, options.bind) = (port, memcachedPort, bind)
+        (options.port, options.memcachedPort, options.bind) = (port ?? 0, memcachedPort, bind)
+        (options.tlsPort, options.isMemcachedTLS) = (clientTLS.tlsPort, clientTLS.tlsMemcached)
+        (options.clientTLS, options.nodeTLS) = (clientTLS.options, nodeTLS.options)
         options.metricsPort = metricsPort
         options.seeds = cluster
         options.cpus = cpus.flatMap(CPUList.parse)

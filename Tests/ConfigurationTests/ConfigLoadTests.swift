@@ -82,9 +82,8 @@ func files(_ contents: [String: String]) -> ConfigFiles {
             "t.conf:1: rename-command FLUSHAL: no such command"
         ),
         (
-            "tls-port 6380",
-            "t.conf:1: tls-port: only the default (0) is supported: TLS is not built yet: "
-                + "this port would not be served (given: 6380)"
+            "cluster-enabled yes\ntls-cluster yes",
+            "configuration: t.conf:2: tls-cluster: set tls-port too"
         ),
     ])
     func pointsAtTheLine(text: String, message: String) {

@@ -7,6 +7,7 @@ struct GeneratorCore<Ring: RingDriver & ~Copyable>: ~Copyable {
     var ring: Ring
     var state: GeneratorState
     var events = EventBatch()
+    var security: (any ChannelSource)?
 
     init(ring: consuming Ring, state: consuming GeneratorState) {
         self.ring = ring
@@ -43,7 +44,9 @@ struct GeneratorCore<Ring: RingDriver & ~Copyable>: ~Copyable {
     private mutating func connect() {
         for lane in state.lanesToConnect() {
             do throws(RemoteAddress.Failure) {
-                let socket = try ring.connect(to: state.addresses[state.lanes[lane].endpoint])
+                var address = state.addresses[state.lanes[lane].endpoint]
+                address.security = security
+                let socket = try ring.connect(to: address)
                 state.connecting(lane, socket)
             } catch {
                 state.couldNotConnect(lane, error.description)

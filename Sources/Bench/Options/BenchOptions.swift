@@ -1,3 +1,5 @@
+import Reactor
+
 /// What is spoken with the server.
 public enum BenchProtocol: String, Sendable, CaseIterable {
     /// Redis, replies as before RESP3.
@@ -22,6 +24,8 @@ public struct BenchOptions: Sendable {
     public var cluster = false
     /// For AUTH.
     public var password: String?
+    /// Encrypts the connections.
+    package var security: (any ChannelSource)?
     /// One generator core on each; empty for one that is not pinned.
     public var cpus: [Int] = []
 

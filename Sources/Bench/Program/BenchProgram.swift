@@ -121,6 +121,7 @@ struct CoreThread {
                 let ring = try IORing.make(configuration, backend: .auto)
                 var generator = GeneratorCore(
                     ring: ring, state: GeneratorState(plan, board: board, run: run))
+                generator.security = options.security
                 return .success(generator.run())
             } catch {
                 throw OptionError("\(error)")

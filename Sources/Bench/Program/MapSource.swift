@@ -50,8 +50,10 @@ struct MapSource {
 
     private func ask(_ endpoint: SlotTable.Endpoint, millis: UInt64) throws(OptionError) -> SlotTable {
         var conversation = try Conversation()
+        var address = try Self.address(endpoint)
+        address.security = options.security
         let reply = try conversation.ask(
-            try Self.address(endpoint), greeting: greeting, greetings: greetings,
+            address, greeting: greeting, greetings: greetings,
             question: ["CLUSTER", "SLOTS"], millis: millis)
         guard let table = SlotTable(reply, asked: endpoint.host) else {
             throw OptionError("\(endpoint.host):\(endpoint.port): invalid reply to CLUSTER SLOTS")

@@ -7,6 +7,8 @@ package struct ClusterCommand: Sendable {
     package let arguments: [String]
     /// The core whose own port the client called; nil for the main port.
     package var core: Int?
+    /// The client uses TLS and the bus does not, or the reverse.
+    package var usesOtherPort = false
     /// The connection's client ID.
     package var client: UInt64 = 0
     /// The address that the client called.
@@ -42,8 +44,9 @@ extension ClusterMachine {
         do throws(CommandFailure) {
             if try answer(command, &reply) { return }
             guard command.core == nil else {
+                let port = command.usesOtherPort ? myself.otherPort : myself.address.port
                 throw CommandFailure(
-                    "CLUSTER \(command.name.uppercased()) is not allowed on a core port; use port \(myself.address.port)"
+                    "CLUSTER \(command.name.uppercased()) is not allowed on a core port; use port \(port)"
                 )
             }
             if try migrations.execute(command, reply: &reply) { return }

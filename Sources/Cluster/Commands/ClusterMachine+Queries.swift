@@ -4,6 +4,7 @@ import Wire
 struct SlotsReplyCache {
     struct Key: Hashable {
         let isOnCorePort: Bool
+        let usesOtherPort: Bool
         let version: RESPVersion
     }
 
@@ -20,6 +21,10 @@ extension ClusterMachine {
 
     func view(for command: ClusterCommand) -> TopologyView {
         var listed = members.map { copy(of: $0) }
+        for (shown, member) in zip(listed, members) where command.usesOtherPort {
+            if member.otherPort != 0 { shown.address.port = member.otherPort }
+            shown.layout?.corePortBase = member.layout?.otherCorePortBase ?? 0
+        }
         listed[0].address.ip = ownIP(for: command)
         listed[0].offset = advertisedOffset
         if let core = command.core { listed = splitIntoCores(listed, ownCore: core) }
@@ -82,7 +87,8 @@ extension ClusterMachine {
         {
             slotsReplies = SlotsReplyCache(viewVersion: viewVersion, ownIP: ip, hasCopy: hasCopy)
         }
-        let key = SlotsReplyCache.Key(isOnCorePort: command.core != nil, version: reply.version)
+        let key = SlotsReplyCache.Key(
+            isOnCorePort: command.core != nil, usesOtherPort: command.usesOtherPort, version: reply.version)
         if let cached = slotsReplies.replies[key] { return reply.buffer.append(cached) }
         let start = reply.buffer.count
         view(for: command).writeSlots(into: &reply)

@@ -113,7 +113,7 @@ private struct FrameReader {
         let coronetFlags = try number(bytes, 1)
         message.hasLostData = coronetFlags & 1 != 0 && message.isCoronet
         message.discardsStrayKeys = coronetFlags & 2 != 0 && message.isCoronet
-        try take(2)
+        message.otherPort = try short(bytes)
         message.address.busPort = try short(bytes)
         message.flags = MemberFlags(rawValue: try short(bytes))
         message.isClusterDown = try number(bytes, 1) != 0
@@ -183,6 +183,10 @@ private struct FrameReader {
                 Int(layout.corePortBase) + layout.coreCount <= 65536
             else { throw FrameError(reason: "invalid core layout") }
             heartbeat.layout = layout
+        } else if type == BusMessage.otherCorePortsExtension, let coreCount = heartbeat.layout?.coreCount {
+            let base = try data.short(bytes)
+            guard Int(base) + coreCount <= 65536 else { throw FrameError(reason: "invalid core layout") }
+            heartbeat.layout?.otherCorePortBase = base
         }
     }
 }

@@ -54,6 +54,7 @@ package struct BusMessage: Equatable, Sendable {
     static let layoutExtension: UInt64 = 0x4352
     /// Follows the layout.
     static let metricsPortExtension: UInt64 = 0x434D
+    static let otherCorePortsExtension: UInt64 = 0x4354
 
     var kind: Kind
     var sender: NodeID
@@ -64,6 +65,7 @@ package struct BusMessage: Equatable, Sendable {
     var offset: Int64 = 0
     var primaryID: NodeID?
     var address = MemberAddress()
+    var otherPort: UInt16 = 0
     var flags: MemberFlags = []
     var isClusterDown = false
     /// The sender has paused writes for a manual failover, and `offset` is final.
@@ -96,7 +98,7 @@ package struct BusMessage: Equatable, Sendable {
         frame.padded("", 25)
         frame.number(isCoronet ? Self.coronetMark : 0, 4)
         frame.number((hasLostData ? 1 : 0) | (discardsStrayKeys ? 2 : 0), 1)
-        frame.number(0, 2)
+        frame.number(UInt64(otherPort), 2)
         frame.number(UInt64(address.busPort), 2)
         frame.number(UInt64(flags.rawValue), 2)
         frame.number(isClusterDown ? 1 : 0, 1)
@@ -175,6 +177,12 @@ extension ByteBuffer {
             number(UInt64(layout.stripeWidth), 2)
             number(UInt64(layout.weight), 4)
             padded(layout.zone, length - 10)
+            written += 1
+        }
+        if let base = heartbeat.layout?.otherCorePortBase, base != 0 {
+            number(16, 4)
+            number(BusMessage.otherCorePortsExtension << 16, 4)
+            number(UInt64(base) << 48, 8)
             written += 1
         }
         if let port = heartbeat.layout?.metricsPort, port != 0 {

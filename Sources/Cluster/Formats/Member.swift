@@ -76,6 +76,8 @@ package struct MemberLayout: Equatable, Sendable {
     package var coreCount = 1
     /// The port of core 0; 0 without core ports.
     package var corePortBase: UInt16 = 0
+    /// The same for the transport that the bus does not use: see `Member.otherPort`.
+    package var otherCorePortBase: UInt16 = 0
     package var stripeWidth = 16
     package var weight: UInt32 = 1
     package var zone = ""
@@ -105,6 +107,8 @@ final class Member {
     /// Slots of `slots` that it has stopped claiming: any other claim wins them.
     var disowned = SlotSet.empty
     var layout: MemberLayout?
+    /// `address.port` has the bus's transport. This is the plain port if that is TLS, else the TLS port; 0 if there is none.
+    var otherPort: UInt16 = 0
     var isCoronet = false
     var offset: Int64 = 0
     /// A primary that restarted without any data and waits for a replica to take over.

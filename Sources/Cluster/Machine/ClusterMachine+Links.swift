@@ -87,6 +87,7 @@ extension ClusterMachine {
             slots: head.slots, offset: advertisedOffset, primaryID: myself.primaryID,
             address: options.address,
             flags: myself.flags, isClusterDown: !isUp, hasLostData: recovery?.isEmpty ?? false, body: body)
+        message.otherPort = options.otherPort
         message.discardsStrayKeys = config.discardsStrayKeys
         if let handover, let offset = handover.finalOffset, now < handover.offerEnd {
             (message.isPaused, message.offset) = (true, offset)

@@ -148,15 +148,17 @@ extension ClusterMachine {
     func followPrimary() {
         guard let head = primary(of: myself) else { return }
         if let next = primary(of: head), next !== myself, next.isPrimary { return replicate(next) }
-        if followed == head.address {
+        var address = head.address
+        if options.replicatesOnOtherPort, head.otherPort != 0 { address.port = head.otherPort }
+        if followed == address {
             guard awaitsSync, replication.isLinkUp else { return }
             awaitsSync = false
             viewVersion += 1
             announce()
         } else if !head.address.ip.isEmpty {
-            followed = head.address
+            followed = address
             replication.isLinkUp = false
-            actions.append(.follow(host: head.address.ip, port: head.address.port))
+            actions.append(.follow(host: address.ip, port: address.port))
         }
     }
 

@@ -122,8 +122,8 @@ extension ClusterMachine {
             changed()
         }
         let layout = message.isCoronet ? heartbeat.layout ?? sender.layout : nil
-        if sender.layout != layout {
-            sender.layout = layout
+        if sender.layout != layout || sender.otherPort != message.otherPort {
+            (sender.layout, sender.otherPort) = (layout, message.otherPort)
             viewVersion += 1
         }
     }

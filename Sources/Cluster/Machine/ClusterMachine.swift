@@ -198,6 +198,7 @@ package final class ClusterMachine {
         if options.address.ip.isEmpty { myself.address.ip = learned }
         myself.hostname = options.hostname
         myself.layout = options.layout
+        myself.otherPort = options.otherPort
         myself.flags.remove(.noFailover)
         if options.neverFailsOver { myself.flags.insert(.noFailover) }
         hasNews = true

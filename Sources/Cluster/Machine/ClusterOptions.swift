@@ -8,6 +8,10 @@ package struct ClusterOptions: Equatable, Sendable {
 
     /// What other members are told. With an empty IP address they use the one they see.
     package var address = MemberAddress()
+    /// The client port with the transport that the bus does not use; 0 if there is none.
+    package var otherPort: UInt16 = 0
+    /// Replication uses TLS and the bus does not, or the reverse.
+    package var replicatesOnOtherPort = false
     package var hostname = ""
     package var layout = MemberLayout()
     package var endpointType = EndpointType.ip

@@ -1,20 +1,24 @@
 import Glibc
 import Reactor
+import TLS
 import Wire
 
 /// Sends commands to any node of a cluster, over one authenticated connection per node. Every error names the node.
 package final class AdminClient {
     private let user: String?
     private let password: String?
+    private let tls: TLSSource?
     private let pause: () throws -> Void
     private var connections: [NodeAddress: NodeConnection] = [:]
 
     /// - Parameter pause: Runs between two polls of `wait`, and throws to abandon it.
     package init(
-        user: String? = nil, password: String?, pause: @escaping () throws -> Void = { usleep(100_000) }
+        user: String? = nil, password: String?, tls: TLSSource? = nil,
+        pause: @escaping () throws -> Void = { usleep(100_000) }
     ) {
         self.user = user
         self.password = password
+        self.tls = tls
         self.pause = pause
     }
 
@@ -92,7 +96,7 @@ package final class AdminClient {
     }
 
     private func connect(to node: NodeAddress) throws -> NodeConnection {
-        let connection = try NodeConnection(to: node)
+        let connection = try NodeConnection(to: node, tls: tls?.context)
         if let password,
             case .error(let text) = try connection.request(["AUTH", user ?? "default", password])
         {

@@ -1,8 +1,9 @@
 import Glibc
 import Reactor
+import TLS
 import Wire
 
-/// A blocking RESP connection with a time limit on every request. It uses plain sockets, so a cluster can be managed
+/// A blocking RESP connection with a time limit on every request. It uses no ring, so a cluster can be managed
 /// from a machine without io_uring. After an error it must not be used again.
 final class NodeConnection {
     static let timeoutSeconds = 5
@@ -12,15 +13,25 @@ final class NodeConnection {
     /// The numeric address that the host name resolved to.
     let ip: String
     private let descriptor: Int32
+    private var session: BlockingSession?
 
     /// Tries each address of the host in turn, IPv4 first.
-    init(to address: NodeAddress) throws {
+    init(to address: NodeAddress, tls: TLSContext? = nil) throws {
         let connected = try Self.connect(to: address)
         descriptor = connected.descriptor
         ip = connected.ip
+        guard let tls else { return }
+        do {
+            session = try BlockingSession(tls, host: address.host, descriptor: descriptor)
+        } catch {
+            throw Self.failure(error)
+        }
     }
 
-    deinit { close(descriptor) }
+    deinit {
+        session?.shutDown()
+        close(descriptor)
+    }
 
     /// Sends one command. An error reply is returned, not thrown.
     func request(_ words: [String]) throws -> Reply {
@@ -33,6 +44,10 @@ final class NodeConnection {
         for words in commands {
             rest += "*\(words.count)\r\n".utf8
             for word in words { rest += Array("$\(word.count)\r\n".utf8) + word + [13, 10] }
+        }
+        if let session {
+            do { try session.send(rest) } catch { throw Self.failure(error) }
+            rest = []
         }
         while !rest.isEmpty {
             // Safe: send reads the array during the call only.
@@ -50,10 +65,7 @@ final class NodeConnection {
         var parser = ReplyParser()
         var chunk = [UInt8](repeating: 0, count: 16384)
         while SystemClock.monotonic < deadline {
-            // Safe: recv fills at most the array.
-            let count = unsafe recv(descriptor, &chunk, chunk.count, 0)
-            if count < 0 && errno == EINTR { continue }
-            if count < 0 { throw Self.failure(errno) }
+            let count = try receive(into: &chunk)
             if count == 0 { throw AdminError("the server closed the connection") }
             received.append(chunk[..<count])
             guard received.count <= Self.replyBytesMax else {
@@ -71,6 +83,18 @@ final class NodeConnection {
             }
         }
         throw Self.failure(EAGAIN)
+    }
+
+    private func receive(into chunk: inout [UInt8]) throws -> Int {
+        if let session {
+            do { return try session.receive(into: &chunk) } catch { throw Self.failure(error) }
+        }
+        while true {
+            // Safe: recv fills at most the array.
+            let count = unsafe recv(descriptor, &chunk, chunk.count, 0)
+            if count >= 0 { return count }
+            if errno != EINTR { throw Self.failure(errno) }
+        }
     }
 
     // Safe: the resolver's list is read only until it is freed, and each call gets a buffer with its true size.
@@ -115,6 +139,13 @@ final class NodeConnection {
             unsafe setsockopt(descriptor, SOL_SOCKET, option, &limit, socklen_t(MemoryLayout<timeval>.size))
         }
         return descriptor
+    }
+
+    private static func failure(_ failure: BlockingSession.Failure) -> AdminError {
+        switch failure {
+        case .socket(let code): AdminError("TLS: \(Self.failure(code))")
+        case .tls(let cause): AdminError("TLS: \(cause)")
+        }
     }
 
     private static func failure(_ code: Int32) -> AdminError {

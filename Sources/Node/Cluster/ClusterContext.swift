@@ -122,11 +122,21 @@ extension ClusterOptions {
         } else if !settings.announcedAddress.isEmpty {
             address.ip = settings.announcedAddress
         }
-        address.port = cluster.announcedPort != 0 ? cluster.announcedPort : settings.port
+        let tls = settings.tls
+        var plain = (port: settings.port, coreBase: tls.allowsPlainCorePorts ? node.corePorts.first ?? 0 : 0)
+        var secure = (port: tls.port, coreBase: tls.corePortBase)
+        if cluster.announcedPort != 0 {
+            // As in Redis 7.0, it stands for the TLS port if that is the only one.
+            let isForTLS = settings.port == 0 && tls.announcedPort == 0
+            if isForTLS { secure.port = cluster.announcedPort } else { plain.port = cluster.announcedPort }
+        }
+        if tls.announcedPort != 0 { secure.port = tls.announcedPort }
+        (address.port, layout.corePortBase) = tls.coversCluster ? secure : plain
+        (otherPort, layout.otherCorePortBase) = tls.coversCluster ? plain : secure
+        replicatesOnOtherPort = tls.coversReplication != tls.coversCluster
         address.busPort = cluster.announcedBusPort != 0 ? cluster.announcedBusPort : cluster.busPort ?? 0
         hostname = cluster.hostname
         layout.coreCount = node.coreCount
-        layout.corePortBase = node.corePorts.first ?? 0
         layout.stripeWidth = cluster.stripeWidth
         layout.weight = cluster.weight
         layout.metricsPort = settings.monitoring.metricsPort

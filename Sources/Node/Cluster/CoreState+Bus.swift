@@ -184,7 +184,7 @@ extension CoreState {
     private mutating func carryOut(_ action: ClusterAction, _ bus: ClusterBus) {
         switch action {
         case .connect(let id, let host, let port):
-            bus.links[id] = openLink(host: host, port: port)
+            bus.links[id] = openLink(host: host, port: port, usesTLS: tuning.tls.coversCluster)
             bus.connecting.insert(id)
         case .send(let id, let frame, let version):
             // The protocol repeats what is lost.

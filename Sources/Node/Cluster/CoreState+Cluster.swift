@@ -46,9 +46,10 @@ extension CoreState {
     }
 
     private func clusterView(_ slot: Int) -> ClusterView {
+        let ports = corePorts(for: slot)
         let endpoints = (0..<coreCount).map { core in
             CoreEndpoint(
-                id: node.identity.endpointIDs[core], port: node.corePorts[core],
+                id: node.identity.endpointIDs[core], port: ports[core],
                 slots: Slot.owned(by: core, of: coreCount))
         }
         return ClusterView(address: clusterAddress(slot), endpoints: endpoints, own: id)

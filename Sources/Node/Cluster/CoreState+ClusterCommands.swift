@@ -36,6 +36,7 @@ extension CoreState {
         }
         var command = ClusterCommand(name: call.arguments[1].text.lowercased(), arguments: arguments)
         command.core = flags.contains(.corePort) ? id.index : nil
+        command.usesOtherPort = usesOtherPort(connection)
         command.localIP = clusterAddress(connection)
         command.client = connections[connection].id
         if subcommand == .clusterSyncSlots {

@@ -130,6 +130,7 @@ extension CoreState {
         request.isAsking =
             flags.contains(.asking) || connections[connection].transaction?.routing.isAsking == true
         request.isOnCorePort = flags.contains(.corePort)
+        request.usesOtherPort = usesOtherPort(connection)
         return request
     }
 
@@ -180,13 +181,14 @@ extension CoreState {
         let profile = commands.profile(of: call.command)
         if mayBlock(call, profile) { return attempt(connection, checked, profile, checkedOwner: owner) }
         _ = hop(connection, checked, to: owner)
+        if usesOtherPort(connection) { outbox.markLastForOtherPort(from: owner) }
         _ = stopUntilAnswered(connection)
         return .stopAfter
     }
 
     /// On the slot's core, right before a call with `checksKeys` would execute: the error to give instead.
     @inline(never)
-    mutating func redirection(of call: borrowing Call) -> String? {
+    mutating func redirection(of call: borrowing Call, usesOtherPort: Bool) -> String? {
         let indices = routedKeys(call.command, call.arguments)
         var keys: Set<[UInt8]> = []
         for index in indices { keys.insert(call.arguments[index].copied()) }
@@ -194,6 +196,7 @@ extension CoreState {
         request.isWrite = commands.profile(of: call.command).flags.contains(.write)
         request.isAsking = true
         request.isOnCorePort = call.flags.contains(.redirectsToCore)
+        request.usesOtherPort = usesOtherPort
         return redirection(of: request, keys: keys)
     }
 

@@ -13,6 +13,9 @@ extension Core where Ring: ~Copyable {
         let descriptor = ring.descriptor(of: event.socket)
         if origin == .bus { return state.acceptBusLink(event.socket, descriptor: descriptor) }
         state.open(event.socket, descriptor: descriptor, through: origin)
+        if ListenerIndex.isTLS(Int(event.count)) {
+            state.connections[Int(event.socket.slot)].flags.insert(.tls)
+        }
         if state.node.connections > state.tuning.maxClients { makeRoom() }
         if let refusal = state.refusal(descriptor: descriptor, through: origin) {
             state.uncount(slot: Int(event.socket.slot))

@@ -29,7 +29,6 @@ struct CoreState: ~Copyable {
     var replication = ReplicationState()
     var pubsub = PubSubState()
     var access = AccessState()
-    var tls = TLSState()
     var scripting = ScriptingState()
     var caching = CachingState()
     var monitoring = MonitoringState()

@@ -114,7 +114,8 @@ extension CoreState {
             if !ordering.locks.isIdle,
                 mustWait(
                     body.call(of: request, at: now, tuning, random: statistics.chance), from: request.asker,
-                    version: request.version, of: origin, account: body.charge(at: index)?.account)
+                    version: request.version, of: origin, account: body.charge(at: index)?.account,
+                    usesOtherPort: request.usesOtherPort)
             {
                 // Its reply comes later, in a batch of its own; this one has none for it.
                 body.requests[index].asker = .nobody
@@ -147,7 +148,9 @@ extension CoreState {
         let charge = body.charge(at: index)
         charge?.begin(&replies)
         let call = body.call(of: request, at: now, tuning, random: statistics.chance)
-        if request.flags.contains(.checksKeys), let error = redirection(of: call) {
+        if request.flags.contains(.checksKeys),
+            let error = redirection(of: call, usesOtherPort: request.usesOtherPort)
+        {
             replies.error(error)
         } else if effects.isOn {
             executeJournaled(call, reply: &replies)

@@ -18,6 +18,8 @@ struct HopRequest {
     var database: DatabaseIndex
     var version: RESPVersion
     var flags: CallFlags
+    /// A redirect names the port of the transport that the cluster bus does not use.
+    var usesOtherPort = false
 }
 
 /// Where a reply goes on the core that asked.

@@ -62,6 +62,12 @@ struct Outbox: ~Copyable {
         if account != nil { open[owner.index]?.body.charge(to: account) }
     }
 
+    /// Sets `usesOtherPort` on the request that was added last.
+    mutating func markLastForOtherPort(from owner: CoreID) {
+        guard let batch = open[owner.index], let last = batch.body.requests.indices.last else { return }
+        batch.body.requests[last].usesOtherPort = true
+    }
+
     /// A batch to fill.
     mutating func emptyBatch() -> HopBatch { pool.popLast() ?? HopBatch(origin: id) }
 

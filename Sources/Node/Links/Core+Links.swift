@@ -3,10 +3,19 @@ import Wire
 
 extension CoreState {
     /// Opens a link. A failure shows as its state in a later turn.
-    mutating func openLink(host: String, port: UInt16) -> Link {
+    mutating func openLink(host: String, port: UInt16, usesTLS: Bool) -> Link {
         let link = Link()
+        let security = usesTLS ? node.tls.source(for: .links) : nil
+        guard security != nil || !usesTLS else {
+            links.close(link, reason: "TLS is not configured")
+            return link
+        }
         let resolve: @Sendable () -> Result<RemoteAddress, RemoteAddress.Failure> = {
-            Result { () throws(RemoteAddress.Failure) in try RemoteAddress(host: host, port: port) }
+            Result { () throws(RemoteAddress.Failure) in
+                var address = try RemoteAddress(host: host, port: port)
+                address.security = security
+                return address
+            }
         }
         if RemoteAddress.isNumeric(host) {
             resolved(link, resolve())

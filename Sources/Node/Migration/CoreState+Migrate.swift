@@ -118,7 +118,7 @@ extension CoreState {
         if let index = keyTransfers.idleLinks.lastIndex(where: { $0.destination == destination }) {
             return transfer.link = keyTransfers.idleLinks.remove(at: index).link
         }
-        let link = openLink(host: destination.host, port: destination.port)
+        let link = openLink(host: destination.host, port: destination.port, usesTLS: tuning.tls.coversCluster)
         var writer = ReplyWriter()
         if !destination.login.isEmpty {
             writer.array(1 + destination.login.count)

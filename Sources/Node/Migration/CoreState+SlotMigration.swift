@@ -21,7 +21,8 @@ extension CoreState {
     mutating func carryOut(migration action: MigrationAction, _ bus: ClusterBus) {
         switch action {
         case .connect(let job, let host, let port):
-            let sender = SlotSender(job: job, link: openLink(host: host, port: port), now: replicationClock)
+            let link = openLink(host: host, port: port, usesTLS: tuning.tls.coversCluster)
+            let sender = SlotSender(job: job, link: link, now: replicationClock)
             bus.sender = sender
             let (user, password) = (tuning.replication.user, tuning.replication.password)
             if !password.isEmpty {

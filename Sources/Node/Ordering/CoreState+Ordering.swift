@@ -298,22 +298,25 @@ extension CoreState {
     /// Whether a request of another core has to wait for a multi-shard call that holds one of its keys; if so it is set aside.
     mutating func mustWait(
         _ call: borrowing Call, from asker: Asker, version: RESPVersion, of origin: CoreID,
-        account: OutputAccount?
+        account: OutputAccount?, usesOtherPort: Bool = false
     ) -> Bool {
         guard !call.flags.contains(.holdsKeys) else { return false }
         let keys = lockKeys(of: call)
         guard ordering.locks.areLocked(keys) else { return false }
-        setAside(call, keys, from: asker, version: version, of: origin, account: account)
+        setAside(
+            call, keys, from: asker, version: version, of: origin, account: account,
+            usesOtherPort: usesOtherPort)
         return true
     }
 
     /// Lets a request wait behind the calls that hold its keys.
     mutating func setAside(
         _ call: borrowing Call, _ keys: [Locks.Key]?, from asker: Asker, version: RESPVersion,
-        of origin: CoreID, account: OutputAccount?
+        of origin: CoreID, account: OutputAccount?, usesOtherPort: Bool = false
     ) {
         let single = HopBatch(origin: origin)
         single.body.append(call, from: asker, version: version)
+        single.body.requests[0].usesOtherPort = usesOtherPort
         single.body.charge(to: account)
         // Waiting for the whole shard, it cannot be overtaken by a later request for another key.
         ordering.locks.wait(single, for: tuning.hasStrictOrder ? nil : keys)

@@ -51,11 +51,15 @@ struct CoreThread: Sendable {
     }
 
     private func makeCore() throws(CoreFailure) -> Core<IORing> {
-        let ring: IORing
+        var ring: IORing
         do {
             ring = try gate.backend.makeRing(settings.ringConfiguration, settings.ioBackend, for: id)
         } catch {
             throw .noRing(error)
+        }
+        for listener in listeners where ListenerIndex.isTLS(listener.number) {
+            let failure = node.tls.secure(listener: listener.number, on: &ring)
+            guard failure == 0 else { throw .noTLS(errno: failure) }
         }
         let refusal = settings.cpuPinning ? ring.placeWorkers(on: workerCPUs) : 0
         if refusal != 0 {

@@ -14,7 +14,7 @@ struct Doors {
     private var byCore: [[Opened]]
     /// Where clients can come in, for the banner.
     private(set) var endpoints: [String] = []
-    /// The port of each core; empty without `core-ports`.
+    /// The port of each core, a plain one unless there are only TLS ports; empty without `core-ports`.
     private(set) var corePorts: [UInt16] = []
     /// Addresses that were asked for and that this machine cannot have, with the reason.
     private(set) var missing: Set<String> = []
@@ -31,9 +31,18 @@ struct Doors {
         var doors = Doors(coreCount: coreCount)
         var directive = "port"
         do throws(Listener.Failure) {
-            if settings.port != 0 { try doors.openMain(settings) }
+            if settings.port != 0 { try doors.openMain(settings.port, isTLS: false, settings) }
+            directive = "tls-port"
+            if settings.tls.port != 0 { try doors.openMain(settings.tls.port, isTLS: true, settings) }
             directive = settings.corePortBase == settings.port &+ 1 ? "core-ports" : "core-port-base"
-            if settings.corePorts { try doors.openCorePorts(settings) }
+            if settings.corePorts, settings.tls.allowsPlainCorePorts {
+                doors.corePorts = try doors.openCorePorts(from: settings.corePortBase, isTLS: false, settings)
+            }
+            directive = "tls-core-port-base"
+            if settings.tls.corePortBase != 0 {
+                let ports = try doors.openCorePorts(from: settings.tls.corePortBase, isTLS: true, settings)
+                if doors.corePorts.isEmpty { doors.corePorts = ports }
+            }
             directive = "cluster-port"
             if settings.cluster.isOn, let port = settings.cluster.busPort {
                 try doors.openBus(port, settings)
@@ -46,7 +55,8 @@ struct Doors {
         } catch {
             doors.close()
             // An address that is none, or not this machine's.
-            let isAddress = directive == "port" && [0, EADDRNOTAVAIL].contains(error.errno)
+            let isAddress =
+                ["port", "tls-port"].contains(directive) && [0, EADDRNOTAVAIL].contains(error.errno)
             throw Failure(directive: isAddress ? "bind" : directive, cause: error)
         }
     }
@@ -65,6 +75,8 @@ struct Doors {
             \.descriptor)
     }
 
+    var tlsListenerCount: Int { byCore.joined().count { ListenerIndex.isTLS($0.number) } }
+
     /// Nobody comes in any more.
     func shut() { for listener in byCore.joined() { Listener.shut(listener.descriptor) } }
 
@@ -73,11 +85,12 @@ struct Doors {
         if !unixPath.isEmpty { _ = unsafe unlink(unixPath) }
     }
 
-    private mutating func openMain(_ settings: Settings) throws(Listener.Failure) {
+    private mutating func openMain(_ port: UInt16, isTLS: Bool, _ settings: Settings) throws(Listener.Failure)
+    {
         var opened = 0
         for address in settings.bind {
             do throws(Listener.Failure) {
-                try openEverywhere(address.host, settings)
+                try openEverywhere(address.host, port, isTLS: isTLS, settings)
                 opened += 1
             } catch {
                 guard mayGoWithout(address, error) else { throw error }
@@ -85,7 +98,7 @@ struct Doors {
         }
         guard opened > 0 || settings.bind.isEmpty else {
             throw Listener.Failure(
-                address: "port \(settings.port)", errno: 0,
+                address: "port \(port)", errno: 0,
                 reason: "this machine has none of the bind addresses")
         }
     }
@@ -103,13 +116,15 @@ struct Doors {
 
     /// One address on every core. The first listener refuses to share the port, so that another program's (or
     /// node's) port is noticed; it is closed again before the real ones, which share it among the cores.
-    private mutating func openEverywhere(_ host: String, _ settings: Settings) throws(Listener.Failure) {
-        try requireFree(host, settings.port)
+    private mutating func openEverywhere(_ host: String, _ port: UInt16, isTLS: Bool, _ settings: Settings)
+        throws(Listener.Failure)
+    {
+        try requireFree(host, port)
         for core in byCore.indices {
-            let descriptor = try listener(host, settings.port, settings)
-            try add(.main, descriptor, to: core)
+            let descriptor = try listener(host, port, settings)
+            try add(.main, descriptor, to: core, isTLS: isTLS)
         }
-        endpoints.append(host.contains(":") ? "[\(host)]:\(settings.port)" : "\(host):\(settings.port)")
+        endpoints.append((host.contains(":") ? "[\(host)]" : host) + ":\(port)" + (isTLS ? " (TLS)" : ""))
     }
 
     /// Throws if another program has the port. A node that was killed keeps its port until the kernel has taken its
@@ -128,35 +143,40 @@ struct Doors {
         }
     }
 
-    private mutating func openCorePorts(_ settings: Settings) throws(Listener.Failure) {
+    private mutating func openCorePorts(from base: UInt16, isTLS: Bool, _ settings: Settings) throws(Listener
+        .Failure) -> [UInt16]
+    {
+        var ports: [UInt16] = []
         for core in byCore.indices {
-            guard let port = UInt16(exactly: Int(settings.corePortBase) + core) else {
+            guard let port = UInt16(exactly: Int(base) + core) else {
                 throw Listener.Failure(
-                    address: "core port \(Int(settings.corePortBase) + core)", errno: 0,
-                    reason: "the port is above 65535: lower core-port-base")
+                    address: "core port \(Int(base) + core)", errno: 0,
+                    reason: "the port is above 65535: lower \(isTLS ? "tls-" : "")core-port-base")
             }
-            corePorts.append(port)
+            ports.append(port)
             for address in settings.bind {
                 do throws(Listener.Failure) {
                     try requireFree(address.host, port)
-                    try add(.corePort, try listener(address.host, port, settings), to: core)
+                    try add(.corePort, try listener(address.host, port, settings), to: core, isTLS: isTLS)
                 } catch {
                     guard mayGoWithout(address, error) else { throw error }
                 }
             }
         }
+        return ports
     }
 
     private mutating func openMemcached(_ settings: Settings) throws(Listener.Failure) {
-        let port = settings.memcachedPort
+        let (port, isTLS) = (settings.memcachedPort, settings.tls.coversMemcached)
         for address in settings.bind {
             let host = address.host
             do throws(Listener.Failure) {
                 try requireFree(host, port)
                 for core in byCore.indices {
-                    try add(.memcached, try listener(host, port, settings), to: core)
+                    try add(.memcached, try listener(host, port, settings), to: core, isTLS: isTLS)
                 }
-                endpoints.append("\(host.contains(":") ? "[\(host)]" : host):\(port) (memcached)")
+                endpoints.append(
+                    "\(host.contains(":") ? "[\(host)]" : host):\(port) (memcached\(isTLS ? ", TLS" : ""))")
             } catch {
                 guard mayGoWithout(address, error) else { throw error }
             }
@@ -168,7 +188,9 @@ struct Doors {
         for address in settings.bind {
             do throws(Listener.Failure) {
                 try requireFree(address.host, port)
-                try add(.bus, try listener(address.host, port, settings), to: 0)
+                try add(
+                    .bus, try listener(address.host, port, settings), to: 0, isTLS: settings.tls.coversCluster
+                )
             } catch {
                 guard mayGoWithout(address, error) else { throw error }
             }
@@ -186,16 +208,19 @@ struct Doors {
     }
 
     private mutating func add(
-        _ door: ListenerIndex, _ descriptor: Int32, to core: Int
+        _ door: ListenerIndex, _ descriptor: Int32, to core: Int, isTLS: Bool = false
     ) throws(Listener.Failure) {
         let number = door.listener(
-            address: byCore[core].count { ListenerIndex(listener: $0.number) == door })
-        guard number < Listeners.limit else {
+            address: byCore[core].count {
+                ListenerIndex(listener: $0.number) == door && ListenerIndex.isTLS($0.number) == isTLS
+            })
+        guard number < ListenerIndex.firstTLS else {
             throw Listener.Failure(
                 address: "bind", errno: 0,
-                reason: "a node listens on \(Listeners.limit / ListenerIndex.doors) addresses at most")
+                reason: "a node listens on \(ListenerIndex.firstTLS / ListenerIndex.doors) addresses at most")
         }
-        byCore[core].append(Opened(number: number, descriptor: descriptor))
+        byCore[core].append(
+            Opened(number: number + (isTLS ? ListenerIndex.firstTLS : 0), descriptor: descriptor))
     }
 
     private func listener(
@@ -226,12 +251,18 @@ struct ListenerIndex: Hashable, Sendable {
 
     /// The door of a listener by the number it was given: a door has a listener for each address.
     init(listener: Int) {
+        let listener = listener % Self.firstTLS
         let door = listener % Self.doors
         rawValue = door == Self.unix.rawValue && listener != door ? Self.bus.rawValue : door
     }
 
     /// How many doors there are.
     static let doors = 4
+
+    /// A TLS listener has the number of a plain one plus this.
+    static let firstTLS = Listeners.limit / 2
+
+    static func isTLS(_ listener: Int) -> Bool { listener >= firstTLS }
 
     /// The number of the door's listener for the `address`-th address.
     func listener(address: Int) -> Int { address * Self.doors + rawValue }

@@ -50,6 +50,13 @@ public enum NodeProgram {
         }
         guard let store = limitClients(store, coreCount: cpus.count, logger) else { return 1 }
         let settings = settingsInCgroup(store, coreCount: cpus.count, logger)
+        let certificates: TLSContexts
+        do {
+            certificates = try TLSContexts(store)
+        } catch {
+            logger.critical("\(store.complaint(about: error.directive, error.reason))")
+            return 1
+        }
         let doors: Doors
         do {
             guard let opened = try openListeners(settings, coreCount: cpus.count, sink) else { return 0 }
@@ -70,6 +77,10 @@ public enum NodeProgram {
         let node = NodeContext(
             coreCount: cpus.count, identity: .new(coreCount: cpus.count), store: store,
             sink: sink, corePorts: doors.corePorts, listeners: doors.tcpListeners, cluster: cluster)
+        node.tls.start(
+            certificates, cpus: workerCPUs(beside: cpus), logger: logger,
+            listenerCount: doors.tlsListenerCount,
+            descriptorCount: settings.descriptorsNeeded(coreCount: cpus.count))
         let gate = StartGate(coreCount: cpus.count)
         let metrics: HTTPServer?
         do {
@@ -135,7 +146,9 @@ public enum NodeProgram {
         while true {
             switch Signals.next(withinNanos: voice.intervalNanos) {
             case .nothing: break
-            case .reopenLog: sink.reopen()
+            case .reopenLog:
+                sink.reopen()
+                node.reloadCertificates()
             case .stop(let isInterrupt):
                 if isInterrupt, node.persistence.isAskedToStop.load(ordering: .relaxed) {
                     logger.warning("interrupted again: exiting without saving")

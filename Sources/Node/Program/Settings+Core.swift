@@ -133,6 +133,7 @@ enum CoreFailure: Error, CustomStringConvertible {
     case noAddressSpace(bytes: Int)
     case notBound(CPU, errno: Int32)
     case notRealtime(errno: Int32)
+    case noTLS(errno: Int32)
 
     var description: String {
         switch self {
@@ -141,6 +142,7 @@ enum CoreFailure: Error, CustomStringConvertible {
             "a core cannot be bound to CPU \(cpu.number): \(errorName(errno)); choose other cpus, or set cpu-pinning no"
         case .notRealtime(let errno):
             "core-realtime yes: \(errorName(errno)); the node needs CAP_SYS_NICE, or ulimit -r 1"
+        case .noTLS(let errno): "a core cannot prepare for TLS: \(errorName(errno))"
         case .noAddressSpace(let bytes):
             "a shard cannot reserve \(bytes) bytes of address space; lower shard-reserve or raise ulimit -v"
         }

@@ -57,7 +57,7 @@ extension CoreState {
         )
         if coordinator.hasHistory { introduction.position = (coordinator.history.id, node.journal.offset) }
         introduction.isFailover = coordinator.failover != nil
-        let link = openLink(host: address.host, port: address.port)
+        let link = openLink(host: address.host, port: address.port, usesTLS: tuning.tls.coversReplication)
         link.keepsSocket = true
         coordinator.session = PrimarySession(
             address: address, link: link, handshake: Handshake(introduction), now: replicationClock)

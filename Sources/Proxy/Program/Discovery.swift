@@ -40,7 +40,8 @@ final class Discovery: Sendable {
     /// Throws if the seed nodes cannot be read at the start.
     func pollNodes() throws {
         let options = context.options
-        let reader = TopologyReader(seeds: options.seeds, client: AdminClient(password: options.password))
+        let reader = TopologyReader(
+            seeds: options.seeds, client: AdminClient(password: options.password, tls: context.tls.nodes))
         var known = options.seeds.isEmpty ? nil : try reader.read(notOlderThan: nil).topology
         var due = Instant.past
         var problem: String?

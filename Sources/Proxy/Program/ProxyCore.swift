@@ -6,6 +6,7 @@ import Wire
 struct ProxyListener {
     let descriptor: Int32
     let isMemcached: Bool
+    var isTLS = false
 }
 
 /// One thread's event loop: passes the ring's events to the router, then does the I/O that the router has asked for.
@@ -111,7 +112,8 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
     private mutating func dial(_ backend: Backend) {
         guard !backend.isClosed else { return }
         do throws(RemoteAddress.Failure) {
-            let address = try RemoteAddress(host: backend.endpoint.host, port: backend.endpoint.port)
+            var address = try RemoteAddress(host: backend.endpoint.host, port: backend.endpoint.port)
+            address.security = router.context.tls.nodes
             register(backend, as: try ring.connect(to: address))
         } catch {
             backend.failed(error.reason, router)

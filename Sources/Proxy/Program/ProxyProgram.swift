@@ -19,7 +19,8 @@ package struct ProxyProgram {
         Signals.block()
         let sink = try LogSink(path: "", format: .plain, level: .notice)
         defer { sink.flush() }
-        try ProxyProgram(context: ProxyContext(options), log: sink.logger()).run()
+        let log = sink.logger()
+        try ProxyProgram(context: ProxyContext(options, tls: ProxyTLS(options, log: log)), log: log).run()
     }
 
     private func run() throws {
@@ -46,7 +47,10 @@ package struct ProxyProgram {
         for cpu in cpus { try startCore(on: cpu) }
         guard try wait(until: { runningCores.value.load(ordering: .relaxed) == cpus.count }) else { return }
         context.isServing.store(true, ordering: .relaxed)
-        log.notice("ready to accept connections on port \(options.port)")
+        let ports = [
+            options.port == 0 ? nil : "port \(options.port)", options.tlsPort.map { "TLS port \($0)" },
+        ]
+        log.notice("ready to accept connections on \(ports.compactMap { $0 }.joined(separator: " and "))")
         if let problem = ServiceManager()?.tell(["READY=1"]) {
             log.warning("cannot notify systemd: \(problem)")
         }
@@ -60,10 +64,13 @@ package struct ProxyProgram {
     private func listen(reusePort: Bool) throws -> [ProxyListener] {
         let options = context.options
         return try options.bind.flatMap { host in
-            try [options.port, options.memcachedPort].compactMap { $0 }.map { port in
-                ProxyListener(
+            try [options.port, options.tlsPort ?? 0, options.memcachedPort ?? 0].filter { $0 != 0 }.map {
+                port in
+                let isMemcached = port == options.memcachedPort
+                return ProxyListener(
                     descriptor: try Listener.tcp(host: host, port: port, backlog: 4096, reusePort: reusePort),
-                    isMemcached: port != options.port)
+                    isMemcached: isMemcached,
+                    isTLS: isMemcached ? options.isMemcachedTLS : port == options.tlsPort)
             }
         }
     }
@@ -71,7 +78,16 @@ package struct ProxyProgram {
     private func startCore(on cpu: CPU?) throws {
         let listeners = try listen(reusePort: true)
         try start("proxy", on: cpu) { [context, runningCores, log] in
-            let ring = try IORing.make(RingConfiguration(), backend: .auto)
+            var ring = try IORing.make(RingConfiguration(), backend: .auto)
+            for index in listeners.indices where listeners[index].isTLS {
+                guard let source = context.tls.clients else {
+                    throw Failure(description: "TLS is not configured")
+                }
+                let code = ring.secure(listener: index, with: source, handshakesMax: ProxyTLS.handshakesMax)
+                guard code == 0 else {
+                    throw Failure(description: "cannot prepare for TLS: \(errorName(code))")
+                }
+            }
             var core = ProxyCore(ring: ring, router: Router(context, log: log), listeners: listeners)
             runningCores.value.add(1, ordering: .relaxed)
             core.run()
@@ -97,7 +113,9 @@ package struct ProxyProgram {
     /// Returns false if a signal to stop comes first.
     private func wait(pollNanos: UInt64? = 20_000_000, until condition: () -> Bool) throws -> Bool {
         while !condition() {
-            if case .stop = Signals.next(withinNanos: pollNanos) { return false }
+            let signal = Signals.next(withinNanos: pollNanos)
+            if case .stop = signal { return false }
+            if signal == .reopenLog { context.tls.reload(context.options, log: log) }
             if let text = context.failure.withLock({ $0 }) { throw Failure(description: text) }
         }
         return true

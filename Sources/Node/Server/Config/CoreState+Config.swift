@@ -62,6 +62,7 @@ extension CoreState {
             var changed = try ConfigCommand.set(
                 words, in: store, mayChangeGuarded: mayChangeGuarded, isLoading: isLoading)
             let (old, new) = (Settings(store), Settings(changed))
+            let certificates = try TLSContexts.reloaded(by: words, from: changed)
             if new.maxClients > old.maxClients {
                 let granted = ProcessReport.raiseDescriptorLimit(to: UInt(new.maxClients) + reserved)
                 guard granted >= UInt(new.maxClients) + reserved else {
@@ -84,6 +85,7 @@ extension CoreState {
                     Listener.keepAlive(listener, seconds: new.tcpKeepaliveSeconds)
                 }
             }
+            if let certificates { node.tls.install(certificates) }
             let known = Set(store.notes())
             defer { store = changed }
             noteLogSwitch(from: old, to: new)
@@ -160,6 +162,7 @@ extension CoreState {
             noteLogSwitch(from: tried, to: wanted)
             return tried.folder == wanted.folder ? nil : ProcessReport.enterFolder(wanted.folder, of: &store)
         }
+        if TLSContexts.directive(among: words) != nil { node.reloadCertificates() }
         if let problem {
             node.sink.logger(core: id.index).error("no way back to the folder before: \(problem)")
         }

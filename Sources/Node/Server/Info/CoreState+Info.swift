@@ -15,11 +15,13 @@ extension CoreState {
         for index in 1..<max(1, call.arguments.count) { words.append(call.arguments[index].text) }
         let sections = InfoSection.chosen(by: words)
         let isEndpoint = connections[slot].flags.contains(.corePort)
+        let corePorts = corePorts(for: slot)
         let withLatencies = sections.contains(.latencystats)
         return askAllCores(slot: slot) { state in
             state.report(withLatencies: withLatencies)
         } finish: { state, cores, reply in
             var report = state.nodeReport(cores)
+            report.facts.corePorts = corePorts
             if isEndpoint { report.endpoint = state.id }
             reply.verbatim(InfoText.write(sections, of: report))
         }

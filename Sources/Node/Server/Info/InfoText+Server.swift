@@ -18,7 +18,7 @@ extension InfoText {
         field("process_id", facts.processID)
         field("process_supervised", "no")
         field("run_id", facts.runID)
-        field("tcp_port", report.settings.port)
+        field("tcp_port", report.settings.port != 0 ? report.settings.port : report.settings.tls.port)
         field("server_time_usec", facts.nowMicros)
         field("uptime_in_seconds", report.uptimeSeconds)
         field("uptime_in_days", report.uptimeSeconds / 86_400)

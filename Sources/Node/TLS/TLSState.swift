@@ -1,3 +1,0 @@
-struct TLSState {}
-
-final class SharedTLS: Sendable {}
