@@ -68,6 +68,16 @@ public import Memory
 public enum ValueKind: UInt8, Sendable {
     /// A run of bytes.
     case string = 0
+    /// Elements in the order in which they were put.
+    case list = 1
+    /// Distinct members.
+    case set = 2
+    /// Distinct members, sorted by their scores.
+    case sortedSet = 3
+    /// Fields with values.
+    case hash = 4
+    /// Kept as a map of keys to values, sorted by key.
+    case stream = 6
 }
 
 /// How a value is kept (OBJECT ENCODING).
@@ -78,6 +88,18 @@ public enum Encoding: UInt8, Sendable {
     case int = 1
     /// A string of at most 44 bytes.
     case embstr = 2
+    /// A small collection, packed into its key's entry.
+    case listpack = 3
+    /// The same, of a set of whole numbers.
+    case intset = 4
+    /// A large hash or set. From here on the value lies in trees; the names are those that Redis gives its structures.
+    case hashtable = 8
+    /// A large list.
+    case quicklist = 9
+    /// A large sorted set.
+    case skiplist = 10
+    /// A stream.
+    case stream = 11
 }
 
 /// What a store does to the key's expiry time.

@@ -10,6 +10,8 @@ struct CompactionState {
     /// Of the 24 bits that order the segments.
     var prefix = 0
     var bucket = 0
+    /// Of the last bucket's keys, those with trees.
+    var visits: [TreeVisit] = []
     var counts = CompactionCounts()
 }
 

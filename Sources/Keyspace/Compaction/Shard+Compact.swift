@@ -47,7 +47,9 @@ extension Shard {
     /// bytes. False when the pass is over.
     public mutating func compact(units: Int) -> Bool {
         var left = units
-        while left > 0 && compaction.isRunning { compactBucket(&left) }
+        while left > 0 && compaction.isRunning {
+            if compaction.visits.isEmpty { compactBucket(&left) } else { compactLeaf(&left) }
+        }
         return compaction.isRunning
     }
 
@@ -76,6 +78,9 @@ extension Shard {
     }
 
     private mutating func nextDatabase() {
+        if databases[compaction.database].fieldExpiries.count > 0 {
+            compaction.visits.append(TreeVisit(key: nil, database: compaction.database))
+        }
         compaction.database += 1
         compaction.prefix = 0
         compaction.bucket = 0
@@ -108,6 +113,10 @@ extension Shard {
             let slot = busy.trailingZeroBitCount
             busy &= busy &- 1
             let handle = bucket.handle(slot)
+            let entry = Entry(handle, arena.addresses)
+            if entry.header.hasTrees {
+                compaction.visits.append(TreeVisit(key: entry.keyRun.copied(), database: database))
+            }
             guard arena.isLeaving(handle), let block = moveEntry(handle, database, &units) else {
                 compaction.counts.keysLeft &+= 1
                 continue

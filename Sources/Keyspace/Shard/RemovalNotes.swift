@@ -5,11 +5,16 @@
 struct RemovalNotes {
     var isKept = false
     private(set) var bytes: [UInt8] = []
-    private(set) var notes: [(database: Int, end: Int)] = []
+    private(set) var notes: [(database: Int, keyEnd: Int, fieldEnd: Int?)] = []
 
     mutating func note(_ key: UnsafeRawBufferPointer, in database: Int) {
         unsafe bytes.append(contentsOf: key)
-        notes.append((database, bytes.count))
+        notes.append((database, bytes.count, nil))
+    }
+
+    mutating func note(field: [UInt8], of key: [UInt8], in database: Int) {
+        bytes += key + field
+        notes.append((database, bytes.count - field.count, bytes.count))
     }
 
     mutating func removeAll() {
@@ -33,15 +38,27 @@ extension Shard {
 
     /// Hands over the keys noted since the last call, oldest first, and forgets them.
     public mutating func takeRemovals(_ body: (DatabaseIndex, RawSpan) -> Void) {
+        takeRemovals(keys: body) { _, _, _ in }
+    }
+
+    /// The same, with the hash fields that have expired: database, key, field.
+    package mutating func takeRemovals(
+        keys body: (DatabaseIndex, RawSpan) -> Void, fields: (DatabaseIndex, RawSpan, RawSpan) -> Void
+    ) {
         var start = 0
         for index in removals.notes.indices {
-            let (database, end) = removals.notes[index]
+            let (database, end, fieldEnd) = removals.notes[index]
             // Unsafe: a view of the array's own bytes, for this call of `body` only.
             unsafe removals.bytes.withUnsafeBytes { bytes in
                 let key = unsafe UnsafeRawBufferPointer(rebasing: bytes[start..<end])
-                unsafe body(DatabaseIndex(number: database), RawSpan(_unsafeBytes: key))
+                guard let fieldEnd else {
+                    return unsafe body(DatabaseIndex(number: database), RawSpan(_unsafeBytes: key))
+                }
+                let field = unsafe UnsafeRawBufferPointer(rebasing: bytes[end..<fieldEnd])
+                unsafe fields(
+                    DatabaseIndex(number: database), RawSpan(_unsafeBytes: key), RawSpan(_unsafeBytes: field))
             }
-            start = end
+            start = fieldEnd ?? end
         }
         removals.removeAll()
     }

@@ -6,6 +6,8 @@ extension Shard {
         var faults = arena.checkInvariants()
         let addresses = arena.addresses
         var blocks = entriesAside
+        var census = TreeCensus()
+        var isCountKnown = entriesAside == 0
         for index in 0..<databaseCount {
             let database = databases[index]
             var expiring = 0
@@ -13,11 +15,13 @@ extension Shard {
             let found = database.table.checkInvariants(hasher, addresses) { handle in
                 let entry = Entry(handle, addresses)
                 blocks += 1
+                if entry.header.kind != .string { check(collection: entry, &census) }
                 if entry.header.isExpiring {
                     expiring += 1
                     sum += Int128(entry.expiry.rawValue)
                 }
             }
+            check(database.fieldExpiries, &census)
             for fault in found + database.wheel.checkInvariants(addresses) {
                 faults.append("database \(index): \(fault)")
             }
@@ -34,6 +38,7 @@ extension Shard {
         }
         for database in snapshot.aside {
             faults += database.table.checkInvariants(hasher, addresses) { _ in blocks += 1 }
+            isCountKnown = false
             blocks += 1 + database.table.segmentCount + (database.wheel.block != .none ? 1 : 0)
         }
         if snapshot.aside.isEmpty, snapshot.bytesAside != 0 {
@@ -42,7 +47,11 @@ extension Shard {
         if entriesAside == 0, entryBytesAside != 0 {
             faults.append("\(entryBytesAside) bytes belong to entries that lie aside, but none does")
         }
-        if blocks != arena.blockCount {
+        if entriesAside == 0 { finish(&census) }
+        faults += census.faults
+        blocks += census.references.count
+        // The trees of what lies aside are not visited.
+        if isCountKnown ? blocks != arena.blockCount : blocks > arena.blockCount {
             faults.append("the databases account for \(blocks) blocks, but the arena has \(arena.blockCount)")
         }
         return faults

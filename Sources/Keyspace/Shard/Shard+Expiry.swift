@@ -49,6 +49,9 @@ extension Shard {
             if databases[database].wheel.count > 0 {
                 removed += expire(database, at: now, &budget)
             }
+            if databases[database].fieldExpiries.count > 0, !isReplaying {
+                removed += expireFields(in: database, at: now, &budget)
+            }
         }
         expiryTurn = (expiryTurn + 1) % databasesUsed
         workDue = nextWork
@@ -108,8 +111,11 @@ extension Shard {
             guard let tick = databases[index].wheel.nextWork(arena.addresses) else { continue }
             next = min(next ?? tick, tick)
         }
-        guard let next else { return nil }
-        return Wheel.start(of: next)
+        var due = next.map { Wheel.start(of: $0) }
+        for index in 0..<databasesUsed {
+            if let time = nextFieldExpiry(in: index) { due = min(due ?? time, time) }
+        }
+        return due
     }
 
     /// How many of the database's keys expire.

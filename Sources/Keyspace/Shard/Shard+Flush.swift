@@ -19,6 +19,7 @@ extension Shard {
         if database == 0 { groups.reset() }
         if preserveDatabase(database) { return }
         let heap = databases[database].heap
+        forgetLooseBlocks(ofHeap: heap)
         arena.reset(heap: heap)
         databases[database] = Database(heap: heap)
     }
@@ -60,6 +61,7 @@ extension Shard {
     /// of what is used, or less where memory is limited.
     /// - Returns: whether there is more.
     mutating func tidy() -> Bool {
+        if freeRemovedCollections() { return true }
         let keep = min(spareBytesMax, max(16 << 20, arena.usedBytes / 8)) >> 12
         return arena.giveBack(atMost: 1024, keeping: keep) > 0
     }
@@ -78,6 +80,7 @@ extension Shard {
 
     /// Gives free memory back to the kernel at once, all of it (MEMORY PURGE).
     public mutating func purge() {
+        freeLooseBlocks(atMost: .max)
         arena.returnEmptySlabs()
         while arena.giveBack(atMost: 1 << 18) > 0 {}
     }

@@ -16,6 +16,10 @@ extension Shard {
         arena.exceedsLimit = true
         defer { arena.exceedsLimit = isReplaying }
         let (origin, database) = (source.number, target.number)
+        let hasTrees = entry(id).header.hasTrees
+        if hasTrees, origin != database {
+            return moveTrees(id, from: source, to: key, hash, in: target, at: now)
+        }
         preserve(id, in: origin)
         let old = entry(id)
         let isExpiring = old.header.isExpiring
@@ -35,7 +39,9 @@ extension Shard {
         databases[origin].table.remove(left, arena.addresses)
         let expiry = isExpiring ? old.expiry : nil
         if isExpiring { unschedule(id.handle, origin) }
+        if hasTrees { unscheduleFields(of: old) }
         Entry(block, arena.addresses).become(old, named: key)
+        if hasTrees { rescheduleFields(of: Entry(block, arena.addresses), database) }
         let moved = Table.replace(place, with: block, arena.addresses)
         noteWrite(moved)
         if let expiry { schedule(block, expiry, database) }
@@ -69,7 +75,7 @@ extension Shard {
         preserve(there, in: database)
         countRemovalInGroup(there, database)
         if entry(there).header.isExpiring { unschedule(there.handle, database) }
-        arena.free(there.handle)
+        freeEntry(there.handle)
         return there
     }
 }

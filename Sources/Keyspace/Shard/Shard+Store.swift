@@ -122,6 +122,7 @@ extension Shard {
             }
         }
         if oldHeader.isExpiring { unschedule(id.handle, database) }
+        if oldHeader.hasTrees { releaseTrees(of: old) }
         let entry = Entry(block, arena.addresses)
         let header = EntryHeader(
             kind: .string, encoding: encoding, flags: flags,
@@ -227,7 +228,7 @@ extension Shard {
         if entry.header.isExpiring { unschedule(id.handle, database) }
         countRemovalInGroup(id, database)
         databases[database].table.remove(id, arena.addresses)
-        arena.free(id.handle)
+        freeEntry(id.handle)
         startOverIfEmpty(database)
     }
 

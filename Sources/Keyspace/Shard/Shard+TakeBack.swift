@@ -56,7 +56,7 @@ extension Shard {
     public mutating func settle(_ replaced: Replaced) {
         guard replaced.entry != .none else { return }
         putAside(replaced.entry, -1)
-        arena.free(replaced.entry)
+        freeEntry(replaced.entry)
     }
 
     /// One more entry lies aside, or one less.
@@ -76,9 +76,10 @@ extension Shard {
         guard replaced.entry != .none else { return discard(id, database) }
         preserve(id, in: database)
         _ = Table.replace(id, with: replaced.entry, arena.addresses)
-        arena.free(id.handle)
+        freeEntry(id.handle)
         putAside(replaced.entry, -1)
         let old = Entry(replaced.entry, arena.addresses)
         if old.header.isExpiring { schedule(replaced.entry, old.expiry, database) }
+        if old.header.hasTrees { rescheduleFields(of: old, database) }
     }
 }

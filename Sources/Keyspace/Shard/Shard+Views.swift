@@ -93,9 +93,10 @@ extension Shard {
         return Int(AccessClock.counter(clock, at: now, decayMinutes: eviction.rules.decayMinutes))
     }
 
-    /// Bytes the entry takes: its block and its share of a bucket (MEMORY USAGE).
+    /// Bytes the entry takes: its blocks and its share of a bucket (MEMORY USAGE).
     public func bytes(of id: EntryID) -> Int {
         arena.blockBytes(for: entry(id).byteCount) + Segment.byteCount / (Segment.bucketCount * 8)
+            + (entry(id).header.hasTrees ? entry(id).trees.bytes : 0)
     }
 
     /// The entry, after checking that the table still holds it where it was found.

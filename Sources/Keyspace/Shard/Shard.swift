@@ -10,6 +10,10 @@ import Memory
 @safe public struct Shard: ~Copyable {
     var arena: Arena
     let hasher: KeyHasher
+    /// For the members of collections, whose scan cursors show hashes.
+    let memberHasher: KeyHasher
+    package var packingLimits = PackingLimits()
+    var loose = LooseBlocks()
     /// How many databases there are.
     public let databaseCount: Int
     let databases: Databases
@@ -70,6 +74,8 @@ import Memory
     public internal(set) var expired: UInt64 = 0
     /// Keys that eviction removed.
     public internal(set) var evicted: UInt64 = 0
+    /// Hash fields whose time was over and that were removed.
+    package internal(set) var expiredFields: UInt64 = 0
     package var itemCounts = ItemCounts()
 
     /// An empty shard; nil where the kernel refuses the address space.
@@ -85,6 +91,7 @@ import Memory
         else { return nil }
         self.arena = arena
         hasher = KeyHasher(seed: configuration.hashSeed)
+        memberHasher = KeyHasher(seed: (configuration.hashSeed.1, ~configuration.hashSeed.0))
         databaseCount = count
         databases = Databases(count: count)
         eviction = EvictionState(seed: configuration.hashSeed.0 ^ configuration.hashSeed.1)
@@ -102,11 +109,11 @@ import Memory
     /// maxmemory is compared with. What is flushed counts no more, although a snapshot may need it for a while: else nobody
     /// could write after FLUSHALL until it is done.
     public var usedBytes: Int {
-        arena.usedBytes + eviction.byteCount - snapshot.bytesAside - entryBytesAside
+        arena.usedBytes + eviction.byteCount - snapshot.bytesAside - entryBytesAside - loose.bytes
     }
     /// At most so much memory stands behind the arena and what is remembered of evicted keys.
     public var committedBytes: Int {
-        arena.committedBytes + eviction.byteCount - snapshot.bytesAside - entryBytesAside
+        arena.committedBytes + eviction.byteCount - snapshot.bytesAside - entryBytesAside - loose.bytes
     }
     /// Bytes that the shard may hold. What is loaded, or moves within it, may go beyond them.
     public var limitBytes: Int { arena.limitBytes }
@@ -114,7 +121,7 @@ import Memory
     public var roomBytes: Int { arena.roomBytes }
     /// Bytes of pages that hold blocks, the waste between blocks included.
     public var heldBytes: Int {
-        arena.heldBytes + eviction.byteCount - snapshot.bytesAside - entryBytesAside
+        arena.heldBytes + eviction.byteCount - snapshot.bytesAside - entryBytesAside - loose.bytes
     }
 
     /// Bytes of them that were never used: certain room, in one piece. There may be more where keys were removed.

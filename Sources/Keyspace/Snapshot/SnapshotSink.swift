@@ -21,9 +21,14 @@ public struct SnapshotEntry: ~Escapable {
     /// The number its database had when the snapshot began.
     public let database: Int
     package let tag: ItemTag
+    /// The elements, unless it is a string; `value` means nothing then.
+    package let collection: CollectionView
 
     @_lifetime(borrow entry)
-    init(_ entry: borrowing Entry, database: Int, isHurried: Bool, at now: UnixMillis, frequency: Int) {
+    init(
+        _ entry: borrowing Entry, database: Int, isHurried: Bool, at now: UnixMillis, frequency: Int,
+        _ addresses: AddressMap, _ hasher: KeyHasher
+    ) {
         let header = entry.header
         // Unsafe: the walk holds the shard while the sink looks at the entry, so its block stays where it is.
         let key = unsafe RawSpan(_unsafeBytes: entry.keyBytes)
@@ -31,6 +36,7 @@ public struct SnapshotEntry: ~Escapable {
         let value = unsafe RawSpan(_unsafeBytes: UnsafeRawBufferPointer(entry.valueBytes))
         self.value = unsafe _overrideLifetime(value, borrowing: entry)
         kind = header.kind
+        collection = CollectionView(header.kind == .string ? nil : copy entry, header.kind, addresses, hasher)
         tag = entry.tag
         encoding = header.encoding
         expiry = header.isExpiring ? entry.expiry : nil

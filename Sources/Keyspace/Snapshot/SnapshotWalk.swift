@@ -17,6 +17,9 @@ import Memory
 // **Whole databases.** SWAPDB exchanges the databases with their places in the walk. A database that is flushed is set
 // aside with all its memory until the walk has been through it, and an empty one takes its name.
 //
+// **Large collections** are not handed out but frozen: the snapshot keeps the roots of their trees, writes copy the nodes that they
+// change, and the walk gives the sink a slice at a time.
+//
 // **What costs what.** Without a snapshot a write compares one number. With one, the first write to an entry pays for
 // handing it out.
 
@@ -41,6 +44,10 @@ struct SnapshotState {
     /// Databases flushed during the snapshot that it has not been through, and the bytes of their blocks.
     var aside: [Database] = []
     var bytesAside = 0
+    /// Large collections that wait for the sink, and the one that it has part of.
+    var frozen: [FrozenEntry] = []
+    var thawing: FrozenEntry?
+    var hasFrozenEntries: Bool { thawing != nil || !frozen.isEmpty }
     /// Heaps that no database uses.
     var spareHeaps: [Int] = []
     /// Entries handed out by this snapshot.
@@ -81,6 +88,10 @@ extension Shard {
     /// Walks on for the work of about so many entries. False when the snapshot is complete, and then over.
     public mutating func continueSnapshot(atMost entries: Int) -> Bool {
         guard isInSnapshot else { return false }
+        if snapshot.hasFrozenEntries {
+            continueFrozenEntry(atMost: min(entries, 1 << 32) * Self.elementsPerEntry)
+            return true
+        }
         let end = snapshot.effort + entries
         for index in 0..<databaseCount where databases[index].snapshot.isPending {
             walkDatabase(index, until: end)
@@ -88,17 +99,19 @@ extension Shard {
         }
         while let last = snapshot.aside.last {
             var progress = last.snapshot
-            walk(last.table, &progress, until: end)
+            if progress.isPending { walk(last.table, &progress, until: end) }
             snapshot.aside[snapshot.aside.count - 1].snapshot = progress
-            if progress.isPending { return true }
+            if progress.isPending || snapshot.hasFrozenEntries { return true }
             dropLastAside()
         }
+        if snapshot.hasFrozenEntries { return true }
         endSnapshot()
         return false
     }
 
     /// Gives the snapshot under way up, if there is one.
     public mutating func endSnapshot() {
+        dropFrozenEntries()
         while !snapshot.aside.isEmpty { dropLastAside() }
         snapshot.sink = nil
         snapshot.number = 0
@@ -166,13 +179,15 @@ extension Shard {
         var slots = slots
         while slots != 0 {
             let entry = Entry(bucket.handle(slots.trailingZeroBitCount), arena.addresses)
+            slots &= slots &- 1
+            if entry.header.hasTrees, freeze(entry, database: origin) { continue }
             let found = SnapshotEntry(
                 entry, database: origin, isHurried: isHurried, at: latest,
-                frequency: frequency(entry.header.clock, at: latest))
+                frequency: frequency(entry.header.clock, at: latest), arena.addresses, memberHasher)
             sink.take(found)
             snapshot.entries += 1
             snapshot.bytes &+= found.key.byteCount &+ found.value.byteCount
-            slots &= slots &- 1
+            snapshot.homes &+= found.collection.count
         }
     }
 }
@@ -219,15 +234,16 @@ extension Shard {
     /// Called before a database is emptied at once. Answers whether it has been set aside for the walk: then an empty
     /// one with another heap stands in its place. Without a spare heap the rest of it is handed out here and now.
     mutating func preserveDatabase(_ database: Int) -> Bool {
-        guard isInSnapshot, databases[database].snapshot.isPending else { return false }
-        if databases[database].table.count == 0 {
-            databases[database].snapshot.isPending = false
-            return false
-        }
+        guard isInSnapshot else { return false }
+        if databases[database].table.count == 0 { databases[database].snapshot.isPending = false }
+        let isPending = databases[database].snapshot.isPending
+        guard isPending || hasFrozenEntries(inHeap: databases[database].heap) else { return false }
         guard let heap = snapshot.spareHeaps.popLast() else {
-            walkDatabase(database, until: .max)
+            if isPending { walkDatabase(database, until: .max) }
+            finishFrozenEntries()
             return false
         }
+        forgetLooseBlocks(ofHeap: databases[database].heap)
         snapshot.bytesAside += arena.usedBytes(ofHeap: databases[database].heap)
         snapshot.aside.append(databases[database])
         databases[database] = Database(heap: heap)

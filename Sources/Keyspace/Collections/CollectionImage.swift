@@ -1,0 +1,90 @@
+import Memory
+
+/// The elements of a collection outside any shard: on their way to another core, or out of a file.
+package struct CollectionImage: Sendable {
+    package let kind: ValueKind
+    package private(set) var count = 0
+    /// For each element: the lengths of key and value in four bytes each, the key, the value. A score is a value of eight bytes.
+    private var bytes: [UInt8] = []
+    /// Of hash fields.
+    package private(set) var deadlines: [(field: [UInt8], time: UnixMillis)] = []
+
+    package init(kind: ValueKind) {
+        precondition(kind != .string, "a string is no collection")
+        self.kind = kind
+    }
+
+    /// The memory that the elements take here.
+    package var byteCount: Int { bytes.count }
+
+    package mutating func append(_ key: RawSpan) {
+        append(Record(prefix: ScorePrefix.of(0), key: ByteRun(key)))
+    }
+
+    package mutating func append(_ key: RawSpan, value: RawSpan) {
+        append(Record(key: ByteRun(key), value: ByteRun(value)))
+    }
+
+    package mutating func append(_ key: RawSpan, score: Double) {
+        precondition(!score.isNaN, "a score is a number")
+        append(Record(prefix: ScorePrefix.of(score), key: ByteRun(key)))
+    }
+
+    package mutating func setDeadline(of field: RawSpan, to time: UnixMillis) {
+        deadlines.append((ByteRun(field).copied(), time))
+    }
+
+    mutating func append(_ record: Record) {
+        let isScored = kind == .sortedSet
+        append(
+            word: UInt64(UInt32(record.key.count)) | UInt64(UInt32(isScored ? 8 : record.value.count)) << 32)
+        // Unsafe: the caller holds the record's bytes.
+        unsafe bytes.append(contentsOf: record.key.buffer)
+        if isScored {
+            append(word: record.prefix)
+        } else {
+            unsafe bytes.append(contentsOf: record.value.buffer)
+        }
+        count += 1
+    }
+
+    private mutating func append(word: UInt64) {
+        unsafe withUnsafeBytes(of: word) { unsafe bytes.append(contentsOf: $0) }
+    }
+
+    package func forEach(_ body: (Element) -> Void) {
+        forEachRecord {
+            body(Element($0))
+            return true
+        }
+    }
+
+    /// Stops when `body` answers false, and returns whether it never did.
+    @discardableResult func forEachRecord(_ body: (Record) -> Bool) -> Bool {
+        // Unsafe: the lengths are those that `append` wrote.
+        unsafe bytes.withUnsafeBytes { buffer in
+            var rest = unsafe ByteRun(buffer)
+            while rest.count > 0 {
+                let lengths = rest.start.load(UInt64.self)
+                let key = ByteRun(rest.start + 8, Int(lengths & 0xFFFF_FFFF))
+                let value = ByteRun(key.start + key.count, Int(lengths >> 32))
+                let record =
+                    kind == .sortedSet
+                    ? Record(prefix: value.start.load(UInt64.self), key: key) : Record(key: key, value: value)
+                guard body(record) else { return false }
+                rest = rest.dropping(8 + key.count + value.count)
+            }
+            return true
+        }
+    }
+}
+
+extension CollectionView {
+    /// A copy, in the order of the ranks.
+    package func image() -> CollectionImage {
+        var image = CollectionImage(kind: kind)
+        forEach { image.append($0.record) }
+        forEachDeadline(in: 0..<deadlineCount) { image.setDeadline(of: $0, to: $1) }
+        return image
+    }
+}

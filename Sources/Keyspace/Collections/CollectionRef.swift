@@ -1,0 +1,89 @@
+import Memory
+
+/// A key that holds a collection, or would. A key that is not there is an empty collection: the first element creates it, and
+/// it goes with the last. Valid during one command, also while other keys change.
+package struct CollectionRef {
+    package let kind: ValueKind
+    package internal(set) var count = 0
+    var id: EntryID?
+    let hash: KeyHash
+    let database: DatabaseIndex
+    let now: UnixMillis
+    /// Kept only while there is no entry, and only for a write.
+    var key: [UInt8]?
+    /// Room has been checked for: writes may go beyond the shard's limit.
+    var isAdmitted = false
+    var hidesExpiredFields = false
+
+    package var exists: Bool { id != nil }
+}
+
+/// What became of an element that was to be stored.
+package enum PutOutcome: Sendable {
+    case added, replaced, unchanged
+    /// Nothing has changed.
+    case noRoom
+}
+
+extension Shard {
+    /// Looks a key up as a collection of a kind; nil where it holds another kind.
+    package mutating func collection(
+        _ kind: ValueKind, _ key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex, at now: UnixMillis,
+        _ mode: LookupMode
+    ) -> CollectionRef? {
+        precondition(kind != .string, "a string is no collection")
+        var collection = CollectionRef(kind: kind, hash: hash, database: index, now: now)
+        let isWrite = mode == .write || mode == .alter
+        guard let id = find(key, hash, in: index, at: now, mode) else {
+            if isWrite { collection.key = ByteRun(key).copied() }
+            return collection
+        }
+        let entry = Entry(id.handle, arena.addresses)
+        guard entry.header.kind == kind else { return nil }
+        (collection.id, collection.count) = (id, entry.elementCount(arena.addresses))
+        if kind == .hash, entry.header.hasTrees, hasExpiredFields(entry, at: now) {
+            if isWrite || mode != .peek && !keepsExpired {
+                _ = expireFields(of: &collection, atMost: .max)
+            } else {
+                collection.hidesExpiredFields = true
+            }
+        }
+        return collection
+    }
+
+    /// Whether so much may be added. If so, the writes that follow use the reserve behind the shard's limit rather than stop halfway.
+    package mutating func admit(bytes: Int, elements: Int, to collection: inout CollectionRef) -> Bool {
+        // A sorted set holds each member twice.
+        let needed = bytes * (collection.kind == .sortedSet ? 2 : 1) + elements * 24
+        if !loose.pending.isEmpty, needed > arena.roomBytes { freeLooseBlocks(atMost: .max) }
+        collection.isAdmitted =
+            isReplaying
+            || needed <= arena.limitBytes - arena.usedBytes && arena.roomBytes > -arena.limitBytes / 16
+        return collection.isAdmitted
+    }
+
+    @_lifetime(borrow self)
+    package func view(of collection: CollectionRef) -> CollectionView {
+        let entry = currentID(of: collection).map { Entry($0.handle, arena.addresses) }
+        let horizon = collection.hidesExpiredFields ? UInt64(clamping: collection.now.rawValue) : 0
+        return CollectionView(entry, collection.kind, arena.addresses, memberHasher, horizon: horizon)
+    }
+
+    /// Of an entry that is no string.
+    @_lifetime(borrow self)
+    package func view(of id: EntryID) -> CollectionView {
+        precondition(kind(of: id) != .string, "a string is no collection")
+        return CollectionView(entry(id), kind(of: id), arena.addresses, memberHasher)
+    }
+
+    /// Other keys may have pushed the entry into another bucket.
+    @inline(__always) func currentID(of collection: CollectionRef) -> EntryID? {
+        guard let id = collection.id else { return nil }
+        if Table.holds(id, arena.addresses) { return id }
+        guard
+            let found = databases[collection.database].table.locate(
+                id.handle, collection.hash, arena.addresses)
+        else { preconditionFailure("a collection was used after it moved or was removed") }
+        return found
+    }
+}

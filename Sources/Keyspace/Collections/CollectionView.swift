@@ -1,0 +1,221 @@
+import Memory
+
+/// One element of a collection, lent.
+package struct Element: ~Escapable {
+    let record: Record
+
+    @_lifetime(immortal) init(_ record: Record) { self.record = record }
+
+    /// A list's element, a member, a hash's field, or the key in an ordered map.
+    package var key: RawSpan {
+        // Unsafe: the bytes live as long as what this element was lent by.
+        @_lifetime(copy self) get {
+            unsafe _overrideLifetime(RawSpan(_unsafeBytes: record.key.buffer), copying: self)
+        }
+    }
+
+    /// In a hash or an ordered map.
+    package var value: RawSpan {
+        @_lifetime(copy self) get {
+            unsafe _overrideLifetime(RawSpan(_unsafeBytes: record.value.buffer), copying: self)
+        }
+    }
+
+    /// In a sorted set.
+    package var score: Double { ScorePrefix.score(record.prefix) }
+}
+
+/// Reads a collection. Elements have the ranks `0..<count`; in hashes and sets their order means nothing.
+package struct CollectionView: ~Escapable {
+    package let kind: ValueKind
+    package let count: Int
+    /// Nil for a key that is not there.
+    private let entry: Entry?
+    private let hasTrees: Bool
+    private let addresses: AddressMap
+    private let hasher: KeyHasher
+    /// Hash fields with an earlier deadline have expired, but may not be removed yet; 0 where there are none.
+    private let horizon: UInt64
+
+    @_lifetime(immortal)
+    init(
+        _ entry: Entry?, _ kind: ValueKind, _ addresses: AddressMap, _ hasher: KeyHasher, horizon: UInt64 = 0
+    ) {
+        self.kind = kind
+        self.entry = entry
+        self.addresses = addresses
+        self.hasher = hasher
+        self.horizon = horizon
+        hasTrees = entry?.header.hasTrees ?? false
+        count = entry?.elementCount(addresses) ?? 0
+    }
+
+    @inline(__always) private var trees: Trees? { hasTrees ? entry?.trees : nil }
+    @inline(__always) private var pack: Pack? { hasTrees ? nil : entry?.pack(addresses) }
+
+    /// The memory that the elements take.
+    package var byteCount: Int { trees?.bytes ?? pack?.byteCount ?? 0 }
+
+    package subscript(rank: Int) -> Element {
+        @_lifetime(copy self) get {
+            var found = Record(key: .empty)
+            forEachRecord(in: rank..<rank + 1, reversed: false) {
+                found = $0
+                return false
+            }
+            return Element(found)
+        }
+    }
+
+    /// Visits the elements of some ranks until `body` answers false.
+    package func forEach(in ranks: Range<Int>, reversed: Bool = false, _ body: (Element) -> Bool) {
+        forEachRecord(in: ranks, reversed: reversed) { body(Element($0)) }
+    }
+
+    package func forEach(_ body: (Element) -> Void) {
+        forEachRecord(in: 0..<count, reversed: false) {
+            body(Element($0))
+            return true
+        }
+    }
+
+    func forEachRecord(in ranks: Range<Int>, reversed: Bool, _ body: (Record) -> Bool) {
+        if ranks.isEmpty { return }
+        precondition(ranks.lowerBound >= 0 && ranks.upperBound <= count, "a rank beyond the collection")
+        if let trees { return trees.ranked(kind).forEach(in: ranks, reversed: reversed, addresses, body) }
+        let format = kind.packFormat
+        _ = pack?.forEach(in: ranks, reversed: reversed) { body(format.read($0)) }
+    }
+
+    // MARK: By key
+
+    /// In a sorted set its prefix is the score.
+    private func find(_ key: ByteRun) -> Record? {
+        if let pack {
+            let position = kind == .hash ? pack.find(key, .pair) : pack.find(key, kind.packFormat)
+            return position.map { kind.packFormat.read(pack.bytes(at: $0)) }
+        }
+        guard let trees else { return nil }
+        if kind == .sortedSet { return score(key, trees).map { Record(prefix: $0, key: key) } }
+        if horizon != 0, let deadline = score(key, trees), deadline < horizon { return nil }
+        return trees.main.find(hasher.record(key, .empty, trees.main.format), addresses)
+    }
+
+    private func score(_ key: ByteRun, _ trees: Trees) -> UInt64? {
+        trees.byKey.find(hasher.record(key, .empty, .hashedPair), addresses)?.value.start.load(UInt64.self)
+    }
+
+    package func contains(_ key: RawSpan) -> Bool { find(ByteRun(key)) != nil }
+
+    @_lifetime(copy self)
+    package func value(of key: RawSpan) -> RawSpan? {
+        guard let record = find(ByteRun(key)) else { return nil }
+        // Unsafe: the bytes are the collection's.
+        return unsafe _overrideLifetime(RawSpan(_unsafeBytes: record.value.buffer), copying: self)
+    }
+
+    package func score(of member: RawSpan) -> Double? {
+        find(ByteRun(member)).map { ScorePrefix.score($0.prefix) }
+    }
+
+    // MARK: By order, in sorted sets and ordered maps
+
+    private func seek(_ wanted: Record) -> (rank: Int, isFound: Bool) {
+        if let pack {
+            let (position, isFound) = pack.seek(wanted, kind.packFormat)
+            return (position.index, isFound)
+        }
+        guard let tree = trees?.ranked(kind) else { return (0, false) }
+        let (path, isFound) = tree.path(to: wanted, addresses)
+        return (tree.rank(of: path, addresses), isFound)
+    }
+
+    package func rank(of key: RawSpan) -> Int? { find(ByteRun(key)).map { seek($0).rank } }
+
+    /// How many elements have a lower score, or with `after` no higher one.
+    package func rank(ofScore score: Double, after: Bool) -> Int {
+        seek(Record(prefix: ScorePrefix.of(score) + (after ? 1 : 0), key: .empty)).rank
+    }
+
+    /// How many elements have a lower key, or with `after` no higher one. In a sorted set all scores should be equal.
+    package func rank(ofKey key: RawSpan, after: Bool) -> Int {
+        let key = ByteRun(key)
+        if kind == .stream {
+            let (rank, isFound) = seek(Record(prefix: key.leadingWord, key: key))
+            return isFound && after ? rank + 1 : rank
+        }
+        var (low, high) = (0, count)
+        while low < high {
+            let middle = (low + high) / 2
+            let order = self[middle].record.key.compare(to: key)
+            if order < 0 || after && order == 0 { low = middle + 1 } else { high = middle }
+        }
+        return low
+    }
+
+    /// Visits about `count` elements of a hash, set or sorted set and returns the next cursor, 0 at the end. An element that is there
+    /// from the first call to the last comes exactly once. A packed collection comes whole.
+    package func scan(from cursor: UInt64, count wanted: Int, _ body: (Element) -> Void) -> UInt64 {
+        guard let trees else {
+            forEach(body)
+            return 0
+        }
+        guard cursor <= UInt64(UInt32.max) else { return 0 }
+        let (tree, isScored) = (kind == .sortedSet ? trees.byKey : trees.main, kind == .sortedSet)
+        let start = tree.rank(
+            of: tree.path(to: Record(prefix: cursor << 32, key: .empty), addresses).path, addresses)
+        var (seen, last, next) = (0, 0 as UInt64, 0 as UInt64)
+        tree.forEach(in: start..<tree.count, reversed: false, addresses) { record in
+            // Keys with one hash come in one call.
+            if seen >= max(1, wanted), record.prefix != last {
+                next = record.prefix >> 32
+                return false
+            }
+            (seen, last) = (seen + 1, record.prefix)
+            body(
+                Element(
+                    isScored ? Record(prefix: record.value.start.load(UInt64.self), key: record.key) : record)
+            )
+            return true
+        }
+        return next
+    }
+
+    // MARK: Deadlines of hash fields
+
+    package var deadlineCount: Int { kind == .hash ? trees?.byScore.count ?? 0 : 0 }
+
+    package func deadline(of field: RawSpan) -> UnixMillis? {
+        guard kind == .hash, let trees else { return nil }
+        return score(ByteRun(field), trees).map { UnixMillis(rawValue: Int64($0)) }
+    }
+
+    /// Visits fields with their deadlines, the earliest first.
+    package func forEachDeadline(in ranks: Range<Int>, _ body: (RawSpan, UnixMillis) -> Void) {
+        precondition(
+            ranks.lowerBound >= 0 && ranks.upperBound <= deadlineCount, "a rank beyond the deadlines")
+        trees?.byScore.forEach(in: ranks, reversed: false, addresses) { record in
+            body(Element(record).key, UnixMillis(rawValue: Int64(record.prefix)))
+            return true
+        }
+    }
+
+    /// Fields have expired that may not be removed: on a replica, or while clients are paused. Lookups by key do not find them;
+    /// whoever goes by rank asks `isExpired`.
+    package var hasExpiredFields: Bool { horizon != 0 }
+
+    /// `count` without them.
+    package var liveCount: Int {
+        guard horizon != 0, let tree = trees?.byScore else { return count }
+        return count
+            - tree.rank(of: tree.path(to: Record(prefix: horizon, key: .empty), addresses).path, addresses)
+    }
+
+    package func isExpired(_ field: RawSpan) -> Bool { horizon != 0 && !contains(field) }
+}
+
+extension Entry {
+    @inline(__always) func elementCount(_ addresses: AddressMap) -> Int {
+        header.hasTrees ? trees.ranked(header.kind).count : pack(addresses).count
+    }
+}

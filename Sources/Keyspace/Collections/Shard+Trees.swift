@@ -1,0 +1,108 @@
+import Memory
+
+// Large collections: which of their `Trees` a write changes.
+extension Shard {
+    /// For building a collection element by element.
+    mutating func append(_ record: Record, _ kind: ValueKind, to trees: inout Trees) -> PutOutcome {
+        put(record, kind == .list ? .insert(trees.main.count) : .byKey, kind, in: &trees)
+    }
+
+    mutating func put(_ record: Record, _ placement: Placement, _ kind: ValueKind, in trees: inout Trees)
+        -> PutOutcome
+    {
+        switch placement {
+        case .insert(let rank):
+            var path = trees.main.path(toRank: rank, arena.addresses)
+            let isEdge = rank == 0 || rank == trees.main.count
+            return insert(record, at: &path, in: &trees.main, isEdge: isEdge) ? .added : .noRoom
+        case .replace(let rank):
+            var path = trees.main.path(toRank: rank, arena.addresses)
+            return replace(at: &path, with: record, in: &trees.main) ? .replaced : .noRoom
+        case .byKey where kind == .sortedSet:
+            return putScore(record, in: &trees)
+        case .byKey:
+            let record = memberHasher.record(record.key, record.value, trees.main.format)
+            var (path, isFound) = trees.main.path(to: record, arena.addresses)
+            guard isFound else { return insert(record, at: &path, in: &trees.main) ? .added : .noRoom }
+            if kind == .set { return .unchanged }
+            return replace(at: &path, with: record, in: &trees.main) ? .replaced : .noRoom
+        }
+    }
+
+    /// Gives a key the score or deadline in its record's prefix.
+    mutating func putScore(_ scored: Record, in trees: inout Trees) -> PutOutcome {
+        ByteRun.withScratch(8) { score in
+            score.store(scored.prefix)
+            let keyed = memberHasher.record(scored.key, ByteRun(score, 8), .hashedPair)
+            var (path, isFound) = trees.byKey.path(to: keyed, arena.addresses)
+            let old =
+                isFound ? trees.byKey.record(at: path, arena.addresses).value.start.load(UInt64.self) : nil
+            if old == scored.prefix { return .unchanged }
+            guard insert(scored, in: &trees.byScore) else { return .noRoom }
+            let isStored =
+                isFound
+                ? replace(at: &path, with: keyed, in: &trees.byKey)
+                : insert(keyed, at: &path, in: &trees.byKey)
+            guard isStored else {
+                remove(scored, in: &trees.byScore)
+                return .noRoom
+            }
+            guard let old else { return .added }
+            remove(Record(prefix: old, key: scored.key), in: &trees.byScore)
+            return .replaced
+        }
+    }
+
+    /// Inserts a record by its order, unless it is there.
+    mutating func insert(_ record: Record, in tree: inout Tree) -> Bool {
+        var (path, isFound) = tree.path(to: record, arena.addresses)
+        return isFound || insert(record, at: &path, in: &tree)
+    }
+
+    /// The key must not lie in the trees.
+    mutating func removeScore(of key: ByteRun, from trees: inout Trees) -> Bool {
+        guard trees.byKey.count > 0 else { return false }
+        var (path, isFound) = trees.byKey.path(
+            to: memberHasher.record(key, .empty, .hashedPair), arena.addresses)
+        guard isFound else { return false }
+        let score = trees.byKey.record(at: path, arena.addresses).value.start.load(UInt64.self)
+        remove(1, at: &path, in: &trees.byKey)
+        return remove(Record(prefix: score, key: key), in: &trees.byScore)
+    }
+
+    /// The key must not lie in the trees.
+    mutating func remove(_ key: ByteRun, _ kind: ValueKind, from trees: inout Trees) -> Bool {
+        let hadScore = removeScore(of: key, from: &trees)
+        if kind == .sortedSet { return hadScore }
+        return remove(memberHasher.record(key, .empty, trees.main.format), in: &trees.main)
+    }
+
+    mutating func remove(ranks: Range<Int>, _ kind: ValueKind, from trees: inout Trees) {
+        if trees.byKey.count > 0 {
+            // What is visited stays as it is: a sorted set's members go from the other tree, a hash's fields from the other two.
+            let ranked = trees.ranked(kind)
+            ranked.forEach(in: ranks, reversed: false, arena.addresses) { record in
+                if kind == .hash {
+                    _ = removeScore(of: record.key, from: &trees)
+                } else {
+                    remove(memberHasher.record(record.key, .empty, .hashedPair), in: &trees.byKey)
+                }
+                return true
+            }
+        }
+        remove(ranks: ranks, in: &trees[kind == .sortedSet ? 2 : 0])
+    }
+
+    /// Before an entry with trees is freed or overwritten.
+    @inline(never) mutating func releaseTrees(of entry: Entry) {
+        unscheduleFields(of: entry)
+        for tree in entry.trees.all { release(tree) }
+    }
+
+    /// Frees an entry that no table holds any more.
+    @inline(__always) mutating func freeEntry(_ handle: Handle) {
+        let entry = Entry(handle, arena.addresses)
+        if entry.header.hasTrees { releaseTrees(of: entry) }
+        arena.free(handle)
+    }
+}

@@ -1,0 +1,86 @@
+import Glibc
+
+/// A place in a block that the caller holds. Nothing is checked: whoever makes one vouches for the bytes around it.
+@safe struct Address {
+    let pointer: UnsafeMutableRawPointer
+
+    init(_ pointer: UnsafeMutableRawPointer) { unsafe self.pointer = pointer }
+
+    /// For a run of no bytes.
+    static var nowhere: Address { unsafe Address(UnsafeMutableRawPointer(bitPattern: 8).unsafelyUnwrapped) }
+
+    @inline(__always) static func + (address: Address, offset: Int) -> Address {
+        unsafe Address(address.pointer + offset)
+    }
+
+    subscript(offset: Int) -> UInt8 {
+        @inline(__always) get { unsafe pointer.load(fromByteOffset: offset, as: UInt8.self) }
+        @inline(__always) nonmutating set { store(newValue, at: offset) }
+    }
+
+    @inline(__always) func load<T: BitwiseCopyable>(_ type: T.Type, at offset: Int = 0) -> T {
+        unsafe pointer.loadUnaligned(fromByteOffset: offset, as: type)
+    }
+
+    @inline(__always) func store<T: BitwiseCopyable>(_ value: T, at offset: Int = 0) {
+        unsafe pointer.storeBytes(of: value, toByteOffset: offset, as: T.self)
+    }
+
+    /// The source may overlap.
+    @inline(__always) func copy(from source: Address, count: Int) {
+        if count > 0 { unsafe pointer.copyMemory(from: source.pointer, byteCount: count) }
+    }
+}
+
+/// Bytes that somebody else keeps alive for as long as this is used.
+struct ByteRun {
+    let start: Address
+    let count: Int
+
+    static var empty: ByteRun { ByteRun(.nowhere, 0) }
+
+    init(_ start: Address, _ count: Int) { (self.start, self.count) = (start, count) }
+
+    init(_ bytes: UnsafeRawBufferPointer) {
+        start = unsafe bytes.baseAddress.map { unsafe Address(.init(mutating: $0)) } ?? .nowhere
+        count = bytes.count
+    }
+
+    /// Of an argument, for the duration of the call.
+    init(_ span: RawSpan) { self = unsafe span.withUnsafeBytes { unsafe ByteRun($0) } }
+
+    var buffer: UnsafeRawBufferPointer { unsafe UnsafeRawBufferPointer(start: start.pointer, count: count) }
+
+    func copied() -> [UInt8] { unsafe Array(buffer) }
+
+    @inline(__always) func dropping(_ length: Int) -> ByteRun { ByteRun(start + length, count &- length) }
+
+    @inline(__always) func isEqual(to other: ByteRun) -> Bool {
+        // Names in one collection tend to differ at their end.
+        count == other.count
+            && (count == 0 || start[count &- 1] == other.start[count &- 1] && compare(to: other) == 0)
+    }
+
+    /// Negative, zero or positive, in the order of the bytes.
+    @inline(__always) func compare(to other: ByteRun) -> Int {
+        let order = unsafe memcmp(start.pointer, other.start.pointer, min(count, other.count))
+        return order != 0 ? Int(order) : count &- other.count
+    }
+
+    /// The first eight bytes as a number that sorts like them; missing ones are zeros.
+    @inline(__always) var leadingWord: UInt64 {
+        if count >= 8 { return start.load(UInt64.self).bigEndian }
+        var word: UInt64 = 0
+        for index in 0..<count {
+            word |= UInt64(start[index]) &<< UInt64(truncatingIfNeeded: 56 &- 8 &* index)
+        }
+        return word
+    }
+
+    /// Lends so many bytes of scratch memory.
+    @inline(__always) static func withScratch<T>(_ count: Int, _ body: (Address) -> T) -> T {
+        unsafe withUnsafeTemporaryAllocation(byteCount: max(count, 8), alignment: 8) {
+            unsafe body(Address($0.baseAddress.unsafelyUnwrapped))
+        }
+    }
+}

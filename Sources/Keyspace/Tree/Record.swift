@@ -1,0 +1,118 @@
+/// One element of a collection, taken apart. Records sort by prefix, then by key.
+struct Record {
+    /// A score, a deadline, the key's hash or its first bytes; what the format says.
+    var prefix: UInt64 = 0
+    var key: ByteRun
+    var value = ByteRun.empty
+}
+
+/// How the records of a pack or a tree are laid out. A key's length has seven bits a byte, lowest first.
+enum RecordFormat: UInt8, BitwiseCopyable {
+    /// `key`: lists and packed sets. Unsorted.
+    case plain
+    /// `key length | key | value`: packed hashes. Unsorted.
+    case pair
+    /// The same, sorted by key.
+    case map
+    /// `n | the prefix's first n bytes | key`: packed sorted sets. The bytes left out are zeros.
+    case shortScored
+    /// `prefix (8) | key`
+    case scored
+    /// `hash (4) | key`
+    case hashed
+    /// `hash (4) | key length | key | value`
+    case hashedPair
+
+    @inline(__always) private var hasValue: Bool { self == .pair || self == .map || self == .hashedPair }
+
+    @inline(__always) private func headBytes(_ prefix: UInt64) -> Int {
+        switch self {
+        case .plain, .pair, .map: 0
+        case .shortScored: 9 &- prefix.trailingZeroBitCount >> 3
+        case .scored: 8
+        case .hashed, .hashedPair: 4
+        }
+    }
+
+    @inline(__always) func byteCount(of record: Record) -> Int {
+        let count = headBytes(record.prefix) &+ record.key.count
+        guard hasValue else { return count }
+        return count &+ record.value.count &+ (70 &- (record.key.count | 1).leadingZeroBitCount) / 7
+    }
+
+    func write(_ record: Record, to address: Address) {
+        var at = headBytes(record.prefix)
+        switch self {
+        case .plain, .pair, .map: break
+        case .shortScored:
+            address[0] = UInt8(at - 1)
+            for index in 1..<at {
+                address[index] = UInt8(truncatingIfNeeded: record.prefix >> (64 - 8 * index))
+            }
+        case .scored: address.store(record.prefix)
+        case .hashed, .hashedPair: address.store(UInt32(truncatingIfNeeded: record.prefix >> 32))
+        }
+        if hasValue {
+            var length = record.key.count
+            repeat {
+                address[at] = UInt8(length & 127) | (length > 127 ? 128 : 0)
+                length >>= 7
+                at += 1
+            } while length > 0
+            (address + at + record.key.count).copy(from: record.value.start, count: record.value.count)
+        }
+        (address + at).copy(from: record.key.start, count: record.key.count)
+    }
+
+    @inline(__always) func prefix(of bytes: ByteRun) -> UInt64 {
+        switch self {
+        case .plain, .pair: 0
+        case .map: keyAndValue(of: bytes).key.leadingWord
+        case .shortScored: ByteRun(bytes.start + 1, Int(bytes.start[0])).leadingWord
+        case .scored: bytes.start.load(UInt64.self)
+        case .hashed, .hashedPair: UInt64(bytes.start.load(UInt32.self)) &<< 32
+        }
+    }
+
+    /// The record without its prefix.
+    @inline(__always) func keyAndValue(of bytes: ByteRun) -> Record {
+        var at = self == .shortScored ? 1 &+ Int(bytes.start[0]) : headBytes(0)
+        guard hasValue else { return Record(key: bytes.dropping(at)) }
+        var (length, shift) = (0, 0)
+        while true {
+            let byte = Int(bytes.start[at])
+            at &+= 1
+            length |= (byte & 127) &<< shift
+            if byte < 128 { break }
+            shift &+= 7
+        }
+        return Record(key: ByteRun(bytes.start + at, length), value: bytes.dropping(at &+ length))
+    }
+
+    @inline(__always) func read(_ bytes: ByteRun) -> Record {
+        var record = keyAndValue(of: bytes)
+        record.prefix = prefix(of: bytes)
+        return record
+    }
+
+    /// Negative where the stored record sorts before the other one.
+    @inline(__always) func compare(_ bytes: ByteRun, to other: Record) -> Int {
+        let prefix = prefix(of: bytes)
+        if prefix != other.prefix { return prefix < other.prefix ? -1 : 1 }
+        return keyAndValue(of: bytes).key.compare(to: other.key)
+    }
+}
+
+/// Scores as prefixes: 2^63 plus or minus the bits of the magnitude. That sorts like the scores, makes -0 and 0 one, and leaves
+/// whole numbers their trailing zeros.
+enum ScorePrefix {
+    private static var zero: UInt64 { 1 << 63 }
+
+    static func of(_ score: Double) -> UInt64 {
+        score < 0 ? zero &- score.magnitude.bitPattern : zero &+ score.magnitude.bitPattern
+    }
+
+    static func score(_ prefix: UInt64) -> Double {
+        prefix < zero ? -Double(bitPattern: zero &- prefix) : Double(bitPattern: prefix &- zero)
+    }
+}

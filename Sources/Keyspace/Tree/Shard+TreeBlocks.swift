@@ -1,0 +1,150 @@
+import Memory
+
+/// Blocks of trees that no key holds any more: those of removed collections, and old copies that only a snapshot needs. They do
+/// not count as used memory. Lives in one shard.
+struct LooseBlocks {
+    /// References still to be dropped.
+    var pending: [Handle] = []
+    private(set) var bytes = 0
+    private var bytesByHeap: [Int: Int] = [:]
+
+    mutating func count(_ change: Int, heap: Int) {
+        bytes += change
+        bytesByHeap[heap, default: 0] += change
+    }
+
+    mutating func forget(heap: Int) { bytes -= bytesByHeap.removeValue(forKey: heap) ?? 0 }
+}
+
+// Allocating, sharing and freeing the blocks of trees.
+extension Shard {
+    /// Blocks freed in one slice of background work.
+    static var blocksPerSlice: Int { 256 }
+    /// A tree up to this size is freed at once, and copied into a snapshot at once.
+    static var smallTreeBytes: Int { 32 << 10 }
+
+    @inline(__always) func node(_ path: Tree.Path, _ level: Int) -> TreeNode {
+        TreeNode(path.nodes[level], arena.addresses)
+    }
+
+    private mutating func allocateBlock(_ bytes: Int, heap: Int) -> Handle? {
+        // Whoever builds trees also frees some, so that freeing keeps up.
+        if !loose.pending.isEmpty { freeLooseBlocks(atMost: 4) }
+        if let block = arena.allocate(bytes, heap: heap) { return block }
+        freeLooseBlocks(atMost: .max)
+        return arena.allocate(bytes, heap: heap)
+    }
+
+    /// An empty node with room for so much payload.
+    mutating func makeNode(level: Int, payload: Int, in tree: inout Tree) -> TreeNode? {
+        let bytes = arena.blockBytes(for: TreeNode.headerBytes + payload)
+        guard let block = allocateBlock(bytes, heap: tree.heap) else { return nil }
+        let node = TreeNode(block, arena.addresses)
+        node.base.store(0 as UInt64)
+        node.references = 1
+        node.describe(level: level, blockBytes: bytes)
+        tree.bytes += bytes
+        return node
+    }
+
+    /// A block for a record that is too long for a leaf.
+    mutating func makeBlock(for record: Record, length: Int, in tree: inout Tree) -> Handle? {
+        guard let stored = UInt32(exactly: length),
+            let block = allocateBlock(TreeNode.headerBytes + length, heap: tree.heap)
+        else { return nil }
+        let node = TreeNode(block, arena.addresses)
+        node.references = 1
+        node.describe(level: TreeNode.recordLevel, blockBytes: 0)
+        node.base.store(stored, at: 4)
+        tree.format.write(record, to: node.payload)
+        tree.bytes += blockBytes(of: node)
+        return block
+    }
+
+    func blockBytes(of node: TreeNode) -> Int {
+        guard node.level == TreeNode.recordLevel else { return node.blockBytes }
+        return arena.blockBytes(for: TreeNode.headerBytes + node.record.count)
+    }
+
+    /// The tree lets go of one block, but not of what that refers to.
+    mutating func drop(_ node: TreeNode, from tree: inout Tree) {
+        let bytes = blockBytes(of: node)
+        tree.bytes -= bytes
+        if node.references == 1 { return arena.free(node.handle) }
+        node.references -= 1
+        loose.count(bytes, heap: tree.heap)
+    }
+
+    /// Puts a copy with room for so much payload in the place of a node of the path. The nodes above it are not shared.
+    mutating func relocate(_ level: Int, payload: Int, _ path: inout Tree.Path, in tree: inout Tree) -> Bool {
+        guard let copy = makeNode(level: level, payload: payload, in: &tree) else { return false }
+        let old = node(path, level)
+        (copy.base + 4).copy(from: old.base + 4, count: 4 + old.payloadBytes)
+        if old.references > 1 { old.forEachReferenced { TreeNode($0, old.addresses).references += 1 } }
+        drop(old, from: &tree)
+        path.nodes[level] = copy.handle
+        if level == path.top {
+            tree.root = copy.handle
+        } else {
+            node(path, level + 1).setChild(path[index: level + 1], copy.handle)
+        }
+        return true
+    }
+
+    @inline(__always)
+    mutating func reserve(_ extra: Int, at level: Int, _ path: inout Tree.Path, in tree: inout Tree) -> Bool {
+        let node = node(path, level)
+        let payload = node.payloadBytes &+ extra
+        return TreeNode.headerBytes &+ payload <= node.blockBytes
+            || relocate(level, payload: payload, &path, in: &tree)
+    }
+
+    /// Makes the nodes of a path the tree's own. Where there is no room for a copy, the snapshot takes its trees now.
+    @inline(__always) mutating func unshare(_ path: inout Tree.Path, in tree: inout Tree) {
+        var level = path.top
+        while level >= 0 {
+            let node = node(path, level)
+            if node.references > 1, !relocate(level, payload: node.payloadBytes, &path, in: &tree) {
+                finishFrozenEntries()
+                return freeLooseBlocks(atMost: .max)
+            }
+            level &-= 1
+        }
+    }
+
+    /// Gives up a whole tree. A large one is freed in slices.
+    mutating func release(_ tree: Tree) {
+        guard tree.root != .none else { return }
+        loose.count(tree.bytes, heap: tree.heap)
+        let others = loose.pending.count
+        loose.pending.append(tree.root)
+        if tree.bytes <= Self.smallTreeBytes { freeLooseBlocks(atMost: .max, leaving: others) }
+    }
+
+    mutating func freeLooseBlocks(atMost steps: Int, leaving others: Int = 0) {
+        var left = steps
+        while left > 0, loose.pending.count > others {
+            left -= 1
+            let node = TreeNode(loose.pending.removeLast(), arena.addresses)
+            node.references -= 1
+            guard node.references == 0 else { continue }
+            node.forEachReferenced { loose.pending.append($0) }
+            loose.count(-blockBytes(of: node), heap: arena.heap(of: node.handle))
+            arena.free(node.handle)
+        }
+    }
+
+    /// Frees a slice of the collections that were removed. Returns whether more is left.
+    package mutating func freeRemovedCollections() -> Bool {
+        freeLooseBlocks(atMost: Self.blocksPerSlice)
+        return !loose.pending.isEmpty
+    }
+
+    /// Before a heap is given up whole.
+    mutating func forgetLooseBlocks(ofHeap heap: Int) {
+        var pending: [Handle] = []
+        for block in loose.pending where arena.heap(of: block) != heap { pending.append(block) }
+        loose.pending = pending
+        loose.forget(heap: heap)
+    }
+}

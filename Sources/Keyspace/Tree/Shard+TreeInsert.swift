@@ -1,0 +1,126 @@
+import Memory
+
+// Every step that allocates leaves a valid tree with the same records, so an insertion that finds no room can simply stop.
+extension Shard {
+    /// Inserts a record where the path points; the path then points at it. False where there is no room.
+    /// - Parameter isEdge: the position is an end of a list, where more will follow: a full leaf stays full.
+    mutating func insert(
+        _ record: Record, at path: inout Tree.Path, in tree: inout Tree, isEdge: Bool = false
+    ) -> Bool {
+        guard tree.count < Tree.countMax else { return false }
+        let bytes = tree.format.byteCount(of: record)
+        var block = Handle.none
+        if bytes > Pack.recordBytesMax {
+            guard let made = makeBlock(for: record, length: bytes, in: &tree) else { return false }
+            block = made
+        }
+        let length = block == .none ? UInt8(truncatingIfNeeded: bytes) : Pack.outside
+        guard makeRoom(Pack.size(ofLength: length) + 1, at: &path, in: &tree, isEdge: isEdge) else {
+            if block != .none { drop(TreeNode(block, arena.addresses), from: &tree) }
+            return false
+        }
+        let gap = node(path, 0).pack.open(at: path.position, length: length)
+        if block == .none { tree.format.write(record, to: gap) } else { gap.store(block.rawValue) }
+        recount(1, above: 0, path, in: &tree)
+        return true
+    }
+
+    /// Replaces the record that the path points at by one that sorts the same. False where there is no room.
+    mutating func replace(at path: inout Tree.Path, with record: Record, in tree: inout Tree) -> Bool {
+        let length = tree.format.byteCount(of: record)
+        if length <= Pack.recordBytesMax, length == Int(node(path, 0).pack.length(path[index: 0])) {
+            unshare(&path, in: &tree)
+            tree.format.write(record, to: node(path, 0).payload + path.offset)
+            return true
+        }
+        // A split keeps the position in front of the old record, so the two are neighbours in one leaf.
+        guard insert(record, at: &path, in: &tree) else { return false }
+        path.position = node(path, 0).pack.next(path.position)
+        remove(1, at: &path, in: &tree)
+        return true
+    }
+
+    /// Records have come or gone below a level: corrects the counts and prefixes above it.
+    @inline(__always) func recount(_ change: Int, above start: Int, _ path: Tree.Path, in tree: inout Tree) {
+        tree.count += change
+        var (level, isFirst) = (start, tree.format != .plain)
+        while level < path.top {
+            let (parent, index) = (node(path, level &+ 1), path[index: level &+ 1])
+            parent.setWeight(index, parent.weight(index) &+ change)
+            isFirst = isFirst && path[index: level] == 0
+            if isFirst { parent.slot(index).store(node(path, level).firstPrefix(tree.format)) }
+            level &+= 1
+        }
+    }
+
+    private mutating func makeRoom(
+        _ bytes: Int, at path: inout Tree.Path, in tree: inout Tree, isEdge: Bool
+    ) -> Bool {
+        if tree.root == .none {
+            guard let leaf = makeNode(level: 0, payload: bytes, in: &tree) else { return false }
+            (tree.root, path.nodes[0]) = (leaf.handle, leaf.handle)
+            return true
+        }
+        unshare(&path, in: &tree)
+        while node(path, 0).count >= tree.leafCountMax
+            || node(path, 0).payloadBytes + bytes > tree.leafBytesMax
+        {
+            if isEdge { return addLeaf(payload: bytes, at: &path, in: &tree) }
+            guard split(0, &path, in: &tree) else { return false }
+        }
+        return reserve(bytes, at: 0, &path, in: &tree)
+    }
+
+    /// An empty leaf beside the path's, on the side of its position. The caller fills it.
+    private mutating func addLeaf(payload: Int, at path: inout Tree.Path, in tree: inout Tree) -> Bool {
+        guard makeSlot(above: 0, &path, in: &tree), let leaf = makeNode(level: 0, payload: payload, in: &tree)
+        else { return false }
+        if path[index: 0] > 0 { path[index: 1] += 1 }
+        node(path, 1).openSlot(path[index: 1])
+        node(path, 1).fill(path[index: 1], with: leaf, tree.format)
+        (path.nodes[0], path.position) = (leaf.handle, Pack.Position())
+        return true
+    }
+
+    /// Makes sure that a node has a parent with room for one more slot.
+    private mutating func makeSlot(above level: Int, _ path: inout Tree.Path, in tree: inout Tree) -> Bool {
+        if level == path.top {
+            guard level + 1 < Tree.Path.levelsMax,
+                let root = makeNode(level: level + 1, payload: 2 * TreeNode.slotBytes, in: &tree)
+            else { return false }
+            root.count = 1
+            root.fill(0, with: node(path, level), tree.format)
+            path.top += 1
+            (tree.root, path.nodes[level + 1], path[index: level + 1]) = (root.handle, root.handle, 0)
+        } else if node(path, level + 1).count == TreeNode.slotsMax {
+            guard split(level + 1, &path, in: &tree) else { return false }
+        }
+        return reserve(TreeNode.slotBytes, at: level + 1, &path, in: &tree)
+    }
+
+    /// Halves a node. The path follows its position.
+    private mutating func split(_ level: Int, _ path: inout Tree.Path, in tree: inout Tree) -> Bool {
+        guard makeSlot(above: level, &path, in: &tree) else { return false }
+        let old = node(path, level)
+        let cut = old.count / 2
+        let start = level == 0 ? old.pack.position(cut) : Pack.Position(index: cut)
+        let kept = level == 0 ? start.offset + cut : cut * TreeNode.slotBytes
+        guard let right = makeNode(level: level, payload: old.payloadBytes - kept, in: &tree) else {
+            return false
+        }
+        right.append(old, from: cut)
+        if level == 0 { old.pack.remove(at: start, count: old.count - cut) } else { old.count = cut }
+        // Without room for a smaller block it stays in its large one.
+        _ = relocate(level, payload: kept, &path, in: &tree)
+        let (parent, index) = (node(path, level + 1), path[index: level + 1])
+        parent.openSlot(index + 1)
+        parent.fill(index, with: node(path, level), tree.format)
+        parent.fill(index + 1, with: right, tree.format)
+        guard path[index: level] >= cut else { return true }
+        path.nodes[level] = right.handle
+        path[index: level] -= cut
+        path[index: level + 1] += 1
+        path.offset -= start.offset
+        return true
+    }
+}
