@@ -42,10 +42,16 @@ public enum DumpPayload {
     ) {
         var payload = ByteBuffer(capacity: value.byteCount + 64)
         append(string: value, tag: tag, compressing: false, to: &payload)
+        writeRestore(key, payload: payload.bytes, expiry: expiry, to: &writer)
+    }
+
+    static func writeRestore(
+        _ key: RawSpan, payload: RawSpan, expiry: UnixMillis?, to writer: inout ReplyWriter
+    ) {
         writer.bulk("RESTORE" as StaticString)
         writer.bulk(key)
         writer.bulk(integer: expiry.map { max(1, $0.rawValue) } ?? 0)
-        writer.bulk(payload.bytes)
+        writer.bulk(payload)
         writer.bulk("REPLACE" as StaticString)
         writer.bulk("ABSTTL" as StaticString)
     }
@@ -66,7 +72,7 @@ public enum DumpPayload {
         version <= RDB.versionsRead.upperBound || version == RDB.valkeyVersion
     }
 
-    private static func version(of payload: RawSpan) -> Int {
+    static func version(of payload: RawSpan) -> Int {
         let end = payload.byteCount - footerLength
         return Int(payload.byte(at: end)) | Int(payload.byte(at: end + 1)) << 8
     }
@@ -82,8 +88,8 @@ public enum DumpPayload {
         guard payload.byteCount > footerLength else { return nil }
         let (type, version) = (payload.byte(at: 0), version(of: payload))
         let isRead = isRead(version)
-        // Nearly all are strings: whoever unpacks them looks at the sum.
-        if isRead, type == RDB.typeString { return nil }
+        // Whoever unpacks it looks at the sum.
+        if isRead, RDB.kind(ofType: type) != nil { return nil }
         guard hasItsSum(payload) else { return nil }
         if !isRead { return .version(version) }
         return RDB.typeName(type) == nil ? .unknownType(type) : .typeNotHeld(type)

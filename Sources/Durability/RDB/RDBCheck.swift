@@ -1,3 +1,4 @@
+import Keyspace
 import Wire
 
 /// Looks through a file to its end, or as far as it can be followed: what it holds, what is wrong, and which parts of it
@@ -17,7 +18,7 @@ public struct RDBCheck: ~Copyable {
         public var foreign: [String: Int] = [:]
         /// Keys that expire.
         public var expiring = 0
-        /// Entries that can be followed, but whose strings do not unpack: their offsets.
+        /// Entries that can be followed, but whose keys or values cannot be read: their offsets.
         public var damagedEntries: [Int] = []
         /// Entries whose key has been there before: how many, and where the first is. No start accepts one.
         public var repeatedEntries: (count: Int, first: Int) = (0, 0)
@@ -120,7 +121,8 @@ public struct RDBCheck: ~Copyable {
     }
 
     private mutating func count(_ entry: RDBEntry) {
-        guard entry.string.map({ unpacks($0) }) ?? true, reader.window.unpack(entry.key, into: &scratch)
+        guard entry.string.map({ unpacks($0) }) ?? isReadable(collection: entry),
+            reader.window.unpack(entry.key, into: &scratch)
         else {
             report.damagedEntries.append(reader.itemOffset)
             return
@@ -134,6 +136,16 @@ public struct RDBCheck: ~Copyable {
         report.types[entry.type, default: 0] += 1
         if entry.expiry != nil { report.expiring += 1 }
         keepItem()
+    }
+
+    /// What is not supported counts as readable.
+    private func isReadable(collection entry: RDBEntry) -> Bool {
+        do throws(RDBError) {
+            return try !CollectionImage(entry, in: reader.window.bytes, version: reader.version)
+                .isInconsistent
+        } catch {
+            return error == .typeNotHeld(entry.type)
+        }
     }
 
     /// Of the key in `scratch`.

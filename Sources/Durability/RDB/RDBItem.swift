@@ -37,6 +37,8 @@ public struct RDBEntry: Equatable, Sendable {
     /// Its access frequency, if the file says so.
     public var frequency: UInt8?
     package var tag: ItemTag = []
+    /// Where the AUX fields with the deadlines of its hash's fields lie.
+    var deadlines: Range<Int>?
 }
 
 extension RDBCursor {
@@ -63,6 +65,7 @@ extension RDBCursor {
     public mutating func item(version: Int, passing: Bool = false) throws(RDBError) -> RDBItem {
         var entry = RDBEntry(type: 0, key: .number(0), value: 0..<0)
         while true {
+            let start = offset
             let first = try byte()
             guard let opcode = RDB.Opcode(rawValue: first) else {
                 entry.type = first
@@ -80,6 +83,10 @@ extension RDBCursor {
             case .resize: return .resize(keys: try length(), expiring: try length())
             case .fact:
                 let (name, value) = (try string(), try string())
+                if isDeadline(name) {
+                    entry.deadlines = (entry.deadlines?.lowerBound ?? start)..<offset
+                    continue
+                }
                 guard let tag = tag(name, value) else { return .fact(name: name, value: value) }
                 entry.tag = tag
             case .end:
@@ -118,7 +125,7 @@ extension RDBCursor {
         let start = offset
         if entry.type == RDB.typeString {
             entry.string = try string()
-        } else if passing {
+        } else if passing || RDB.kind(ofType: entry.type) != nil {
             try skipValue(type: entry.type, version: version)
         } else {
             throw .typeNotHeld(entry.type)

@@ -138,10 +138,31 @@ public struct RDBLoader: ~Copyable {
             keysExpired += 1
             return
         }
-        guard entry.string != nil else { throw failure(.typeNotHeld(entry.type)) }
         let hash = shard.hash(keyText(entry.key))
+        guard entry.string != nil else {
+            do throws(RDBError) { return try store(collection: entry, hash, into: &shard, at: now) } catch {
+                throw failure(error)
+            }
+        }
         shard.prefetchBucket(hash, in: database)
         waiting.append(Waiting(entry: entry, hash: hash, offset: reader.itemOffset))
+    }
+
+    private mutating func store(
+        collection entry: RDBEntry, _ hash: KeyHash, into shard: inout Shard, at now: UnixMillis
+    ) throws(RDBError) {
+        let image = try CollectionImage(entry, in: reader.window.bytes, version: reader.version)
+        // Old versions of Redis could write empty collections.
+        guard image.count > 0 || image.kind == .stream else { return }
+        guard shard.locate(keyText(entry.key), hash, in: database) == nil else { throw .duplicateKey }
+        let outcome = shard.load(
+            image, keyText(entry.key), hash, in: database, expiry: entry.expiry,
+            idleSeconds: entry.idleSeconds.map { Int(clamping: $0) }, frequency: entry.frequency, at: now)
+        switch outcome {
+        case .stored: keysLoaded += 1
+        case .duplicate: throw .value("a member appears a second time")
+        case .noRoom: throw .noRoom
+        }
     }
 
     private mutating func storeWaiting(into shard: inout Shard, at now: UnixMillis) throws(RDBReader.Failure)

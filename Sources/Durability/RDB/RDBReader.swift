@@ -77,6 +77,8 @@ public struct RDBReader: ~Copyable {
     /// The item behind the last one; nil where it needs the bytes of `wanted`.
     public mutating func next() throws(Failure) -> RDBItem? {
         if version == 0, try !readHeader() { return nil }
+        if window.count - itemEnd < needed, windowStart + window.count < fileSize { return nil }
+        needed = 0
         let start = itemEnd
         let (version, passing, limit) = (version, passesForeign, fileSize - windowStart)
         var end = start
@@ -106,7 +108,7 @@ public struct RDBReader: ~Copyable {
             var cursor = RDBCursor(window.bytes)
             let found = try cursor.header()
             version = found
-            itemEnd = RDB.headerLength
+            (itemEnd, needed) = (RDB.headerLength, 0)
             return true
         } catch {
             try waitForMore(error)
@@ -120,6 +122,8 @@ public struct RDBReader: ~Copyable {
         guard windowStart + end <= fileSize, windowStart + window.count < fileSize else {
             throw Failure(.tooShort(needed: windowStart + end), at: itemOffset)
         }
-        needed = end - itemEnd
+        // Each attempt walks a collection from its start, so a long one is tried again only with twice the bytes.
+        let held = window.count - itemEnd
+        needed = max(end - itemEnd, held > Self.blockBytes ? 2 * held : 0)
     }
 }

@@ -1,9 +1,9 @@
-// Passing over values without understanding them: for `check rdb`, which counts what this version does not hold.
+// Passing over values without understanding them: to find where they end, also of types that this version does not hold.
 extension RDBCursor {
     /// Passes over a value.
     mutating func skipValue(type: UInt8, version: Int) throws(RDBError) {
         switch type {
-        case 0, 9, 10, 11, 12, 13, 16, 17, 20: _ = try string()
+        case 0, 9, 10, 11, 12, 13, 16, 17, 20, 23: _ = try string()
         case 1, 2, 14: try skipStrings(try count())
         case 4:
             let fields = try count()
@@ -19,7 +19,9 @@ extension RDBCursor {
                 try skipStrings(2)
                 try skip(8)
             }
-        case 24: try skipExpiringFields()
+        case 22, 24:
+            if type == 24 { try skip(8) }
+            try skipExpiringFields()
         case 25:
             try skip(8)
             _ = try string()
@@ -54,7 +56,6 @@ extension RDBCursor {
     }
 
     private mutating func skipExpiringFields() throws(RDBError) {
-        try skip(8)
         for _ in 0..<(try count()) {
             _ = try length()
             _ = try string()

@@ -73,6 +73,21 @@ public struct SnapshotContent: ~Copyable {
         return bytes.count
     }
 
+    /// Appends an entry that is encoded already, or the next part of one. Returns the length then.
+    mutating func append(encoded part: RawSpan, in database: Int, isLast: Bool, _ options: SnapshotOptions)
+        -> Int
+    {
+        if database != self.database {
+            self.database = database
+            select(options)
+        }
+        bytes.append(part)
+        precondition(bytes.capacity == room, "a chunk stays where it is")
+        if isLast { entries += 1 }
+        if bytes.count - summed >= Self.sumBytes { addToSum() }
+        return bytes.count
+    }
+
     private mutating func select(_ options: SnapshotOptions) {
         if options.writesRecords {
             return bytes.append(recordSelecting: database, summed: options.sumsRecords)

@@ -15,6 +15,12 @@ public final class SnapshotEncoder: SnapshotSink {
     private let options: SnapshotOptions
     private var compression = SnapshotCompression()
     private var current: SnapshotChunk?
+    /// The collection that is taken whole, and the one that comes in slices.
+    private var whole = SnapshotCollection()
+    private var sliced = SnapshotCollection()
+    private var isSlicing = false
+    /// Once `sliced` is complete: the chunk that it is copied into, and how much has been.
+    private var copying: (chunk: SnapshotChunk, count: Int)?
     private var ready: [SnapshotChunk] = []
     private var spare: [SnapshotChunk] = []
     private var spareFixed: [SnapshotChunk]
@@ -55,9 +61,22 @@ public final class SnapshotEncoder: SnapshotSink {
 
     /// Takes one entry of the walk.
     public func take(_ entry: borrowing SnapshotEntry) {
+        guard entry.kind == .string else { return take(collection: entry) }
         let chunk = chunk(with: entry.key.byteCount + entry.value.byteCount + Self.entryOverheadMax)
         let count = chunk.content.append(entry, options, &compression)
         // At once: the walk stops at its limit, and what is full must not wait for an entry that does not come.
+        if count >= Self.chunkBytes { closeChunk() }
+    }
+
+    private func take(collection entry: borrowing SnapshotEntry) {
+        whole.reset(compresses: options.compresses && !entry.isHurried)
+        while !whole.encode(entry, options, atMost: .max) {}
+        append(whole.bytes, in: entry.database, isLast: true)
+    }
+
+    private func append(_ encoded: borrowing ByteBuffer, in database: Int, isLast: Bool) {
+        let chunk = chunk(with: encoded.count + Self.entryOverheadMax)
+        let count = chunk.content.append(encoded: encoded.bytes, in: database, isLast: isLast, options)
         if count >= Self.chunkBytes { closeChunk() }
     }
 
@@ -82,10 +101,14 @@ public final class SnapshotEncoder: SnapshotSink {
 
     private func closeChunk() {
         guard let chunk = current else { return }
+        close(chunk)
+        current = nil
+    }
+
+    private func close(_ chunk: SnapshotChunk) {
         chunk.content.finish(fillsPages: options.fillsPages)
         closedBytes += chunk.content.bytes.count
         ready.append(chunk)
-        current = nil
     }
 
     /// A chunk of other bytes (the header), which counts as pending until `recycle`.
@@ -120,5 +143,37 @@ public final class SnapshotEncoder: SnapshotSink {
         } else if chunk.content.room == Self.fixedRoom, spare.count < Self.spareMax {
             spare.append(chunk)
         }
+    }
+}
+
+extension SnapshotEncoder: SlicingSnapshotSink {
+    package func takeSlice(of entry: borrowing SnapshotEntry, atMost elements: Int) -> Bool {
+        if !isSlicing { sliced.reset(compresses: options.compresses) }
+        isSlicing = true
+        if copying == nil {
+            let isEncoded = sliced.encode(entry, options, atMost: elements)
+            if options.writesRecords || isEncoded && sliced.bytes.count <= Self.chunkBytes / 4 {
+                append(sliced.bytes, in: entry.database, isLast: isEncoded)
+                sliced.bytes.removeAll()
+                isSlicing = !isEncoded
+                return isEncoded
+            }
+            guard isEncoded else { return false }
+            copying = (
+                SnapshotChunk(room: sliced.bytes.count + Self.entryOverheadMax + SnapshotContent.paddingMax),
+                0
+            )
+        }
+        guard let (chunk, start) = copying else { return false }
+        let end = min(start + CollectionEncoder.sliceBytes, sliced.bytes.count)
+        let isLast = end == sliced.bytes.count
+        _ = chunk.content.append(
+            encoded: sliced.bytes.bytes.extracting(start..<end), in: entry.database, isLast: isLast, options)
+        copying = isLast ? nil : (chunk, end)
+        guard isLast else { return false }
+        close(chunk)
+        sliced.reset(compresses: false)
+        isSlicing = false
+        return true
     }
 }

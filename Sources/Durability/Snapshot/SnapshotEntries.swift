@@ -2,11 +2,25 @@ import Keyspace
 import Wire
 
 extension ByteBuffer {
-    /// An entry as the format has it: what is said about its key, then type, key and value.
+    /// A string's entry as the format has it.
     mutating func append(
         snapshotOf entry: borrowing SnapshotEntry, _ options: SnapshotOptions,
         _ compression: inout SnapshotCompression
     ) {
+        append(headOf: entry, options)
+        // Where a write waits, it is not made to wait eight times as long for a smaller file.
+        if options.compresses, !entry.isHurried {
+            compression.append(key: entry.key, to: &self)
+            compression.append(value: entry.value, to: &self)
+        } else {
+            appendRDB(string: entry.key, compressing: false)
+            appendRDB(string: entry.value, compressing: false)
+        }
+    }
+
+    /// What stands before an entry's key: what is said about it, then its type.
+    @inline(__always)
+    mutating func append(headOf entry: borrowing SnapshotEntry, _ options: SnapshotOptions) {
         if !entry.tag.isEmpty {
             let tag = Int64(entry.tag.rawValue)
             append(RDB.Opcode.fact.rawValue)
@@ -28,17 +42,6 @@ extension ByteBuffer {
             append(RDB.Opcode.frequency.rawValue)
             append(UInt8(truncatingIfNeeded: entry.frequency))
         }
-        switch entry.kind {
-        case .string:
-            append(RDB.typeString)
-            // Where a write waits, it is not made to wait eight times as long for a smaller file.
-            if options.compresses, !entry.isHurried {
-                compression.append(key: entry.key, to: &self)
-                compression.append(value: entry.value, to: &self)
-            } else {
-                appendRDB(string: entry.key, compressing: false)
-                appendRDB(string: entry.value, compressing: false)
-            }
-        }
+        append(CollectionEncoder.type(of: entry.kind))
     }
 }

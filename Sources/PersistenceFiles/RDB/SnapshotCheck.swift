@@ -18,10 +18,10 @@ public struct SnapshotCheck: FileCheck {
     /// What a file is whose first bytes are not those of a snapshot that can be read; nil for all others, and for a log.
     private var stranger: RDBError? { report.version == 0 && !isLog ? report.failure?.error : nil }
 
-    /// Another kind of file; values that are no strings, and what there is beside keys.
+    /// Another kind of file; values of types that are not supported, and what there is beside keys.
     public var obstacle: String? {
         if let stranger { return "this version of Coronet cannot load it: \(stranger.sentence)" }
-        let types = report.types.keys.filter { $0 != RDB.typeString }.sorted()
+        let types = report.types.keys.filter { !RDB.holds(type: $0) }.sorted()
         let held =
             types.map { "values of the type \(Self.name(ofType: $0))" }
             + report.foreign.keys.filter { $0 != RDBItem.moduleData }.sorted()

@@ -1,0 +1,110 @@
+import Keyspace
+import Wire
+
+/// Writes one collection, a slice at a time, as a count and its elements: the encodings that every version of Redis reads.
+struct CollectionEncoder {
+    private var rank = 0
+    private var deadlineRank = 0
+    private var stream = StreamEncoder()
+    private var compression = SnapshotCompression()
+    private let compresses: Bool
+
+    /// A slice ends early after so many bytes.
+    static let sliceBytes = 64 << 10
+
+    init(compresses: Bool) { self.compresses = compresses }
+
+    static func type(of kind: ValueKind) -> UInt8 {
+        switch kind {
+        case .string: RDB.typeString
+        case .list: 1
+        case .set: 2
+        case .hash: 4
+        case .sortedSet: 5
+        case .stream: StreamEncoder.type
+        }
+    }
+
+    /// Appends the next elements, and returns whether they were the last.
+    mutating func appendValue(of view: CollectionView, to buffer: inout ByteBuffer, atMost count: Int = .max)
+        -> Bool
+    {
+        if view.kind == .stream { return stream.append(view, to: &buffer, atMost: count) }
+        if rank == 0 { buffer.appendRDB(length: UInt64(view.count)) }
+        let end = count == .max ? .max : buffer.count + Self.sliceBytes
+        view.forEach(in: rank..<rank + min(count, view.count - rank)) { element in
+            append(element.key, to: &buffer)
+            if view.kind == .hash { append(element.value, to: &buffer) }
+            if view.kind == .sortedSet { buffer.append(word: element.score.bitPattern, length: 8) }
+            rank += 1
+            return buffer.count < end
+        }
+        return rank == view.count
+    }
+
+    private mutating func append(_ string: RawSpan, to buffer: inout ByteBuffer) {
+        if compresses { return compression.append(value: string, to: &buffer) }
+        buffer.appendRDB(string: string, compressing: false)
+    }
+
+    /// The same of the AUX fields with the deadlines of a hash's fields.
+    mutating func appendDeadlines(
+        of view: CollectionView, to buffer: inout ByteBuffer, atMost count: Int = .max
+    ) -> Bool {
+        let end = deadlineRank + min(count, view.deadlineCount - deadlineRank)
+        view.forEachDeadline(in: deadlineRank..<end) { field, deadline in
+            buffer.append(RDB.Opcode.fact.rawValue)
+            buffer.appendRDB(length: UInt64(RDB.deadlineName.utf8CodeUnitCount))
+            buffer.append(RDB.deadlineName)
+            buffer.appendRDB(length: UInt64(8 + field.byteCount))
+            buffer.append(word: UInt64(deadline.rawValue), length: 8)
+            buffer.append(field)
+        }
+        deadlineRank = end
+        return end == view.deadlineCount
+    }
+}
+
+// A collection's payload has the deadlines of hash fields between value and version, where Redis does not look.
+extension DumpPayload {
+    package static func append(_ view: CollectionView, compressing: Bool, to buffer: inout ByteBuffer) {
+        let start = buffer.count
+        var encoder = CollectionEncoder(compresses: compressing)
+        buffer.append(CollectionEncoder.type(of: view.kind))
+        while !encoder.appendValue(of: view, to: &buffer) {}
+        _ = encoder.appendDeadlines(of: view, to: &buffer)
+        buffer.append(word: UInt64(RDB.versionWritten), length: 2)
+        buffer.append(word: CRC64.of(buffer.bytes.from(start)), length: 8)
+    }
+
+    /// Writes the six arguments of the RESTORE command that recreates a collection.
+    package static func writeRestore(
+        _ key: RawSpan, _ view: CollectionView, expiry: UnixMillis?, to writer: inout ReplyWriter
+    ) {
+        var payload = ByteBuffer()
+        append(view, compressing: false, to: &payload)
+        writeRestore(key, payload: payload.bytes, expiry: expiry, to: &writer)
+    }
+
+    /// The collection of a payload that `isWhole`. Nil where it holds none, an empty one, or is damaged.
+    package static func collection(in payload: RawSpan) -> CollectionImage? {
+        let end = payload.byteCount - footerLength
+        var cursor = RDBCursor(payload.extracting(0..<end))
+        do throws(RDBError) {
+            let type = try cursor.byte()
+            var image = try cursor.collection(type: type, version: version(of: payload))
+            try cursor.readDeadlines(until: end, into: &image)
+            return image.count > 0 || image.kind == .stream ? image : nil
+        } catch {
+            return nil
+        }
+    }
+
+    /// Bytes that a key's value takes in a snapshot file.
+    package static func valueBytes(of id: EntryID, in shard: borrowing Shard) -> Int {
+        if shard.kind(of: id) == .string { return valueBytes(ofString: shard.value(of: id)) }
+        var payload = ByteBuffer()
+        append(shard.view(of: id), compressing: true, to: &payload)
+        return payload.count - 1 - footerLength
+    }
+}

@@ -1,0 +1,166 @@
+import Keyspace
+import Wire
+
+extension RDB {
+    /// The AUX field that gives one field of the next key's hash a deadline: eight bytes of milliseconds, then the field. Redis 7.0
+    /// passes over it and keeps the field for good.
+    static var deadlineName: StaticString { "field-ttl" }
+
+    package static func holds(type: UInt8) -> Bool { kind(ofType: type) != nil }
+
+    /// What a type's number holds; nil for one that is not supported.
+    static func kind(ofType type: UInt8) -> ValueKind? {
+        switch type {
+        case 0: .string
+        case 1, 10, 14, 18: .list
+        case 2, 11, 20: .set
+        case 3, 5, 12, 17: .sortedSet
+        case 4, 9, 13, 16, 22...25: .hash
+        case 15, 19, 21, 26, 27: .stream
+        default: nil
+        }
+    }
+}
+
+// Reading collections, in every encoding that Redis and Valkey have written. Whoever stores the image finds repeated members.
+extension RDBCursor {
+    mutating func collection(type: UInt8, version: Int) throws(RDBError) -> CollectionImage {
+        guard let kind = RDB.kind(ofType: type), kind != .string else { throw .typeNotHeld(type) }
+        if kind == .stream { return try stream(type: type) }
+        var image = CollectionImage(kind: kind)
+        switch type {
+        case 9: try readPacked(.zipmap, into: &image)
+        case 10, 12, 13: try readPacked(.ziplist, into: &image)
+        case 11: try readPacked(.intset, into: &image)
+        case 16, 17, 20: try readPacked(.listpack, into: &image)
+        case 14: for _ in 0..<(try count()) { try readPacked(.ziplist, into: &image) }
+        case 18: for _ in 0..<(try count()) { try readQuicklistNode(into: &image) }
+        case 23, 25:
+            if type == 25 { try skip(8) }
+            try readPacked(.listpack, hasDeadlines: true, into: &image)
+        default: try readElements(type: type, isValkey: version == RDB.valkeyVersion, into: &image)
+        }
+        return image
+    }
+
+    /// Replaces the contents of a buffer by the next string.
+    mutating func readText(into buffer: inout ByteBuffer) throws(RDBError) {
+        buffer.removeAll()
+        let string = try string()
+        guard append(string, to: &buffer) else { throw .compression }
+    }
+
+    private mutating func readElements(type: UInt8, isValkey: Bool, into image: inout CollectionImage)
+        throws(RDBError)
+    {
+        var key = ByteBuffer()
+        var value = ByteBuffer()
+        // Deadlines count from the earliest one, and from 1: 0 stands for none.
+        let base = type == 24 ? try littleEndian(8) &- 1 : 0
+        for _ in 0..<(try count()) {
+            var deadline = type == 24 || type == 22 && !isValkey ? try length() : 0
+            if deadline != 0 { deadline &+= base }
+            try readText(into: &key)
+            switch image.kind {
+            case .sortedSet: image.append(key.bytes, score: try score(isBinary: type == 5))
+            case .hash:
+                try readText(into: &value)
+                if type == 22, isValkey { deadline = try littleEndian(8) }
+                image.append(key.bytes, value: value.bytes)
+                if deadline != 0, deadline != .max {
+                    try image.setDeadline(of: key.bytes, checking: deadline)
+                }
+            default: image.append(key.bytes)
+            }
+        }
+    }
+
+    private mutating func score(isBinary: Bool) throws(RDBError) -> Double {
+        if isBinary { return try Self.checked(score: Double(bitPattern: littleEndian(8))) }
+        let length = Int(try byte())
+        if length >= 253 { return try Self.checked(score: [.nan, .infinity, -.infinity][length - 253]) }
+        try skip(length)
+        return try Self.checked(score: FloatText.parse(bytes.extracting(offset - length..<offset)))
+    }
+
+    private static func checked(score: Double?) throws(RDBError) -> Double {
+        guard let score, !score.isNaN else { throw .value("a score is not a number") }
+        return score
+    }
+
+    private mutating func readQuicklistNode(into image: inout CollectionImage) throws(RDBError) {
+        switch try length() {
+        case 1:
+            var element = ByteBuffer()
+            try readText(into: &element)
+            image.append(element.bytes)
+        case 2: try readPacked(.listpack, into: &image)
+        case let container: throw .value("a list has a node of the unknown kind \(container)")
+        }
+    }
+
+    private mutating func readPacked(
+        _ format: PackedItems.Format, hasDeadlines: Bool = false, into image: inout CollectionImage
+    ) throws(RDBError) {
+        var packed = ByteBuffer()
+        try readText(into: &packed)
+        let items = try PackedItems(format, packed.bytes)
+        let step = hasDeadlines ? 3 : image.kind == .hash || image.kind == .sortedSet ? 2 : 1
+        guard items.count % step == 0 else {
+            throw .value("a \(format.rawValue) ends in the middle of an element")
+        }
+        for index in stride(from: 0, to: items.count, by: step) {
+            switch image.kind {
+            case .hash: image.append(items[index], value: items[index + 1])
+            case .sortedSet:
+                image.append(items[index], score: try Self.checked(score: FloatText.parse(items[index + 1])))
+            default: image.append(items[index])
+            }
+            guard hasDeadlines else { continue }
+            let deadline = Decimal.parseUnsigned(items[index + 2]) ?? .max
+            if deadline != 0 { try image.setDeadline(of: items[index], checking: deadline) }
+        }
+    }
+
+    /// Whether an AUX field's name is `RDB.deadlineName`.
+    func isDeadline(_ name: RDBString) -> Bool {
+        guard case .plain(let range) = name else { return false }
+        return bytes.extracting(range).spells(RDB.deadlineName)
+    }
+
+    /// Reads AUX fields with deadlines up to an offset.
+    mutating func readDeadlines(until end: Int, into image: inout CollectionImage) throws(RDBError) {
+        while offset < end {
+            let (opcode, name) = (try byte(), try string())
+            guard opcode == RDB.Opcode.fact.rawValue, isDeadline(name), case .plain(let range) = try string(),
+                range.count >= 8
+            else { throw .value("a field's deadline is malformed") }
+            try image.setDeadline(
+                of: bytes.extracting(range.dropFirst(8)), checking: bytes.word(at: range.lowerBound))
+        }
+    }
+}
+
+extension CollectionImage {
+    fileprivate mutating func setDeadline(of field: RawSpan, checking millis: UInt64) throws(RDBError) {
+        guard kind == .hash, millis < 1 << 48 else { throw .value("a field's deadline is out of range") }
+        setDeadline(of: field, to: UnixMillis(rawValue: Int64(millis)))
+    }
+
+    /// The collection of an entry that lies in these bytes.
+    init(_ entry: RDBEntry, in bytes: RawSpan, version: Int) throws(RDBError) {
+        var cursor = RDBCursor(bytes.extracting(0..<entry.value.upperBound), at: entry.value.lowerBound)
+        self = try cursor.collection(type: entry.type, version: version)
+        guard let deadlines = entry.deadlines else { return }
+        cursor.offset = deadlines.lowerBound
+        try cursor.readDeadlines(until: deadlines.upperBound, into: &self)
+    }
+
+    /// For a check that stores nothing: whether a shard would refuse the image.
+    var isInconsistent: Bool {
+        guard kind != .list else { return false }
+        var keys: Set<[UInt8]> = []
+        forEach { keys.insert($0.key.copied()) }
+        return keys.count != count || deadlines.contains { keys.remove($0.field) == nil }
+    }
+}
