@@ -2,26 +2,26 @@ extension Directive {
     static let valueDirectives: [Directive] = [
         .init(
             "hash-max-listpack-entries", alias: "hash-max-ziplist-entries", .large, "512", .live,
-            .accepted(Reason.types), .values, "fields of a packed hash"),
+            .honoured, .values, "fields of a packed hash"),
         .init(
             "hash-max-listpack-value", alias: "hash-max-ziplist-value", .bytes, "64", .live,
-            .accepted(Reason.types), .values, "longest value in a packed hash"),
+            .honoured, .values, "longest value in a packed hash"),
         .init(
             "list-max-listpack-size", alias: "list-max-ziplist-size",
             .integer(Int64(Int32.min)...Int64(Int32.max)),
-            "-2", .live, .accepted(Reason.types), .values, "size of a list's packs"),
+            "-2", .live, .honoured, .values, "size of a packed list"),
         .init(
-            "list-compress-depth", .natural, "0", .live, .accepted(Reason.types), .values,
+            "list-compress-depth", .natural, "0", .live, .accepted("lists are not compressed"), .values,
             "packs at a list's ends that stay uncompressed"),
         .init(
-            "set-max-intset-entries", .large, "512", .live, .accepted(Reason.types), .values,
+            "set-max-intset-entries", .large, "512", .live, .honoured, .values,
             "members of a packed set of integers"),
         .init(
             "zset-max-listpack-entries", alias: "zset-max-ziplist-entries", .large, "128", .live,
-            .accepted(Reason.types), .values, "members of a packed sorted set"),
+            .honoured, .values, "members of a packed sorted set"),
         .init(
             "zset-max-listpack-value", alias: "zset-max-ziplist-value", .bytes, "64", .live,
-            .accepted(Reason.types), .values, "longest member of a packed sorted set"),
+            .honoured, .values, "longest member of a packed sorted set"),
         .init(
             "hll-sparse-max-bytes", .bytes, "3000", .live, .accepted(Reason.types), .values,
             "size of a sparse HyperLogLog"),
@@ -32,10 +32,10 @@ extension Directive {
             "stream-node-max-entries", .large, "100", .live, .accepted(Reason.types), .values,
             "entries of a stream's nodes"),
         .init(
-            "set-max-listpack-entries", .large, "128", .live, .accepted(Reason.types), .values,
+            "set-max-listpack-entries", .large, "128", .live, .honoured, .values,
             "members of a packed set"),
         .init(
-            "set-max-listpack-value", .bytes, "64", .live, .accepted(Reason.types), .values,
+            "set-max-listpack-value", .bytes, "64", .live, .honoured, .values,
             "longest member of a packed set"),
     ]
 }

@@ -56,7 +56,11 @@ extension EffectLog {
     /// next, so this comes first.
     public mutating func noteRemovals(of shard: inout Shard, at now: UnixMillis) {
         guard shard.hasRemovals else { return }
-        shard.takeRemovals { database, key in remove(key, in: database, at: now) }
+        shard.takeRemovals { database, key in
+            remove(key, in: database, at: now)
+        } fields: { database, key, field in
+            remove(field: field, of: key, in: database, at: now)
+        }
     }
 
     /// Writes a call as it came.
@@ -77,6 +81,10 @@ extension EffectLog {
             return remove(key, in: database, at: now)
         }
         let expiry = shard.expiry(of: id)
+        guard shard.kind(of: id) == .string else {
+            begin(6, in: database, at: now)
+            return DumpPayload.writeRestore(key, shard.view(of: id), expiry: expiry, to: &writer)
+        }
         let tag = shard.tag(of: id)
         guard tag.isEmpty else {
             begin(6, in: database, at: now)

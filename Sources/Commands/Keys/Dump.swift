@@ -7,8 +7,12 @@ extension Keys {
     static func dump(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter) {
         guard let id = shard.read(call) else { return reply.null() }
         var payload = ByteBuffer()
-        DumpPayload.append(
-            string: shard.value(of: id), tag: shard.tag(of: id), compressing: true, to: &payload)
+        if shard.kind(of: id) == .string {
+            DumpPayload.append(
+                string: shard.value(of: id), tag: shard.tag(of: id), compressing: true, to: &payload)
+        } else {
+            DumpPayload.append(shard.view(of: id), compressing: true, to: &payload)
+        }
         reply.bulk(payload.bytes)
     }
 
@@ -25,16 +29,27 @@ extension Keys {
         if ttl < 0 { throw .restoreTTL }
         guard DumpPayload.isWhole(call.arguments[3]) else { throw .payloadFooter }
         var value = ByteBuffer()
-        guard DumpPayload.unpack(call.arguments[3], into: &value) else { throw .payloadFormat }
+        var collection: CollectionImage?
+        if !DumpPayload.unpack(call.arguments[3], into: &value) {
+            collection = DumpPayload.collection(in: call.arguments[3])
+            guard collection != nil else { throw .payloadFormat }
+        }
         // As Redis: what overflows lies in the past.
         let due = UnixMillis(rawValue: ttl == 0 || options.isAbsolute ? ttl : ttl &+ call.now.rawValue)
         if ttl != 0, call.isOver(due) {
             if let id = shard.write(call) { shard.remove(id, in: call.database) }
             return reply.ok()
         }
-        try shard.store(
-            value.bytes, .natural(for: value.bytes), ttl == 0 ? .clear : .at(due),
-            tag: DumpPayload.tag(of: call.arguments[3]), for: call)
+        let expiry: ExpiryChange = ttl == 0 ? .clear : .at(due)
+        if let collection {
+            let outcome = shard.store(
+                collection, call.key, call.hash, in: call.database, expiry: expiry, at: call.now)
+            guard outcome == .stored else { throw outcome == .noRoom ? .outOfMemory : .payloadFormat }
+        } else {
+            try shard.store(
+                value.bytes, .natural(for: value.bytes), expiry, tag: DumpPayload.tag(of: call.arguments[3]),
+                for: call)
+        }
         noteUsage(options, call, on: &shard)
         reply.ok()
     }

@@ -100,6 +100,11 @@ extension ValueKind {
     var name: StaticString {
         switch self {
         case .string: "string"
+        case .list: "list"
+        case .set: "set"
+        case .sortedSet: "zset"
+        case .hash: "hash"
+        case .stream: "stream"
         }
     }
 }

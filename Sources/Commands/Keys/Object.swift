@@ -65,6 +65,12 @@ extension Encoding {
         case .raw: "raw"
         case .int: "int"
         case .embstr: "embstr"
+        case .listpack: "listpack"
+        case .intset: "intset"
+        case .hashtable: "hashtable"
+        case .quicklist: "quicklist"
+        case .skiplist: "skiplist"
+        case .stream: "stream"
         }
     }
 }

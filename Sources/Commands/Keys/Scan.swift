@@ -106,7 +106,7 @@ public struct ScanRequest: BitwiseCopyable {
     }
 
     /// A cursor as C reads it: a sign and leading zeros are allowed, and nothing at all is zero.
-    private static func cursor(_ text: RawSpan) -> UInt64? {
+    static func cursor(_ text: RawSpan) -> UInt64? {
         let text = text.cString(atMost: text.byteCount)
         guard !text.isEmpty else { return 0 }
         let isNegative = text.byte(at: 0) == UInt8(ascii: "-")

@@ -16,6 +16,8 @@ public struct KeyImage: Sendable {
     /// How often it is used, as OBJECT FREQ has it.
     public var frequency = Shard.frequencyOfNew
     var tag = ItemTag()
+    /// In place of `bytes`, where the value is no string.
+    var collection: CollectionImage?
     /// What a `SpanningCommand` has read, or why it could not.
     var piece: (any Sendable)?
     var error: CommandError?
@@ -50,4 +52,6 @@ public struct KeyWrite: Sendable {
     /// Done in place of `change`, which then only says whether memory is needed.
     var action: Action?
     var tag = ItemTag()
+    /// Stored in place of the string in `change`.
+    var collection: CollectionImage?
 }

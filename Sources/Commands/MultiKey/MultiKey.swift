@@ -83,9 +83,14 @@ public enum MultiKey {
         let key = call.arguments[write.keyIndex]
         let hash = shard.hash(key)
         switch write.change {
+        case .store where write.collection.map { $0.count == 0 && $0.kind != .stream } == true:
+            return apply(.remove(write.keyIndex, in: write.database), of: call, on: &shard)
         case .store(let bytes, let encoding, let expiry):
             let stored =
-                if let index = write.valueIndex {
+                if let image = write.collection {
+                    shard.store(image, key, hash, in: write.database, expiry: expiry, at: call.now) == .stored
+                        ? shard.locate(key, hash, in: write.database) : nil
+                } else if let index = write.valueIndex {
                     shard.store(
                         key, hash, in: write.database, value: call.arguments[index], encoding: encoding,
                         expiry: expiry, at: call.now, touching: call.touches)
@@ -148,9 +153,11 @@ extension Shard {
         let key = call.arguments[keyIndex]
         guard let id = find(key, hash(key), in: database, at: call.now, mode) else { return .missing }
         guard withValue else { return KeyImage(kind: kind(of: id)) }
+        let isString = kind(of: id) == .string
         return KeyImage(
-            kind: kind(of: id), bytes: value(of: id).copied(), encoding: encoding(of: id), isOwn: isOwn(id),
+            kind: kind(of: id), bytes: isString ? value(of: id).copied() : [], encoding: encoding(of: id),
+            isOwn: isOwn(id),
             expiry: expiry(of: id), frequency: UInt8(clamping: frequency(of: id, at: call.now)),
-            tag: tag(of: id))
+            tag: tag(of: id), collection: isString ? nil : view(of: id).image())
     }
 }

@@ -80,6 +80,7 @@ extension CoreState {
         // While data is loaded a table is sparse on purpose.
         background.isBehind =
             !conditions.contains(.loading) && shard.shrinkTables(steps: BackgroundState.mergesPerSlice)
+        if shard.freeRemovedCollections() { background.isBehind = true }
         if replication.isReplica {
             if shard.maintain(at: now) { background.isBehind = true }
             return

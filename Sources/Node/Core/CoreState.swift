@@ -140,6 +140,7 @@ struct CoreState: ~Copyable {
         flushList.reserveCapacity(1024)
         self.shard.setEvictionRules(tuning.eviction)
         self.shard.sharesNumbers = tuning.sharesNumbers
+        self.shard.packingLimits = tuning.values.packing
         self.shard.eventClasses = tuning.keyEvents
         takeConfiguredRole()
         if cluster.isOn { prepareCluster() }

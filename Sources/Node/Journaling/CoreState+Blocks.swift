@@ -70,15 +70,19 @@ extension CoreState {
     mutating func expireBesideLocks(at time: UnixMillis, atMost count: Int) -> Int {
         effects.noteRemovals(of: &shard, at: now)
         let reclaimed = shard.expire(at: time, atMost: count)
-        var removals: [(database: DatabaseIndex, key: [UInt8])] = []
-        shard.takeRemovals { removals.append(($0, $1.copied())) }
-        for (database, key) in removals {
+        var removals: [(database: DatabaseIndex, key: [UInt8], field: [UInt8]?)] = []
+        shard.takeRemovals {
+            removals.append(($0, $1.copied(), nil))
+        } fields: {
+            removals.append(($0, $1.copied(), $2.copied()))
+        }
+        for (database, key, field) in removals {
             let holder = ordering.locks.holder(of: Locks.Key(hash: shard.hash(key.span.raw).rawValue))
             if let holder, !holder.part(of: id).audience.isEmpty {
-                journaling.spare.remove(key.span.raw, in: database, at: now)
+                journaling.spare.remove(key, field: field, in: database, at: now)
                 moveSpare(to: holder)
             } else {
-                effects.remove(key.span.raw, in: database, at: now)
+                effects.remove(key, field: field, in: database, at: now)
             }
         }
         return reclaimed

@@ -186,6 +186,7 @@ extension CoreState {
         if new.maxMemory == 0, !new.compaction.isActive { shard.limitSpare(to: .max, ahead: .max) }
         shard.setEvictionRules(new.eviction)
         shard.sharesNumbers = new.sharesNumbers
+        shard.packingLimits = new.values.packing
         shard.eventClasses = new.keyEvents
         if new.maxMemory != old.maxMemory { eviction.forgetParts() }
         reconsiderCompaction()

@@ -89,7 +89,7 @@ extension CoreState {
             reply.status(
                 "Value at:0x\(String(entry.handle.rawValue, radix: 16)) refcount:1 "
                     + "encoding:\(state.shard.encoding(of: entry).name) "
-                    + "serializedlength:\(DumpPayload.valueBytes(ofString: state.shard.value(of: entry))) "
+                    + "serializedlength:\(DumpPayload.valueBytes(of: entry, in: state.shard)) "
                     + "lru:\(clock) lru_seconds_idle:\(idle)")
         }
     }
@@ -119,11 +119,7 @@ extension CoreState {
             repeat {
                 ids.removeAll(keepingCapacity: true)
                 cursor = shard.scan(in: index, from: cursor, into: &ids)
-                for id in ids {
-                    sum.addKey(
-                        shard.key(of: id).copied(), shard.value(of: id).copied(),
-                        isExpiring: shard.expiry(of: id) != nil)
-                }
+                for id in ids { sum.addKey(id, in: shard) }
             } while cursor != 0
             return sum
         }
@@ -153,7 +149,7 @@ extension CoreState {
     private mutating func digest(ofValueAt key: RawSpan, in database: DatabaseIndex) -> DataDigest {
         var digest = DataDigest()
         if let id = shard.locate(key, shard.hash(key), in: database) {
-            digest.mixValue(shard.value(of: id).copied(), isExpiring: shard.expiry(of: id) != nil)
+            digest.mixValue(of: id, in: shard)
         }
         return digest
     }

@@ -24,7 +24,7 @@ struct DataDigest: Equatable, Sendable {
         for index in bytes.indices { bytes[index] ^= other.bytes[index] }
     }
 
-    /// Adds a value: all values so far are strings, type 0.
+    /// Adds a string, which is type 0.
     mutating func mixValue(_ value: [UInt8], isExpiring: Bool) {
         mix(Self.number(0))
         mix(value)

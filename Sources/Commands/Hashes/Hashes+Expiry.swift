@@ -1,0 +1,153 @@
+import Keyspace
+import Wire
+
+// Fields that expire. Each command answers one number for each field: -2 where there is no such field.
+extension Hashes {
+    /// Redis keeps 48 bits of a field's deadline.
+    private static var deadlineMax: Int64 { 1 << 48 - 1 }
+
+    /// HEXPIRE key seconds [NX | XX | GT | LT] FIELDS count field [field ...], HPEXPIRE, HEXPIREAT, HPEXPIREAT:
+    /// 0 where the condition does not hold, 1 where the deadline is set, 2 where it has passed and the field is removed.
+    static func hexpire(
+        _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, journal: inout Records
+    ) throws(CommandError) {
+        var hash = try shard.growCollection(.hash, call)
+        let deadline = try deadline(call)
+        let conditions = ExpiryConditions(word: call.arguments[3])
+        let fields = try fields(call, from: conditions.isEmpty ? 3 : 4)
+        let isOver = call.isOver(deadline)
+        var changed: [Int] = []
+        // Also where room runs out halfway.
+        defer {
+            if !changed.isEmpty {
+                if isOver {
+                    shard.notifyRemovedFields(of: hash, call)
+                } else {
+                    shard.notify("hexpire", .hash, call)
+                }
+                journal.record(isOver ? nil : deadline, ofFields: changed, call)
+            }
+        }
+        reply.array(fields.count)
+        for index in fields {
+            let field = call.arguments[index]
+            if !shard.view(of: hash).contains(field) {
+                reply.integer(-2)
+            } else if !conditions.allow(deadline, after: shard.view(of: hash).deadline(of: field)) {
+                reply.integer(0)
+            } else {
+                if isOver {
+                    _ = shard.remove(field, from: &hash)
+                } else {
+                    try shard.setDeadline(of: field, to: deadline, in: &hash).checked()
+                }
+                changed.append(index)
+                reply.integer(isOver ? 2 : 1)
+            }
+        }
+    }
+
+    /// HTTL key FIELDS count field [field ...], HPTTL, HEXPIRETIME, HPEXPIRETIME: -1 for no deadline. Seconds are rounded up.
+    static func httl(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter)
+        throws(CommandError)
+    {
+        let hash = try shard.readCollection(.hash, call)
+        let fields = try fields(call, from: 2)
+        let view = shard.view(of: hash)
+        let origin = call.command == .httl || call.command == .hpttl ? call.now.rawValue : 0
+        let unit: Int64 = call.command == .httl || call.command == .hexpiretime ? 1000 : 1
+        reply.array(fields.count)
+        for index in fields {
+            if !view.contains(call.arguments[index]) {
+                reply.integer(-2)
+            } else if let deadline = view.deadline(of: call.arguments[index]) {
+                reply.integer((max(0, deadline.rawValue - origin) + unit - 1) / unit)
+            } else {
+                reply.integer(-1)
+            }
+        }
+    }
+
+    /// HPERSIST key FIELDS count field [field ...]: -1 for no deadline, 1 where it is taken away.
+    static func hpersist(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter)
+        throws(CommandError)
+    {
+        var hash = try shard.writeCollection(.hash, call)
+        let fields = try fields(call, from: 2)
+        let changes = shard.changes
+        reply.array(fields.count)
+        for index in fields {
+            let field = call.arguments[index]
+            let isThere = shard.view(of: hash).contains(field)
+            reply.integer(!isThere ? -2 : shard.clearDeadline(of: field, in: &hash) ? 1 : -1)
+        }
+        if shard.changes != changes { shard.notify("hpersist", .hash, call) }
+    }
+
+    private static func deadline(_ call: borrowing Call) throws(CommandError) -> UnixMillis {
+        let number = try call.integer(at: 2)
+        guard number >= 0 else { throw .message("ERR invalid expire time, must be >= 0") }
+        let unit: Int64 = call.command == .hexpire || call.command == .hexpireat ? 1000 : 1
+        let origin = call.command == .hexpire || call.command == .hpexpire ? call.now.rawValue : 0
+        guard number <= (deadlineMax - origin) / unit else { throw .expireTime }
+        return UnixMillis(rawValue: origin + number * unit)
+    }
+
+    /// Which arguments are the fields behind `FIELDS count`.
+    private static func fields(_ call: borrowing Call, from index: Int) throws(CommandError) -> Range<Int> {
+        guard call.arguments[index].spells("fields") else {
+            throw .message("ERR Mandatory argument FIELDS is missing or not at the right position")
+        }
+        guard let count = Decimal.parse(call.arguments[index + 1]), count > 0 else {
+            throw .message("ERR Number of fields must be a positive integer")
+        }
+        guard count == call.arguments.count - index - 2 else {
+            throw .message("ERR The `numfields` parameter must match the number of arguments")
+        }
+        return index + 2..<call.arguments.count
+    }
+}
+
+extension ExpiryConditions {
+    /// Empty for a word that names none.
+    fileprivate init(word: RawSpan) {
+        self =
+            word.spells("nx")
+            ? .missing
+            : word.spells("xx") ? .present : word.spells("gt") ? .later : word.spells("lt") ? .sooner : []
+    }
+}
+
+extension Records {
+    /// HPEXPIREAT of the fields at these argument indices, or without a deadline HDEL.
+    mutating func record(_ deadline: UnixMillis?, ofFields indices: [Int], _ call: borrowing Call) {
+        record((deadline == nil ? 2 : 5) + indices.count) { words in
+            words.bulk((deadline == nil ? "HDEL" : "HPEXPIREAT") as StaticString)
+            words.bulk(call.key)
+            if let deadline {
+                words.bulk(integer: deadline.rawValue)
+                words.bulk("FIELDS" as StaticString)
+                words.bulk(integer: Int64(indices.count))
+            }
+            for index in indices { words.bulk(call.arguments[index]) }
+        }
+    }
+}
+
+extension EffectLog {
+    /// DEL key, or with a field HDEL key field.
+    package mutating func remove(
+        _ key: [UInt8], field: [UInt8]?, in database: DatabaseIndex, at now: UnixMillis
+    ) {
+        guard let field else { return remove(key.span.raw, in: database, at: now) }
+        remove(field: field.span.raw, of: key.span.raw, in: database, at: now)
+    }
+
+    /// HDEL key field, of a field that has expired.
+    mutating func remove(field: RawSpan, of key: RawSpan, in database: DatabaseIndex, at now: UnixMillis) {
+        begin(3, in: database, at: now)
+        word("HDEL")
+        word(key)
+        word(field)
+    }
+}
