@@ -10,6 +10,8 @@ enum CommandError: Error, BitwiseCopyable {
     case lcsKinds, lcsLenAndIdx, lcsTooLong, lcsTooLarge
     /// Keys and values do not come in pairs.
     case oddPairs
+    /// The number of keys of a command that combines sorted sets is below 1.
+    case noInputKey
     case invalidCursor, noFrequency, noIdleTime
     case busyKey, restoreTTL, restoreIdleTime, restoreFrequency, payloadFooter, payloadFormat
     /// The time given lies outside what can be represented, or is not in the future where it must be.
@@ -23,6 +25,9 @@ enum CommandError: Error, BitwiseCopyable {
         switch self {
         case .expireTime:
             reply.error("ERR invalid expire time in '\(CommandTable.spec(of: call.command).name)' command")
+        case .noInputKey:
+            let name = CommandTable.spec(of: call.command).name
+            reply.error("ERR at least 1 input key is needed for '\(name)' command")
         case .oddPairs:
             CommandTable.wrongArgumentCount(CommandTable.spec(of: call.command), reply: &reply)
         case .unsupportedOption(let index):
@@ -88,7 +93,7 @@ enum CommandError: Error, BitwiseCopyable {
             ERR An LFU maxmemory policy is selected, idle time not tracked. Please note that when switching \
             between policies at runtime LRU and LFU data will take some time to adjust.
             """
-        case .expireTime, .oddPairs, .unsupportedOption: "ERR"
+        case .expireTime, .oddPairs, .noInputKey, .unsupportedOption: "ERR"
         }
     }
 }

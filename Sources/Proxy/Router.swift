@@ -60,6 +60,7 @@ final class Router {
         context.heldRequests.add(held.count - reportedHeld, ordering: .relaxed)
         reportedHeld = held.count
         for backend in backends.values where !backend.requests.isEmpty {
+            if backend.isReady, keepWaiting(on: backend) { continue }
             let limit = backend.isReady ? timeoutNanos : min(timeoutNanos, Backend.connectNanosMax)
             if now.nanoseconds(since: backend.lastProgress) > limit { close(backend, because: "timed out") }
         }

@@ -46,6 +46,15 @@ extension CommandReply {
         }
         reply.bulk("flags" as StaticString)
         reply.names(of: keys.flags, KeyFlags.names)
+        if keys.isUnknown {
+            for step in ["begin_search", "find_keys"] {
+                reply.bulk(step)
+                reply.map(2)
+                for word in ["type", "unknown", "spec"] { reply.bulk(word) }
+                reply.map(0)
+            }
+            return
+        }
 
         reply.bulk("begin_search" as StaticString)
         reply.map(2)

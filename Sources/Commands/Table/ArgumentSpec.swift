@@ -83,6 +83,7 @@ public struct ArgumentSpec: Hashable, Sendable {
     var optional: ArgumentSpec { with { $0.occurrence.insert(.optional) } }
     var multiple: ArgumentSpec { with { $0.occurrence.insert(.multiple) } }
     var eachWithToken: ArgumentSpec { with { $0.occurrence.insert(.eachWithToken) } }
+    func naming(spec: Int) -> ArgumentSpec { with { $0.keySpecIndex = spec } }
     func after(_ token: String) -> ArgumentSpec { with { $0.token = token } }
     func since(_ version: String) -> ArgumentSpec { with { $0.since = version } }
     func deprecated(since version: String) -> ArgumentSpec { with { $0.deprecatedSince = version } }

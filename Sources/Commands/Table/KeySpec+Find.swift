@@ -12,6 +12,7 @@ extension KeySpec {
             guard begin < count, let keys = Decimal.parse(arguments[begin]), keys > 0, keys < count - begin
             else { return .none }
             return KeyIndices(first: begin + 1, end: begin + 1 + Int(keys), step: 1)
+        case .undeclared: return .none
         case .streams:
             var index = begin
             while index < count, !arguments[index].spells("streams") {

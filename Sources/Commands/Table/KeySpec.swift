@@ -44,7 +44,7 @@ public struct KeyFlags: OptionSet, Hashable, Sendable {
 public struct KeySpec: Hashable, Sendable {
     /// Index of the first key; the command's name is argument 0.
     public var first: Int
-    /// Index of the last key counted from the first one, or -1 for the last argument.
+    /// Index of the last key counted from the first one, or from the end if negative: -1 is the last argument.
     public var last: Int
     /// Distance between two keys.
     public var step: Int
@@ -65,6 +65,8 @@ public struct KeySpec: Hashable, Sendable {
         case streams
         /// One key behind the last STORE or STOREDIST. `skipping` says how many values other options have.
         case option(skipping: [String: Int])
+        /// The keys are not among the arguments.
+        case undeclared
     }
 
     /// As many keys as the argument at an index says, right behind it.
@@ -77,9 +79,22 @@ public struct KeySpec: Hashable, Sendable {
         KeySpec(first: index, last: -1, step: 1, flags: flags, keyword: "STREAMS", search: .streams)
     }
 
-    /// The key of a STORE or STOREDIST option.
+    /// The keys that the patterns of SORT lead to.
+    static func undeclared(_ flags: KeyFlags) -> KeySpec {
+        KeySpec(first: 1, last: 0, step: 1, flags: flags, search: .undeclared)
+    }
+
+    /// Every argument but the name and the last one.
+    static func allButLast(_ flags: KeyFlags) -> KeySpec {
+        KeySpec(first: 1, last: -2, step: 1, flags: flags)
+    }
+
+    /// Whether clients have to ask COMMAND GETKEYS for these keys.
+    var isUnknown: Bool { keyword == nil && search != .range && search != .counted }
+
+    /// The key of a STORE or STOREDIST option. Without a keyword, clients cannot find it by a search.
     static func option(
-        _ keyword: String, from index: Int, skipping: [String: Int] = [:], _ flags: KeyFlags
+        _ keyword: String?, from index: Int, skipping: [String: Int] = [:], _ flags: KeyFlags
     ) -> KeySpec {
         KeySpec(
             first: index, last: 0, step: 1, flags: flags, keyword: keyword,

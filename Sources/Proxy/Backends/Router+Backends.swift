@@ -37,7 +37,7 @@ extension Router {
     /// - Parameter endpoint: An index into the map's endpoints.
     func send(_ request: Request, to endpoint: Int) {
         let state = request.state
-        guard state.kind == .plain, state.brokenConnections < 2,
+        guard state.kind == .plain, !state.mayBlock, state.brokenConnections < 2,
             request.command.count <= Backend.sharedRequestBytesMax
         else {
             guard let client = request.client, !client.isClosed else { return complete(request) { _ in } }

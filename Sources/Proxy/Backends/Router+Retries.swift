@@ -22,6 +22,7 @@ extension Router {
             redirect(request, to: map.index(of: target), isAsking: words[0] == "ASK")
         case "TRYAGAIN", "CLUSTERDOWN", "LOADING", "MASTERDOWN", "READONLY":
             hold(request, "\(backend.endpoint): \(error)")
+        case "UNBLOCKED" where error.hasSuffix("replica"): hold(request, "\(backend.endpoint): \(error)")
         default: return false
         }
         return true

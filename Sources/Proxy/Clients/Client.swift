@@ -107,6 +107,7 @@ final class Client: Connection {
 
     override func peerClosed(_ router: Router) {
         hasEndedInput = true
+        if pending.first?.state.isBlocked == true { return router.close(self) }
         router.updateFlow(of: self)
     }
 

@@ -40,6 +40,10 @@ final class Request {
         /// Running it twice does no harm.
         var isRepeatable = false
         var prefersReplica = false
+        /// It may wait on the node for any length of time, so it needs a connection of its own.
+        var mayBlock = false
+        /// It has gone unanswered for so long that it is taken to be waiting.
+        var isBlocked = false
         /// Replies that precede the one that counts, such as those to MULTI and the queued commands.
         var leadingReplies = 0
         var isAsking = false

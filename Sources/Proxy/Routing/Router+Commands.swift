@@ -75,7 +75,6 @@ extension Router {
         if !spec.flags.isDisjoint(with: [.admin, .asking]) {
             return unroutable(spec, "it administers one node")
         }
-        if spec.flags.contains(.blocking) { return unroutable(spec, "it would block a shared connection") }
         return nil
     }
 
@@ -98,6 +97,9 @@ extension Router {
     }
 
     private func routeByKeys(_ arguments: Arguments, _ spec: CommandSpec, of client: Client) -> Bool {
+        if spec.flags.contains(.blocking), spec.id.blocks(arguments) {
+            return forwardBlocking(arguments, spec, of: client)
+        }
         let access = Access(key: nil, isWrite: !spec.flags.contains(.readonly))
         guard client.admits(access) else { return false }
         let slots = slots(arguments, spec)
@@ -111,6 +113,9 @@ extension Router {
         case .everyShard(.concatenate): return broadcast(arguments, spec, .concatenate, of: client)
         case .everyShard(.draw): return broadcast(arguments, spec, .random, of: client)
         case .everyShard(.ok): return broadcast(arguments, spec, .first, of: client)
+        // Its number of keys is wrong, which any node can say.
+        case .multiKey where slots.isEmpty:
+            return forward(arguments, spec.id, to: Slot(0), access, of: client)
         default:
             return refuse(
                 client,
