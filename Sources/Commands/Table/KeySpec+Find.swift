@@ -14,7 +14,8 @@ extension KeySpec {
             return KeyIndices(first: begin + 1, end: begin + 1 + Int(keys), step: 1)
         case .undeclared: return .none
         case .streams:
-            var index = begin
+            // From the first option, since a group or a consumer may be called "streams".
+            var index = start + 1
             while index < count, !arguments[index].spells("streams") {
                 index += arguments[index].spells("group") ? 3 : 1
             }

@@ -90,7 +90,7 @@ extension RDBCursor {
     }
 
     /// Which messages each producer has sent lately, so that none is taken twice.
-    private mutating func skipProducers() throws(RDBError) {
+    mutating func skipProducers() throws(RDBError) {
         for _ in 0..<2 { _ = try length() }
         for _ in 0..<(try count()) {
             _ = try string()

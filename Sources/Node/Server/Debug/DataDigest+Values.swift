@@ -1,3 +1,4 @@
+import Durability
 import Keyspace
 import Wire
 
@@ -10,7 +11,8 @@ extension DataDigest {
         let view = shard.view(of: id)
         view.forEach { element in
             switch kind {
-            case .list, .stream, .string: mix(element.key.copied())
+            case .list, .string: mix(element.key.copied())
+            case .stream: mixStreamEntry(element)
             case .set: add(element.key.copied())
             case .sortedSet, .hash:
                 var value = ByteBuffer()
@@ -27,6 +29,14 @@ extension DataDigest {
             }
         }
         if isExpiring { add(Array("!!expire!!".utf8)) }
+    }
+
+    /// Consumer groups are left out: they hold times that differ between a primary and its replicas.
+    private mutating func mixStreamEntry(_ element: Element) {
+        guard element.key.byte(at: 0) == StreamKey.entries.bytes[0] else { return }
+        let id = StreamID(element.key, at: 1)
+        mix(StreamID(id.millis.byteSwapped, id.sequence.byteSwapped).bytes)
+        for range in StreamFields.ranges(in: element.value) { mix(element.value.extracting(range).copied()) }
     }
 
     mutating func addKey(_ id: EntryID, in shard: borrowing Shard) {

@@ -1,0 +1,127 @@
+import Keyspace
+import Wire
+
+/// The geospatial commands: sorted sets whose scores are geohashes.
+enum Geo {
+    /// GEOADD key [NX | XX] [CH] longitude latitude member ...
+    static func geoadd(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter)
+        throws(CommandError)
+    {
+        var (adds, updates, countsChanges, first) = (true, true, false, 2)
+        while first < call.arguments.count {
+            let word = call.arguments[first]
+            if word.spells("nx") {
+                updates = false
+            } else if word.spells("xx") {
+                adds = false
+            } else if word.spells("ch") {
+                countsChanges = true
+            } else {
+                break
+            }
+            first += 1
+        }
+        let triples = stride(from: first, to: call.arguments.count, by: 3)
+        guard first < call.arguments.count, (call.arguments.count - first) % 3 == 0, adds || updates else {
+            throw .syntax
+        }
+        var scores: [Double] = []
+        for index in triples {
+            let point = try call.geoPoint(at: index)
+            guard point.isValid else { return reply.error(point.rangeError) }
+            scores.append(Double(point.hash))
+        }
+        var set = try shard.growCollection(.sortedSet, call)
+        var (added, moved) = (0, 0)
+        for (index, score) in zip(triples, scores) {
+            let member = call.arguments[index + 2]
+            guard shard.view(of: set).contains(member) ? updates : adds else { continue }
+            let outcome = try shard.put(member, score: score, in: &set).checked()
+            if outcome == .added { added += 1 } else if outcome == .replaced { moved += 1 }
+        }
+        if added + moved > 0 { shard.notify("zadd", .sortedSet, call) }
+        reply.integer(countsChanges ? added + moved : added)
+    }
+
+    /// GEOPOS key [member ...], GEOHASH key [member ...]
+    static func geopos(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter)
+        throws(CommandError)
+    {
+        let set = try shard.readCollection(.sortedSet, call)
+        reply.array(call.arguments.count - 2)
+        for index in 2..<call.arguments.count {
+            switch (shard.view(of: set).score(of: call.arguments[index]), call.command == .geohash) {
+            case (nil, true): reply.null()
+            case (nil, false): reply.nullArray()
+            case (let score?, true): reply.bulk(GeoPoint(score: score).text)
+            case (let score?, false): reply.coordinates(GeoPoint(score: score))
+            }
+        }
+    }
+
+    /// GEODIST key member1 member2 [M | KM | FT | MI]
+    static func geodist(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter)
+        throws(CommandError)
+    {
+        guard call.arguments.count <= 5 else { throw .syntax }
+        let unit = call.arguments.count == 5 ? try call.metersPerUnit(at: 4) : 1
+        let found = try shard.readCollection(.sortedSet, call)
+        let set = shard.view(of: found)
+        guard let from = set.score(of: call.arguments[2]), let to = set.score(of: call.arguments[3]) else {
+            return reply.null()
+        }
+        reply.bulk(GeoPoint(score: from).meters(to: GeoPoint(score: to)).fixed(places: 4, dividedBy: unit))
+    }
+}
+
+extension Call {
+    func geoPoint(at index: Int) throws(CommandError) -> GeoPoint {
+        guard let longitude = FloatText.parse(arguments[index]),
+            let latitude = FloatText.parse(arguments[index + 1])
+        else { throw .notFloat }
+        return GeoPoint(longitude: longitude, latitude: latitude)
+    }
+
+    func metersPerUnit(at index: Int) throws(CommandError) -> Double {
+        let units: [(name: StaticString, meters: Double)] = [
+            ("m", 1), ("km", 1000), ("ft", 0.3048), ("mi", 1609.34),
+        ]
+        for unit in units where arguments[index].spells(unit.name) { return unit.meters }
+        throw .message("ERR unsupported unit provided. please use M, KM, FT, MI")
+    }
+}
+
+extension GeoPoint {
+    var rangeError: String {
+        "ERR invalid longitude,latitude pair \(longitude.fixed(places: 6)),\(latitude.fixed(places: 6))"
+    }
+}
+
+extension Double {
+    /// With a fixed number of decimal places, unless it is too large for that.
+    func fixed(places: Int, dividedBy unit: Double = 1) -> String {
+        let scale = (0..<places).reduce(1) { scale, _ in scale * 10 }
+        guard let scaled = Int(exactly: (abs(self / unit) * Double(scale)).rounded(.toNearestOrEven)) else {
+            return "\(self / unit)"
+        }
+        return "\(self < 0 ? "-" : "")\(scaled / scale).\(String(scale + scaled % scale).dropFirst())"
+    }
+}
+
+extension ReplyWriter {
+    /// `[longitude, latitude]`, with 17 decimal places.
+    mutating func coordinates(_ point: GeoPoint) {
+        array(2)
+        for degrees in [point.longitude, point.latitude] {
+            var text = ByteBuffer()
+            if version == .v3 { text.append(",") }
+            FloatText.appendFixed(Extended(degrees), to: &text)
+            if version == .v3 {
+                text.append("\r\n")
+                raw(text.bytes)
+            } else {
+                bulk(text.bytes)
+            }
+        }
+    }
+}

@@ -1,0 +1,247 @@
+import Durability
+import Keyspace
+import Wire
+
+extension Streams {
+    /// XADD key [NOMKSTREAM] [MAXLEN | MINID [= | ~] threshold [LIMIT count]] * | id field value ...
+    static func xadd(
+        _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, journal: inout Records
+    ) throws(CommandError) {
+        let options = try TrimOptions(call, isAdding: true)
+        let first = options.idIndex + 1
+        let count = call.arguments.count - first
+        guard count >= 2, count % 2 == 0 else { throw .oddPairs }
+        if case .exactly(.zero) = options.id {
+            throw .message("ERR The ID specified in XADD must be greater than 0-0")
+        }
+        var stream = try shard.growCollection(.stream, call)
+        guard stream.exists || options.createsStream else { return reply.null() }
+        var header = shard.view(of: stream).header
+        let id = try options.id.resolved(after: header.lastID, now: call.now)
+
+        var fields = ByteBuffer()
+        for index in first..<call.arguments.count { StreamFields.append(call.arguments[index], to: &fields) }
+        // An RDB file holds an entry in one string.
+        guard fields.count + 8 * count < 500 << 20 else {
+            throw .message("ERR Elements are too large to be stored")
+        }
+        let key = StreamKey.entries.adding(id).bytes
+        try shard.put(key.span.raw, value: fields.bytes, in: &stream).checked()
+        header.lastID = id
+        if header.entriesAdded < .max { header.entriesAdded += 1 }
+        try shard.put(.header, header.bytes, in: &stream)
+        shard.notify("xadd", .stream, call)
+        journal.record(3 + count) {
+            $0.bulk("XADD" as StaticString)
+            $0.bulk(call.key)
+            $0.bulk(id)
+            for index in first..<call.arguments.count { $0.bulk(call.arguments[index]) }
+        }
+        _ = trim(&stream, options, call, on: &shard, journal: &journal)
+        reply.bulk(id)
+    }
+
+    /// XTRIM key MAXLEN | MINID [= | ~] threshold [LIMIT count]
+    static func xtrim(
+        _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, journal: inout Records
+    ) throws(CommandError) {
+        let options = try TrimOptions(call, isAdding: false)
+        var stream = try shard.writeCollection(.stream, call)
+        reply.integer(trim(&stream, options, call, on: &shard, journal: &journal))
+    }
+
+    /// XDEL key id ...
+    static func xdel(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter)
+        throws(CommandError)
+    {
+        var stream = try shard.writeCollection(.stream, call)
+        guard stream.exists else { return reply.integer(0) }
+        var header = shard.view(of: stream).header
+        var deleted = 0
+        for id in try call.streamIDs(from: 2) where shard.remove(.entries.adding(id), from: &stream) {
+            header.maxDeletedID = max(header.maxDeletedID, id)
+            deleted += 1
+        }
+        if deleted > 0 {
+            try shard.put(.header, header.bytes, in: &stream)
+            shard.notify("xdel", .stream, call)
+        }
+        reply.integer(deleted)
+    }
+
+    /// XSETID key last-id [ENTRIESADDED count] [MAXDELETEDID id]
+    static func xsetid(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter)
+        throws(CommandError)
+    {
+        let id = try call.streamID(at: 2)
+        var (added, maxDeleted): (Int64?, StreamID) = (nil, .zero)
+        for index in stride(from: 3, to: call.arguments.count, by: 2) {
+            guard index + 1 < call.arguments.count else { throw .syntax }
+            if call.arguments[index].spells("entriesadded") {
+                let count = try call.integer(at: index + 1)
+                guard count >= 0 else { throw .message("ERR entries_added must be positive") }
+                added = count
+            } else if call.arguments[index].spells("maxdeletedid") {
+                maxDeleted = try call.streamID(at: index + 1)
+                guard id >= maxDeleted else {
+                    throw .message(
+                        "ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id")
+                }
+            } else {
+                throw .syntax
+            }
+        }
+        var stream = try shard.growCollection(.stream, call)
+        guard stream.exists else { throw .noSuchKey }
+        var header = shard.view(of: stream).header
+        let entries = shard.view(of: stream).ranks(under: .entries)
+        guard id >= header.maxDeletedID else {
+            throw .message("ERR The ID specified in XSETID is smaller than current max_deleted_entry_id")
+        }
+        if let last = entries.last, id < shard.view(of: stream).id(at: last) {
+            throw .message("ERR The ID specified in XSETID is smaller than the target stream top item")
+        }
+        if let added, added < entries.count {
+            throw .message(
+                "ERR The entries_added specified in XSETID is smaller than the target stream length")
+        }
+        header.lastID = id
+        header.entriesAdded = added ?? header.entriesAdded
+        if maxDeleted != .zero { header.maxDeletedID = maxDeleted }
+        try shard.put(.header, header.bytes, in: &stream)
+        shard.notify("xsetid", .stream, call)
+        reply.ok()
+    }
+
+    /// Returns how many entries it removed. `~` trims exactly too, but within its limit.
+    private static func trim(
+        _ stream: inout CollectionRef, _ options: TrimOptions, _ call: borrowing Call, on shard: inout Shard,
+        journal: inout Records
+    ) -> Int {
+        guard let threshold = options.threshold else { return 0 }
+        let entries = shard.view(of: stream).ranks(under: .entries)
+        let excess =
+            switch threshold {
+            case .length(let length): max(0, entries.count - length)
+            case .id(let id): shard.view(of: stream).rank(of: .entries.adding(id)) - entries.lowerBound
+            }
+        let count = min(excess, options.limit)
+        guard count > 0 else { return 0 }
+        shard.remove(ranks: entries.prefix(count), from: &stream)
+        shard.notify("xtrim", .stream, call)
+        journal.record(4) {
+            $0.bulk("XTRIM" as StaticString)
+            $0.bulk(call.key)
+            $0.bulk("MAXLEN" as StaticString)
+            $0.bulk(integer: Int64(entries.count - count))
+        }
+        return count
+    }
+}
+
+/// The ID that XADD was asked for.
+private enum RequestedID {
+    case any
+    case at(millis: UInt64)
+    case exactly(StreamID)
+
+    init(_ text: RawSpan) throws(CommandError) {
+        let count = text.byteCount
+        if text.spells("*") {
+            self = .any
+        } else if count > 2, text.from(count - 2).spells("-*") {
+            guard let millis = UInt64(text.extracting(0..<count - 2).text) else { throw Streams.invalidID }
+            self = .at(millis: millis)
+        } else {
+            guard let id = StreamID(parsing: text) else { throw Streams.invalidID }
+            self = .exactly(id)
+        }
+    }
+
+    func resolved(after last: StreamID, now: UnixMillis) throws(CommandError) -> StreamID {
+        guard let next = last.next else {
+            throw .message("ERR The stream has exhausted the last possible ID, unable to add more items")
+        }
+        let id =
+            switch self {
+            case .any: max(next, StreamID(UInt64(clamping: now.rawValue), 0))
+            case .at(let millis): millis == next.millis ? next : StreamID(millis, 0)
+            case .exactly(let id): id
+            }
+        guard id > last else {
+            throw .message("ERR The ID specified in XADD is equal or smaller than the target stream top item")
+        }
+        return id
+    }
+}
+
+/// The options that XADD and XTRIM share.
+private struct TrimOptions {
+    enum Threshold {
+        case length(Int)
+        case id(StreamID)
+    }
+
+    /// Entries that `~` removes at most without a LIMIT, as with Redis's default settings.
+    static let approximateLimit = 10_000
+
+    var threshold: Threshold?
+    var limit = Int.max
+    var createsStream = true
+    var id = RequestedID.any
+    var idIndex = 2
+
+    init(_ call: borrowing Call, isAdding: Bool) throws(CommandError) {
+        var (isApproximate, given): (Bool, Int?) = (false, nil)
+        while idIndex < call.arguments.count {
+            let word = call.arguments[idIndex]
+            let remaining = call.arguments.count - idIndex - 1
+            if word.spells("maxlen") || word.spells("minid"), remaining > 0 {
+                guard threshold == nil else {
+                    throw .message(
+                        "ERR syntax error, MAXLEN and MINID options at the same time are not compatible")
+                }
+                isApproximate = remaining > 1 && call.arguments[idIndex + 1].spells("~")
+                if isApproximate || (remaining > 1 && call.arguments[idIndex + 1].spells("=")) {
+                    idIndex += 1
+                }
+                threshold =
+                    word.spells("minid")
+                    ? .id(try call.streamID(at: idIndex + 1))
+                    : .length(
+                        try Self.count(call, idIndex + 1, else: "ERR The MAXLEN argument must be >= 0."))
+                idIndex += 2
+            } else if word.spells("limit"), remaining > 0 {
+                given = try Self.count(call, idIndex + 1, else: "ERR The LIMIT argument must be >= 0.")
+                idIndex += 2
+            } else if isAdding, word.spells("nomkstream") {
+                createsStream = false
+                idIndex += 1
+            } else {
+                guard isAdding else { throw .syntax }
+                id = try RequestedID(word)
+                break
+            }
+        }
+        if let given, given > 0, threshold == nil {
+            throw .message("ERR syntax error, LIMIT cannot be used without specifying a trimming strategy")
+        }
+        guard isAdding || threshold != nil else {
+            throw .message("ERR syntax error, XTRIM must be called with a trimming strategy")
+        }
+        // A Redis primary sends `=` and leaves the LIMIT in, having turned the threshold into the exact result.
+        guard !call.flags.contains(.replays) else { return }
+        guard given == nil || isApproximate else {
+            throw .message("ERR syntax error, LIMIT cannot be used without the special ~ option")
+        }
+        if isApproximate, given != 0 { limit = given ?? Self.approximateLimit }
+    }
+
+    private static func count(_ call: borrowing Call, _ index: Int, else text: StaticString)
+        throws(CommandError) -> Int
+    {
+        let value = try call.integer(at: index)
+        guard value >= 0 else { throw .message(text) }
+        return Int(value)
+    }
+}

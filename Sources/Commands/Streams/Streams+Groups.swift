@@ -1,0 +1,105 @@
+import Durability
+import Keyspace
+import Wire
+
+extension Streams {
+    /// XGROUP CREATE | SETID | DESTROY | CREATECONSUMER | DELCONSUMER key group ..., and HELP
+    static func xgroup(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter)
+        throws(CommandError)
+    {
+        guard case .subcommand(_, let verb) = CommandTable.resolve(call.arguments, reply: &reply) else {
+            return
+        }
+        if verb == .xgroupHelp { return CommandReply.help(of: .xgroup, reply: &reply) }
+        guard let options = try GroupOptions(call, verb) else { return reply.subcommandSyntaxError(call) }
+        var stream = try shard.writeCollection(.stream, call, key: 2)
+        guard stream.exists || options.createsStream else {
+            throw .message(
+                "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM option to create an empty stream automatically."
+            )
+        }
+        let name = call.arguments[3].copied()
+        let exists = shard.view(of: stream).group(name) != nil
+        if !exists, verb != .xgroupCreate, verb != .xgroupDestroy { return reply.error(noNamedGroup(call)) }
+
+        switch verb {
+        case .xgroupCreate, .xgroupSetID:
+            let isNew = verb == .xgroupCreate
+            guard
+                call.arguments.count == 5 || call.arguments.count == 7 || (isNew && call.arguments.count <= 8)
+            else {
+                return reply.subcommandSyntaxError(call)
+            }
+            let id =
+                call.arguments[4].spells("$")
+                ? shard.view(of: stream).header.lastID : try groupID(call, isNew: isNew)
+            if isNew, exists { throw .message("BUSYGROUP Consumer Group name already exists") }
+            let group = StreamGroup(lastID: id, entriesRead: options.entriesRead)
+            try shard.put(.groups.adding(name), group.bytes, in: &stream)
+            shard.notify(isNew ? "xgroup-create" : "xgroup-setid", .stream, call, key: 2)
+            reply.ok()
+        case .xgroupDestroy:
+            guard exists else { return reply.integer(0) }
+            for prefix in [
+                .groups.adding(name), .pending(of: name), .consumers(of: name), StreamKey.indexes(of: name),
+            ] {
+                shard.removeAll(under: prefix, from: &stream)
+            }
+            shard.notify("xgroup-destroy", .stream, call, key: 2)
+            reply.integer(1)
+        case .xgroupCreateConsumer:
+            let key = StreamKey.consumers(of: name).adding(call.arguments[4].copied())
+            guard shard.view(of: stream).find(key) == nil else { return reply.integer(0) }
+            try shard.put(key, call.now.rawValue.bigEndianBytes, in: &stream)
+            shard.notify("xgroup-createconsumer", .stream, call, key: 2)
+            reply.integer(1)
+        default:
+            let consumer = call.arguments[4].copied()
+            guard shard.remove(.consumers(of: name).adding(consumer), from: &stream) else {
+                return reply.integer(0)
+            }
+            let ranks = shard.view(of: stream).ranks(under: .indexes(of: name).adding(consumer))
+            for id in ranks.map({ shard.view(of: stream).id(at: $0) }) {
+                _ = shard.acknowledge(id, group: name, in: &stream)
+            }
+            shard.notify("xgroup-delconsumer", .stream, call, key: 2)
+            reply.integer(ranks.count)
+        }
+    }
+
+    /// NOGROUP for `container subcommand key group`.
+    static func noNamedGroup(_ call: borrowing Call) -> String {
+        "NOGROUP No such consumer group '\(call.arguments[3].text)' for key name '\(call.arguments[2].text)'"
+    }
+
+    /// SETID also takes `-` and `+`.
+    private static func groupID(_ call: borrowing Call, isNew: Bool) throws(CommandError) -> StreamID {
+        if !isNew, call.arguments[4].spells("-") { return .zero }
+        if !isNew, call.arguments[4].spells("+") { return .max }
+        return try call.streamID(at: 4)
+    }
+}
+
+private struct GroupOptions {
+    var createsStream = false
+    var entriesRead: Int64 = -1
+
+    /// Nil for an option that the subcommand does not have.
+    init?(_ call: borrowing Call, _ verb: SubcommandID) throws(CommandError) {
+        var index = 5
+        while index < call.arguments.count {
+            if verb == .xgroupCreate, call.arguments[index].spells("mkstream") {
+                createsStream = true
+                index += 1
+            } else if call.arguments[index].spells("entriesread"), index + 1 < call.arguments.count {
+                entriesRead = try call.integer(at: index + 1)
+                guard entriesRead >= -1 else {
+                    throw .message("ERR value for ENTRIESREAD must be positive or -1")
+                }
+                index += 2
+            } else {
+                return nil
+            }
+        }
+    }
+}

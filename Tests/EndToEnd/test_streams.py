@@ -1,0 +1,160 @@
+"""Streams: seeded commands beside redis-server, both directions of DUMP and replication, and blocked readers."""
+
+import random
+
+import pytest
+from support import settings
+from support.replication import follow
+from support.resp import ErrorReply, encode, parse
+from support.waiting import wait_for
+from test_dump import crc64
+
+KEYS = ["a", "b", "c"]
+
+
+def commands(seed, count):
+    chance = random.Random(seed)
+    for step in range(1, count):
+        key, group, consumer = chance.choice(KEYS), chance.choice(["g", "g\0", "h"]), chance.choice(["", "x", "y"])
+        some = [chance.randrange(max(0, step - 80), step + 1) for _ in range(chance.randint(1, 6))]
+        size = chance.choice([1, 1, 1, 70, 5000])
+        fields = chance.choice([["f", "v" * size], ["f", -step], ["f", step, "g" * size, ""]])
+        yield chance.choice([
+            *[["XADD", key, f"{step}-*", *fields]] * 8,
+            ["XADD", key, "MAXLEN", chance.randint(0, 300), step, *fields],
+            ["XTRIM", key, "MINID", some[0] // 4],
+            ["XDEL", key, *some],
+            ["XRANGE", key, some[0], "+", "COUNT", 3],
+            ["XREVRANGE", key, f"({some[0]}", "-", "COUNT", 3],
+            ["XREAD", "COUNT", 2, "STREAMS", *KEYS, some[0], "$", some[-1]],
+            ["XGROUP", "CREATE", key, group, chance.choice(["$", 0]), "MKSTREAM"],
+            ["XGROUP", *chance.choice([["SETID", key, group, some[0]], ["DELCONSUMER", key, group, consumer]])],
+            ["XREADGROUP", "GROUP", group, consumer, "COUNT", 5, "STREAMS", key, chance.choice([">", ">", some[0]])],
+            ["XREADGROUP", "GROUP", group, consumer, "COUNT", 9, *chance.choice([[], ["NOACK"]]), "STREAMS", "a", "b", ">", ">"],
+            ["XACK", key, group, *some],
+            ["XCLAIM", key, group, consumer, 0, *some, *chance.choice([[], ["FORCE"], ["JUSTID"], ["RETRYCOUNT", 7]])],
+            ["XAUTOCLAIM", key, group, consumer, 0, some[0], "COUNT", 3],
+            ["XPENDING", key, group],
+            ["XINFO", "GROUPS", key],
+        ])
+
+
+def state(server, with_times=False):
+    """All that XINFO says about the streams, without what each server decides for itself."""
+    streams = {}
+    with server.connect(protocol=3) as connection:
+        for key in connection.ask("KEYS", "*"):
+            stream = streams[key] = connection.ask("XINFO", "STREAM", key, "FULL", "COUNT", 0)
+            del stream[b"radix-tree-keys"], stream[b"radix-tree-nodes"]
+            for group in stream[b"groups"]:
+                for holder in [group, *group[b"consumers"]]:
+                    holder.pop(b"seen-time", None)
+                    if not with_times:
+                        holder[b"pending"] = [entry[:-2] + entry[-1:] for entry in holder[b"pending"]]
+    return streams
+
+
+def play(server, seed, count=1500, protocol=2):
+    with server.connect(protocol=protocol, timeout=60) as connection:
+        return [connection.command(*command) for command in commands(seed, count)]
+
+
+@pytest.mark.parametrize("seed", range(settings.by_tier(2, 40)))
+def test_replies_and_state_equal_redis(node, redis, seed):
+    ours, theirs = (play(server, seed, protocol=2 + seed % 2) for server in (node, redis))
+    for command, our_reply, their_reply in zip(commands(seed, 1500), ours, theirs, strict=True):
+        assert our_reply == their_reply, command
+    assert state(node) == state(redis)
+
+
+@pytest.mark.parametrize("from_redis", [True, False])
+def test_payloads_travel_both_ways(start, from_redis):
+    redis = start({"sanitize-dump-payload": "yes"}, binary=settings.REDIS)
+    source, target = (redis, start()) if from_redis else (start(), redis)
+    play(source, 7)
+    with source.connect() as reader, target.connect() as writer:
+        for key in KEYS:
+            assert writer.ask("RESTORE", key, 0, reader.ask("DUMP", key)) == b"OK"
+    assert state(target, with_times=True) == state(source, with_times=True)
+
+
+def test_replicas_and_the_aof_repeat_groups(start):
+    primary = start({"appendonly": "yes"}, cores=2)
+    replicas = [start(cores=1), start(binary=settings.REDIS)]
+    for replica in replicas:
+        follow(replica, primary)
+    play(primary, 11)
+    expected = state(primary, with_times=True)
+    for replica in replicas:
+        wait_for(lambda replica=replica: state(replica, with_times=True) == expected, "the replica differs")
+    primary.stop()
+    assert state(primary.start(), with_times=True) == expected
+
+
+def test_follows_a_redis_primary(start):
+    primary, replica, redis_replica = start(binary=settings.REDIS), start(cores=2), start(binary=settings.REDIS)
+    with primary.connect() as connection:
+        connection.ask("CONFIG", "SET", "repl-diskless-sync-delay", 0)
+        for follower in (replica, redis_replica):
+            follow(follower, primary)
+        play(primary, 12)
+        connection.pipeline([["XADD", "long", "MAXLEN", "~", 150, "LIMIT", 100, "*", "f", "v"]] * 400)
+        assert connection.ask("WAIT", 2, 0) == 2
+    # Redis does not replicate every delivery count, so its own replica is the measure.
+    assert state(replica) == state(redis_replica)
+
+
+def test_approximate_trimming_keeps_to_its_limit(node):
+    with node.connect() as connection:
+        connection.pipeline([["XADD", "s", number, "f", "v"] for number in range(1, 51)])
+        assert connection.ask("XTRIM", "s", "MAXLEN", "~", 10, "LIMIT", 15) == 15
+        assert connection.ask("XTRIM", "s", "MAXLEN", "~", 10) == 25
+
+
+def block(node, connection, *command):
+    waiting = int(node.info("clients")["blocked_clients"])
+    connection.send(encode(*command))
+    wait_for(lambda: int(node.info("clients")["blocked_clients"]) > waiting, "the reader did not block")
+
+
+@pytest.mark.parametrize("key", ["a", "b"])
+def test_an_entry_wakes_every_reader_and_one_consumer(node, key):
+    with node.connect() as writer, node.connect() as reader, node.connect() as first, node.connect() as second:
+        for name in ("a", "b"):
+            writer.ask("XADD", name, 1, "old", "entry")
+            writer.ask("XGROUP", "CREATE", name, "g", "$")
+        block(node, reader, "XREAD", "BLOCK", 0, "STREAMS", "a", "b", "$", "$")
+        block(node, first, "XREADGROUP", "GROUP", "g", "first", "BLOCK", 0, "STREAMS", "a", "b", ">", ">")
+        block(node, second, "XREADGROUP", "GROUP", "g", "second", "BLOCK", 0, "STREAMS", "a", "b", ">", ">")
+        writer.ask("XADD", key, 2, "f", "v")
+        assert parse(reader.read()) == parse(first.read()) == [[key.encode(), [[b"2-0", [b"f", b"v"]]]]]
+        writer.ask("XADD", key, 3, "f", "v")
+        assert parse(second.read()) == [[key.encode(), [[b"3-0", [b"f", b"v"]]]]]
+        assert writer.ask("XPENDING", key, "g")[3] == [[b"first", b"1"], [b"second", b"1"]]
+
+
+@pytest.mark.parametrize(("command", "code"), [(["DEL", "s"], "UNBLOCKED"), (["XGROUP", "DESTROY", "s", "g"], "NOGROUP")])
+def test_a_consumer_is_released_when_its_group_goes(node, command, code):
+    with node.connect() as writer, node.connect() as consumer:
+        writer.ask("XGROUP", "CREATE", "s", "g", "$", "MKSTREAM")
+        block(node, consumer, "XREADGROUP", "GROUP", "g", "c", "BLOCK", 0, "STREAMS", "s", ">")
+        writer.ask(*command)
+        reply = parse(consumer.read())
+        assert isinstance(reply, ErrorReply) and reply.startswith(code)
+
+
+def test_a_damaged_payload_is_refused_or_usable(node1):
+    chance = random.Random(3)
+    play(node1, 5, count=120)
+    refused = 0
+    with node1.connect() as connection:
+        connection.ask("XTRIM", "a", "MAXLEN", 4)
+        body = connection.ask("DUMP", "a")[:-8]
+        for _ in range(400):
+            damaged = bytearray(body)
+            damaged[chance.choice([1, -1]) * chance.randrange(3, min(150, len(body)))] = chance.randrange(256)
+            reply = connection.ask("RESTORE", "copy", 0, bytes(damaged) + crc64(damaged).to_bytes(8, "little"), "REPLACE")
+            refused += isinstance(reply, ErrorReply)
+            connection.ask("XINFO", "STREAM", "copy", "FULL")
+            connection.ask("DUMP", "copy")
+    assert 0 < refused < 400
