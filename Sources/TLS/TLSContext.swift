@@ -7,7 +7,7 @@ import Reactor
     package enum Role: Sendable { case server, client }
 
     let role: Role
-    let options: TLSOptions
+    package let options: TLSOptions
     // Unsafe because OpenSSL owns it. It is not changed after `init`, and OpenSSL locks its session cache.
     let handle: OpaquePointer
 

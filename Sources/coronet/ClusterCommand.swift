@@ -121,6 +121,13 @@ struct ClusterLocalCommand: ParsableCommand {
     @Argument(
         parsing: .postTerminator, help: "Directives for every node, after two hyphens: -- --appendonly yes")
     var directives: [String] = []
+    @OptionGroup(title: "TLS, with one certificate for the nodes and their clients") var tls: TLSFlags
+
+    func validate() throws {
+        if tls.tls, tls.cert == nil || (tls.cacert ?? tls.cacertdir) == nil {
+            throw ValidationError("--tls needs --cacert, --cert and --key.")
+        }
+    }
 
     func run() {
         var options = LocalOptions()
@@ -128,6 +135,7 @@ struct ClusterLocalCommand: ParsableCommand {
         (options.directory, options.maxmemory, options.password) = (dir, maxmemory, password)
         options.metricsPort = metricsPort
         options.nodeArguments = directives
+        options.tls = tls.source
         ClusterCommand.perform { try LocalCluster.run(options, say: Terminal.say) }
     }
 }

@@ -16,7 +16,9 @@ import Wire
         let address = MemberAddress(ip: "::1", port: 7000, busPort: 17000)
         let gossip = BusMessage.Gossip(
             id: b, pingSentSeconds: 1, pongReceivedSeconds: 2, address: address, flags: .suspected)
-        let layout = MemberLayout(coreCount: 4, corePortBase: 7001, stripeWidth: 2, weight: 3, zone: "east-1")
+        let layout = MemberLayout(
+            coreCount: 4, corePortBase: 7001, otherCorePortBase: 8001, stripeWidth: 2, weight: 3,
+            zone: "east-1")
         let bodies: [(BusMessage.Kind, BusMessage.Body)] = [
             (.ping, .heartbeat(.init(gossip: [gossip], hostname: "cache-01", layout: layout))),
             (.fail, .fail(b)),
@@ -27,7 +29,7 @@ import Wire
             BusMessage(
                 kind: kind, sender: a, currentEpoch: .max, configEpoch: 7, slots: SlotSet(9...70), offset: 5,
                 primaryID: b,
-                address: address, flags: .replica, isPaused: true, body: body)
+                address: address, otherPort: 8000, flags: .replica, isPaused: true, body: body)
         }
     }
 

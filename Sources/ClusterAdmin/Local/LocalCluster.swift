@@ -81,7 +81,9 @@ package final class LocalCluster {
             children[node] = try ChildProcess(command(for: node), log: directory.logFile(of: node))
         }
 
-        let client = AdminClient(password: options.effectivePassword) { try self.pauseDuringStart() }
+        let client = AdminClient(password: options.effectivePassword, tls: options.tls) {
+            try self.pauseDuringStart()
+        }
         for node in nodes {
             try client.wait(for: "the nodes to start", seconds: Self.timeoutSeconds) {
                 do {
@@ -126,14 +128,16 @@ package final class LocalCluster {
         let limit = bytes > 0 ? ClusterStatus.size(bytes) : "unlimited"
         let isKept = options.directory != nil && (settings["save"] != "" || settings["appendonly"] == "yes")
         let environment = layout.hasPassword ? "REDISCLI_AUTH=PASSWORD " : ""
+        let files = options.tlsFiles.map { " \($0.option) \(Self.shellWord($0.path))" }.joined()
+        let tls = options.tls == nil ? "" : " --tls" + files
         var lines = [""] + tableLines([["NODE", "ROLE", "SLOTS", "PID"]] + rows)
         lines += [
             "", "Each node: maxmemory \(limit), \(settings["maxmemory-policy"]).",
             isKept ? "Data is saved when the cluster stops." : "Data is discarded when the cluster stops.",
             "",
-            "Connect:  \(environment)redis-cli -c -p \(first.port)",
-            "Status:   \(environment)\(Self.shellWord(CommandLine.arguments[0])) cluster status \(first)",
-            "Live:     \(environment)\(Self.shellWord(CommandLine.arguments[0])) top \(first)",
+            "Connect:  \(environment)redis-cli -c -p \(first.port)\(tls)",
+            "Status:   \(environment)\(Self.shellWord(CommandLine.arguments[0])) cluster status \(first)\(tls)",
+            "Live:     \(environment)\(Self.shellWord(CommandLine.arguments[0])) top \(first)\(tls)",
         ]
         if metricsPorts[0] != 0 { lines.append("Browser:  http://\(first.host):\(metricsPorts[0])/") }
         lines.append("")
@@ -144,7 +148,7 @@ package final class LocalCluster {
 
     /// Reports nodes that end, and what becomes of their slots. While all nodes run, it sends them nothing.
     private func supervise() throws {
-        let client = AdminClient(password: options.effectivePassword)
+        let client = AdminClient(password: options.effectivePassword, tls: options.tls)
         var watches: [FailoverWatch] = []
         while true {
             try pause()

@@ -1,4 +1,5 @@
 import Configuration
+import TLS
 
 /// The command line of `coronet cluster local`. A nil count or port means the stored one, or else the default.
 package struct LocalOptions {
@@ -8,6 +9,8 @@ package struct LocalOptions {
     package var metricsPort: Int?
     package var directory: String?
     package var password: String?
+    /// One certificate for the nodes and for their administration. With it, the nodes have no plain port.
+    package var tls: TLSSource?
     package var maxmemory = "256mb"
     /// Directives for every node, written as for `coronet node`.
     package var nodeArguments: [String] = []
@@ -15,7 +18,7 @@ package struct LocalOptions {
     /// Directives that must differ between nodes, or that supervision depends on.
     private static let reserved: Set = [
         "port", "bind", "dir", "cluster-enabled", "cluster-port", "core-port-base", "unixsocket", "daemonize",
-        "metrics-port",
+        "metrics-port", "tls-port", "tls-core-port-base",
     ]
 
     package init() {}
@@ -31,12 +34,28 @@ package struct LocalOptions {
         return nodes.enumerated().map { index, node in
             let ownCPUs = (0..<coreCount).map { cpus[(index * coreCount + $0) % cpus.count] }
             let firstCorePort = layout.port + nodes.count + index * max(coreCount, chosenCoreCount)
-            let own: [[String]] = [
-                ["bind", node.host], ["port", String(node.port)], ["cpus", CPUList.text(ownCPUs)],
+            var own: [[String]] = [
+                ["bind", node.host], ["port", String(tls == nil ? node.port : 0)],
+                ["cpus", CPUList.text(ownCPUs)],
                 ["core-port-base", String(firstCorePort)],
             ]
+            if tls != nil {
+                own += [
+                    ["tls-port", String(node.port)], ["tls-cluster", "yes"], ["tls-replication", "yes"],
+                ]
+            }
             return own + shared
         }
+    }
+
+    /// The TLS files, each with its directive and its option. The paths are absolute, because nodes run in their own directories.
+    var tlsFiles: [(directive: String, option: String, path: String)] {
+        guard let files = tls?.context.options else { return [] }
+        return [
+            ("tls-ca-cert-file", "--cacert", files.caFile),
+            ("tls-ca-cert-dir", "--cacertdir", files.caDirectory),
+            ("tls-cert-file", "--cert", files.certificateFile), ("tls-key-file", "--key", files.keyFile),
+        ].filter { !$0.2.isEmpty }.map { ($0.0, $0.1, absolutePath($0.2)) }
     }
 
     /// The settings that all nodes share. Throws what a node would refuse.
@@ -56,6 +75,10 @@ package struct LocalOptions {
         if directory == nil { directives.append(["save", ""]) }
         if let password = effectivePassword {
             directives += [["requirepass", password], ["masterauth", password]]
+        }
+        directives += tlsFiles.map { [$0.directive, $0.path] }
+        if let password = tls?.context.options.keyPassword, !password.isEmpty {
+            directives.append(["tls-key-file-pass", password])
         }
         let extra = try CommandLineOptions(nodeArguments)
         guard extra.file == nil, extra.switches.isEmpty else {

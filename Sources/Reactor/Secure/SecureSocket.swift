@@ -67,13 +67,14 @@ final class SecureSockets {
         var handshakeCount = 0
     }
 
+    private static let handshakeMillis: UInt64 = 10_000
+
     /// By socket index, until `.closed`.
     var sockets: [SecureSocket?] = []
     var listeners: [Int: Listener] = [:]
     /// Sockets that have something to report.
     var ready: [SecureSocket] = []
     var handshaking: Set<SocketID> = []
-    var handshakeMillis: UInt64 = 10_000
     /// When `handshaking` is next checked for time-outs.
     var nextSweep = Instant.past
 
@@ -100,7 +101,7 @@ final class SecureSockets {
 
     func beginHandshake(of socket: SecureSocket, at now: Instant) {
         socket.stage = .handshaking
-        socket.deadline = now.advanced(byMillis: handshakeMillis)
+        socket.deadline = now.advanced(byMillis: Self.handshakeMillis)
         handshaking.insert(socket.id)
         if let index = socket.listener { listeners[index]?.handshakeCount += 1 }
     }
