@@ -33,6 +33,7 @@ TARGETS = (
     Target("failover", "seconds after", 1.5),
     Target("reshard", "keys/s", 5, "redis", is_minimum=True),
     Target("memcached", "CPU us, unpipelined", 0.8, "memcached"),
+    Target("tls", "CPU us", 0.8, "redis"),
     Target("get", "CPU us", 1.05, "baseline"),
     Target("everysec", "operations/s", 0.8, "baseline", is_minimum=True),
 )
