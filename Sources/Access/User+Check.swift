@@ -1,0 +1,88 @@
+import Commands
+import Wire
+
+extension User {
+    /// Why the user may not make this request; nil if one selector allows the command with all its keys and channels.
+    ///
+    /// A request with an unknown subcommand or the wrong number of arguments gets nil: it fails without running.
+    package func check(_ command: CommandID, _ arguments: borrowing Arguments) -> Denial? {
+        if isUnrestricted { return nil }
+        var index = CommandCatalog.index(of: command)
+        if command.isContainer, arguments.count > 1 {
+            guard let subcommand = CommandTable.findSubcommand(of: command, arguments[1]) else { return nil }
+            index = CommandCatalog.index(of: subcommand)
+        }
+        guard CommandCatalog.specs[index].accepts(argumentCount: arguments.count) else { return nil }
+        var best: Denial?
+        for selector in definition.selectors {
+            guard let denial = selector.check(command, index, arguments) else { return nil }
+            if best.map(denial.isMoreSpecific) ?? true { best = denial }
+        }
+        return best
+    }
+}
+
+extension Selector {
+    fileprivate func check(_ command: CommandID, _ index: Int, _ arguments: borrowing Arguments) -> Denial? {
+        guard commands.allows(index, arguments) || CommandCatalog.specs[index].flags.contains(.noAuth) else {
+            return Denial(reason: .command, object: Array(CommandCatalog.specs[index].name.utf8))
+        }
+        // Memcached's delayed `flush_all` is a FLUSHDB that runs later, without a client.
+        if command == .mcflush, !commands.allows(CommandCatalog.index(of: CommandID.flushdb)) {
+            return Denial(reason: .command, object: Array("flushdb".utf8))
+        }
+        if !hasAllKeys, let denial = checkKeys(index, arguments) { return denial }
+        if !hasAllChannels, let denial = checkChannels(command, arguments) { return denial }
+        return command == .sort || command == .sortRO ? checkSortPatterns(arguments) : nil
+    }
+
+    private func checkKeys(_ index: Int, _ arguments: borrowing Arguments) -> Denial? {
+        for key in CommandCatalog.specs[index].keys(in: arguments) where !key.flags.contains(.notKey) {
+            var access: KeyAccess = key.flags.contains(.access) ? .read : []
+            if !key.flags.isDisjoint(with: [.insert, .update, .delete]) { access.insert(.write) }
+            if !allows(key: arguments[key.index], access) { return Denial(.key, at: key.index, arguments) }
+        }
+        return nil
+    }
+
+    private func checkChannels(_ command: CommandID, _ arguments: borrowing Arguments) -> Denial? {
+        let end =
+            switch command {
+            case .publish, .spublish: 2
+            case .subscribe, .ssubscribe, .psubscribe: arguments.count
+            default: 1
+            }
+        for index in 1..<end where !allows(channel: arguments[index], isPattern: command == .psubscribe) {
+            return Denial(.channel, at: index, arguments)
+        }
+        return nil
+    }
+
+    /// BY and GET read keys whose names depend on the data, so they need read access to every key.
+    private func checkSortPatterns(_ arguments: borrowing Arguments) -> Denial? {
+        if mayReadAllKeys { return nil }
+        var index = 2
+        while index + 1 < arguments.count {
+            let option = arguments[index]
+            let isWeighted = option.spells("by") && arguments[index + 1].copied().contains(UInt8(ascii: "*"))
+            if isWeighted || option.spells("get") {
+                var denial = Denial(.key, at: index + 1, arguments)
+                denial.sortOption = isWeighted ? "BY" : "GET"
+                return denial
+            }
+            index += option.spells("by") || option.spells("store") ? 2 : 1
+        }
+        return nil
+    }
+}
+
+extension Denial {
+    /// Longer keys and channels are cut in errors and in the ACL log.
+    static let objectBytesMax = 1024
+
+    fileprivate init(_ reason: Reason, at index: Int, _ arguments: borrowing Arguments) {
+        self.init(
+            reason: reason, object: arguments[index].extracting(first: Self.objectBytesMax).copied(),
+            index: index)
+    }
+}
