@@ -53,14 +53,14 @@ let package = Package(
                 "CShims", .product(name: "BasicContainers", package: "swift-collections"),
             ],
             swiftSettings: house),
-        .target(name: "Keyspace", dependencies: ["Memory"], swiftSettings: house),
+        .target(name: "Keyspace", dependencies: ["Caching", "Memory"], swiftSettings: house),
         .target(
             name: "Durability", dependencies: ["CShims", "Keyspace", "Wire"],
             exclude: ["Recovery/Recovery.md"],
             swiftSettings: house),
         .target(name: "Memcached", dependencies: ["Wire"], swiftSettings: house),
         .target(
-            name: "Commands", dependencies: ["Durability", "Keyspace", "Memcached", "Wire"],
+            name: "Commands", dependencies: ["Caching", "Durability", "Keyspace", "Memcached", "Wire"],
             swiftSettings: house),
         .target(
             name: "Configuration", dependencies: ["Commands", "Durability", "Keyspace", "Wire"],

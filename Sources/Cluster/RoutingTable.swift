@@ -53,6 +53,9 @@ package struct RoutingTable: Sendable {
     var isUp = false
     var allowsReadsWhenDown = false
 
+    /// Slots in which any key may be read here.
+    package var servedInPart: SlotSet { owned.union(readable).union(importing) }
+
     /// Serves nothing.
     package init() {}
 

@@ -7,6 +7,7 @@ public enum Executor {
     public static func execute(
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter
     ) {
+        shard.observe(call)
         let changes = shard.changes
         let place = reply.place()
         do throws(CommandError) {
@@ -24,6 +25,7 @@ public enum Executor {
     public static func execute(
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, effects: inout EffectLog
     ) {
+        shard.observe(call)
         // Whoever repeats a write sees expired keys, so each one that it finds is removed, even during a pause.
         let keepsExpired = shard.keepsExpired
         if keepsExpired, CommandTable.profile(of: call.command).flags.contains(.write) {

@@ -1,4 +1,17 @@
-/// What the caching directives say.
+/// The settings of leases, client-side caching and hot keys. Limits are for the whole node.
 package struct CachingSettings: Sendable, Equatable {
-    package init(_ store: SettingsStore = SettingsStore()) {}
+    package var leasesMax: Int
+    /// 0 for no limit.
+    package var trackedKeysMax: Int
+    package var samplesKeys: Bool
+    package var hotRateMin: Int
+    package var hotFactor: Int
+
+    package init(_ store: SettingsStore = SettingsStore()) {
+        leasesMax = store.integer("lease-table-max-keys")
+        trackedKeysMax = store.integer("tracking-table-max-keys")
+        samplesKeys = store.flag("hotkeys-sampling")
+        hotRateMin = store.integer("hotkeys-min-rate")
+        hotFactor = store.integer("hotkeys-factor")
+    }
 }

@@ -1,8 +1,18 @@
 extension Directive {
     static let cachingDirectives: [Directive] = [
         .init(
-            "tracking-table-max-keys", .large, "1000000", .live,
-            .accepted("client-side caching is not built yet"), .clients,
-            "keys remembered for client-side caching")
+            "tracking-table-max-keys", .large, "1000000", .live, .honoured, .clients,
+            "keys remembered for client-side caching; 0 for no limit"),
+        .init(
+            "lease-table-max-keys", .integer(1...Int64(Int32.max)), "100000", .live, .honoured, .clients,
+            "keys that can be leased at the same time"),
+        .init(
+            "hotkeys-sampling", .flag, "yes", .live, .honoured, .clients, "sample requests to find hot keys"),
+        .init(
+            "hotkeys-min-rate", .integer(1...Int64(Int32.max)), "1000", .live, .honoured, .clients,
+            "requests per second below which no key is hot"),
+        .init(
+            "hotkeys-factor", .natural, "5", .live, .honoured, .clients,
+            "a hot key has at least this many times the average rate of the other keys"),
     ]
 }

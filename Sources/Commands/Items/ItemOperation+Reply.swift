@@ -70,9 +70,8 @@ extension ItemOperation {
         }
         if call.arguments.count > 3 { writeFlags(of: entry, call, shard, &text) }
         if request.verb == .mg, let entry {
-            let tag = shard.tag(of: entry)
-            if tag.contains(.leased), !hasWonLease { text.append(" Z" as StaticString) }
-            if tag.contains(.stale) { text.append(" X" as StaticString) }
+            if shard.isLeased(entry, for: call), !hasWonLease { text.append(" Z" as StaticString) }
+            if shard.isStale(entry, at: call.now) { text.append(" X" as StaticString) }
             if hasWonLease { text.append(" W" as StaticString) }
         }
         text.appendLine("")

@@ -1,3 +1,4 @@
+import Caching
 import Durability
 import Keyspace
 import Memcached
@@ -36,6 +37,9 @@ struct ItemOperation {
         }
     }
 
+    /// It may touch the key or leave a placeholder, but says nothing new about the value.
+    var isRetrieval: Bool { [.mg, .gat, .gats, .touch].contains(request.verb) }
+
     /// MCREAD | MCALTER | MCSTORE key command [options [data]]
     @inline(never)
     static func execute(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter)
@@ -52,6 +56,9 @@ struct ItemOperation {
             error.write(for: call, reply: &reply)
         }
         if operation.isOver, let id = operation.id { shard.remove(id, in: call.database) }
+        if operation.isRetrieval, shard.changes != changes {
+            shard.observation.harmlessChange = shard.changes
+        }
     }
 
     private mutating func perform(_ call: borrowing Call, on shard: inout Shard) throws(CommandError)
@@ -85,7 +92,12 @@ struct ItemOperation {
             // The placeholder keeps the lease's time: a longer `T` would prolong a lease that nobody fulfils.
             try put(RawSpan(), .leased, exptime: exptime, call, &shard)
             if let id, !request.has("u") { shard.noteFetch(id, at: call.now) }
-            hasWonLease = true
+            guard let lease = shard.lease(for: call), let placeholder = id else {
+                hasWonLease = true
+                return .done
+            }
+            // The key is being loaded under LEASE.GET, and the placeholder ends with that lease.
+            id = shard.setExpiry(of: placeholder, to: UnixMillis(rawValue: lease.deadline)) ?? placeholder
             return .done
         }
         if request.verb == .mg {
@@ -101,8 +113,8 @@ struct ItemOperation {
 
     /// The first reader of a value that is stale, or about to expire, is told to recompute it.
     private mutating func leaseIfDue(_ call: borrowing Call, _ shard: inout Shard) {
-        guard let found = id, !shard.isReplica, !shard.tag(of: found).contains(.leased) else { return }
-        var isDue = shard.tag(of: found).contains(.stale)
+        guard let found = id, !shard.isReplica, !shard.isLeased(found, for: call) else { return }
+        var isDue = shard.isStale(found, at: call.now)
         if let limit = deadline(request.recacheExptime, call),
             let expiry = request.hasBeforeTouch("R") ? before?.expiry : shard.expiry(of: found),
             expiry < limit

@@ -59,10 +59,10 @@ extension Shard {
         _ id: EntryID, from source: DatabaseIndex, to key: RawSpan, _ hash: KeyHash, in target: DatabaseIndex,
         at now: UnixMillis
     ) -> EntryID? {
-        let (image, clock, classes) = (view(of: id).image(), entry(id).header.clock, eventClasses)
+        let (image, clock, classes) = (view(of: id).image(), entry(id).header.clock, observation.published)
         let expiry = expiry(of: id).map { ExpiryChange.at($0) } ?? .clear
         // The caller reports the new key.
-        eventClasses.remove(.new)
+        eventClasses = classes.subtracting(.new)
         defer { eventClasses = classes }
         guard store(image, key, hash, in: target, expiry: expiry, at: now) == .stored,
             let moved = locate(key, hash, in: target)

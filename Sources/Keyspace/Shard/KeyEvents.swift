@@ -44,7 +44,7 @@ extension Shard {
     package mutating func notify(
         _ name: StaticString, _ kind: KeyEventClasses, key: RawSpan, in database: Int
     ) {
-        if eventClasses.contains(kind) { record(name, key, database) }
+        if eventClasses.contains(kind) { record(name, kind, key, database) }
     }
 
     /// The same for an entry that is still there.
@@ -53,14 +53,16 @@ extension Shard {
         _ name: StaticString, _ kind: KeyEventClasses, of id: EntryID, in database: Int
     ) {
         guard eventClasses.contains(kind), !isHidden(self.key(of: id)) else { return }
-        // Unsafe: the key is copied at once.
+        // Unsafe: the key is copied at once, and the copy is viewed as bytes.
         let key = unsafe Array(Entry(id.handle, arena.addresses).keyBytes)
-        events.append(KeyEvent(name: name, key: key, database: database))
+        unsafe record(name, kind, key.span.bytes, database)
     }
 
     @inline(never)
-    private mutating func record(_ name: StaticString, _ key: RawSpan, _ database: Int) {
-        if isHidden(key) { return }
+    private mutating func record(
+        _ name: StaticString, _ kind: KeyEventClasses, _ key: RawSpan, _ database: Int
+    ) {
+        guard !isHidden(key), observe(kind, key: key, in: database) else { return }
         // Unsafe: the key is copied within the closure.
         let copy = unsafe key.withUnsafeBytes { unsafe Array($0) }
         events.append(KeyEvent(name: name, key: copy, database: database))

@@ -4,6 +4,7 @@ extension Shard {
     /// Removes every key of a database at once: its heap is given up by the span, not by the key. The pages go back to
     /// the kernel in the slices that follow (`expire`).
     public mutating func flush(in index: DatabaseIndex) {
+        observeFlush(of: index.number)
         changes &+= UInt64(databases[index].table.count)
         groups.flushCount += 1
         clear(index.number)
@@ -11,6 +12,7 @@ extension Shard {
 
     /// Removes every key of every database, to load them anew: that is no change of the data.
     public mutating func empty() {
+        observeFlush(of: nil)
         groups.flushCount += 1
         for database in 0..<databases.count { clear(database) }
     }
@@ -29,6 +31,7 @@ extension Shard {
         changes &+= 1
         if a == b { return }
         let (first, second) = (a.number, b.number)
+        for database in [first, second] { observeFlush(of: database) }
         databasesUsed = max(databasesUsed, first + 1, second + 1)
         let held = databases[first]
         databases[first] = databases[second]

@@ -49,8 +49,8 @@ import Memory
     package var isReplica = false
     /// Keys removed by the shard itself that somebody still has to hear of.
     var removals = RemovalNotes()
-    /// Which events are recorded, and those since the core last took them, which it does every turn.
-    package var eventClasses: KeyEventClasses = []
+    package var observation = KeyObservation()
+    /// The events since the core last took them, which it does every turn.
     package var events: [KeyEvent] = []
     package var awaited = AwaitedKeys()
     var absences = Absences()

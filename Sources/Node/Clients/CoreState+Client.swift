@@ -18,9 +18,7 @@ extension CoreState {
         case .clientReply: clientReply(slot, call)
         case .clientNoEvict: switchFlag(slot, call, .noEvict)
         case .clientNoTouch: switchFlag(slot, call, .noTouch)
-        // Nobody tracks, so nobody is redirected to.
-        case .clientGetRedir: connections[slot].reply.integer(-1)
-        case .clientTrackingInfo: clientTrackingInfo(slot)
+        case .clientGetRedir, .clientTrackingInfo: return performTracking(slot, command, call)
         default: CommandReply.help(of: .client, reply: &connections[slot].reply)
         }
         return .goOn
@@ -54,17 +52,5 @@ extension CoreState {
             return connections[slot].reply.syntaxError()
         }
         connections[slot].reply.ok()
-    }
-
-    /// CLIENT TRACKINGINFO: off.
-    private mutating func clientTrackingInfo(_ slot: Int) {
-        connections[slot].reply.map(3)
-        connections[slot].reply.bulk("flags" as StaticString)
-        connections[slot].reply.set(1)
-        connections[slot].reply.bulk("off" as StaticString)
-        connections[slot].reply.bulk("redirect" as StaticString)
-        connections[slot].reply.integer(-1)
-        connections[slot].reply.bulk("prefixes" as StaticString)
-        connections[slot].reply.emptyArray()
     }
 }

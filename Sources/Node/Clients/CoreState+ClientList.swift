@@ -170,7 +170,7 @@ extension CoreState {
         let isExecuting = connections[slot].flags.contains(.executing)
         line.add("cmd", isExecuting ? "exec" : connections[slot].lastCommand.spec?.name ?? "NULL")
         line.add("user", "default")
-        line.add("redir", -1)
+        line.add("redir", redirect(of: slot))
         line.add("resp", Int(connections[slot].reply.version.rawValue))
         line.add("lib-name", connections[slot].identity?.libraryName ?? [])
         line.add("lib-ver", connections[slot].identity?.libraryVersion ?? [])
@@ -208,7 +208,7 @@ extension CoreState {
         // Whoever asks all cores is blocked meanwhile, which nobody should notice.
         let shown = connections[slot].flags.subtracting(
             connections[slot].flags.contains(anyOf: [.paused, .awaitsKeys]) ? [] : .blocked)
-        let text = String(letters.filter { shown.contains($0.0) }.map(\.1))
+        let text = String(letters.filter { shown.contains($0.0) }.map(\.1)) + trackingLetters(of: slot)
         return text.isEmpty ? "N" : text
     }
 }

@@ -50,6 +50,7 @@ extension CoreState {
         ])
         forgetTransaction(slot)
         endSubscriptions(of: slot)
+        endCaching(slot)
         if tuning.passwordIsEmpty { connections[slot].flags.insert(.authenticated) }
         connections[slot].database = DatabaseIndex(rawValue: 0)
         connections[slot].reply.version = .v2

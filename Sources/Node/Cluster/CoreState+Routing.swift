@@ -28,6 +28,7 @@ extension CoreState {
         if routes.version != cluster.routes.version {
             (pubsub.routesHaveChanged, pubsub.hasWork) = (true, true)
             applyMigration(routes)
+            followSlots(from: cluster.routes.table, to: routes.table)
             cluster.servedWords = routes.table.served.subtracting(routes.waiting).words
             cluster.readableWords = routes.table.readable.subtracting(routes.waiting).words
         }

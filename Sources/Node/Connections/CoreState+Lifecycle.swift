@@ -187,6 +187,7 @@ extension CoreState {
     /// What CLIENT PAUSE holds back is forgotten: the same client may have said something newer elsewhere.
     private mutating func giveUp(slot: Int) {
         if endWait(of: connections[slot].socket, .clientLeft) { return }
+        if cutLeaseWaitShort(slot) { return }
         if cutReplicaWaitShort(on: connections[slot].socket) { return }
         if !answerLogWait(of: connections[slot].socket) { closeAfterReply(slot: slot) }
     }
@@ -239,6 +240,7 @@ extension CoreState {
         if connections[slot].flags.contains(.monitor) { forgetMonitor(socket) }
         abandonWait(of: socket)
         endSubscriptions(of: slot)
+        endCaching(slot)
         uncount(slot: slot)
         clientBudget.bytes -= connections[slot].countedBytes
         if connections[slot].countedBytes > 0 { publishClientBytes() }

@@ -5,6 +5,7 @@ extension Core where Ring: ~Copyable {
     /// Hands each connection's replies to the ring, at most one send in flight per connection: everything that
     /// comes meanwhile gathers in the reply buffer and leaves with the next one. Then closes what has to close.
     mutating func flush() {
+        state.advanceCaching()
         state.publishEffects()
         if state.pubsub.hasWork || !state.shard.events.isEmpty { state.flushMessages() }
         if state.replication.isInUse { flushFeeds() }

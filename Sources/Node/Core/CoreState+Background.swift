@@ -213,7 +213,7 @@ extension CoreState {
         if coreCount > 1, !office.mayFallAsleep() { return .past }
         if mustEvict { return .past }
         if feedsAOF, hasAOFNews { return .past }
-        var deadline = background.nextRound
+        var deadline = min(background.nextRound, caching.deadline)
         if replication.isInUse { deadline = min(deadline, replicationDeadline()) }
         if blocking.isInUse, let due = waitersDeadline { deadline = min(deadline, due) }
         if cluster.isOn { deadline = min(deadline, clusterDeadline) }

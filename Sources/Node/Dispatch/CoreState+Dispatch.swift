@@ -50,7 +50,9 @@ extension CoreState {
             stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
             random: statistics.chance)
         let progress =
-            if let account = replyAccount(slot) {
+            if command == .leaseGet || connections[slot].flags.contains(.tracking) {
+                routeCaching(slot, call, profile)
+            } else if let account = replyAccount(slot) {
                 routeLimited(slot, call, profile, account)
             } else {
                 route(slot, call, profile)

@@ -148,6 +148,7 @@ extension CoreState {
         let charge = body.charge(at: index)
         charge?.begin(&replies)
         let call = body.call(of: request, at: now, tuning, random: statistics.chance)
+        attributeWrites(to: request.asker, on: origin)
         if request.flags.contains(.checksKeys),
             let error = redirection(of: call, usesOtherPort: request.usesOtherPort)
         {
@@ -157,6 +158,7 @@ extension CoreState {
         } else {
             Executor.execute(call, on: &shard, reply: &replies)
         }
+        endAttribution()
         let spent = noteServed(call, of: request.asker, replies, since: start)
         charge?.end(&replies, since: start)
         if case .gathering(_, _, let began) = request.asker, mayBeTorn(call, began: began) {

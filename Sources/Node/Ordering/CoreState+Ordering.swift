@@ -133,6 +133,8 @@ extension CoreState {
 
     /// The call holds its keys here: what it has to read is read now, and what depends on no other shard is done.
     private mutating func arrive(_ call: MultiCall) {
+        attributeWrites(to: call.asker, on: call.origin)
+        defer { endAttribution() }
         chooseExpiryView(for: call.flags)
         let part = call.part(of: id)
         let began = Cycles.now()
@@ -159,6 +161,8 @@ extension CoreState {
 
     /// The call needs to know more of its keys, which it still holds.
     private mutating func gatherAgain(_ call: MultiCall) {
+        attributeWrites(to: call.asker, on: call.origin)
+        defer { endAttribution() }
         chooseExpiryView(for: call.flags)
         let part = call.part(of: id)
         let began = Cycles.now()
@@ -171,6 +175,8 @@ extension CoreState {
 
     /// Everybody has arrived, and others write too: stores, and keeps the keys until all have found room.
     private mutating func store(_ call: MultiCall) {
+        attributeWrites(to: call.asker, on: call.origin)
+        defer { endAttribution() }
         chooseExpiryView(for: call.flags)
         let part = call.part(of: id)
         let before = shard.usedBytes
@@ -186,6 +192,8 @@ extension CoreState {
 
     /// Everybody has arrived: the call's writes are done here and its keys are free.
     private mutating func apply(_ call: MultiCall) {
+        attributeWrites(to: call.asker, on: call.origin)
+        defer { endAttribution() }
         chooseExpiryView(for: call.flags)
         let part = call.part(of: id)
         let began = Cycles.now()

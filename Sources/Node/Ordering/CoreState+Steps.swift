@@ -91,6 +91,7 @@ extension CoreState {
         let replaced = MultiKey.storePairsForNow(mine, on: &shard)
         part.hasFailed = replaced == nil
         part.replaced = replaced ?? []
+        if replaced != nil { reportPairs(of: mine) }
         part.needsVerbatimRecord = true
     }
 
@@ -105,7 +106,9 @@ extension CoreState {
             MultiKey.takeBackPairs(part.replaced, of: mine, on: &shard)
         } else {
             for replaced in part.replaced { shard.settle(replaced) }
+            shard.observation.isMuted = true
             if shard.eventClasses.rawValue != 0 { shard.notifyWrite(mine) }
+            shard.observation.isMuted = false
         }
         part.replaced = []
     }

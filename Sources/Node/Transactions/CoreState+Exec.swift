@@ -8,7 +8,8 @@ extension CoreState {
     /// EXEC, the short way if there is one; nil if not.
     mutating func beginExec(_ slot: Int) -> Progress? {
         guard let transaction = connections[slot].transaction, !transaction.hasErrors else { return nil }
-        let cores = coresToExecute(transaction)
+        // Tracking sees commands where their connection is.
+        let cores = connections[slot].flags.contains(.tracking) ? nil : coresToExecute(transaction)
         let mayGoNow = cores.map { mayExecute(on: $0, slot) } ?? connections[slot].order.isEmpty
         guard mayGoNow else { return stopUntilAnswered(slot) }
         if cluster.isOn, let progress = checkSlot(slot, of: transaction) { return progress }

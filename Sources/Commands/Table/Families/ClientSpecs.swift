@@ -132,6 +132,22 @@ extension CommandTable {
                 .summary("Lets this connection's reads leave access times alone.", "O(1)")
                 .arguments(.oneOf("enabled", .word("ON"), .word("OFF")))
                 subcommand(
+                    .clientTracking, "client|tracking", -3, [.noScript, .loading, .stale], .connection,
+                    since: "6.0.0"
+                )
+                .summary("Turns invalidation messages for client-side caching on or off.", "O(1)")
+                .arguments(
+                    .oneOf("status", .word("ON"), .word("OFF")),
+                    .integer("client-id").after("REDIRECT").optional,
+                    .string("prefix").after("PREFIX").optional.multiple, .word("BCAST").optional,
+                    .word("OPTIN").optional, .word("OPTOUT").optional, .word("NOLOOP").optional)
+                subcommand(
+                    .clientCaching, "client|caching", 3, [.noScript, .loading, .stale], .connection,
+                    since: "6.0.0"
+                )
+                .summary("Says whether the keys of the next command are tracked.", "O(1)")
+                .arguments(.oneOf("mode", .word("YES"), .word("NO")))
+                subcommand(
                     .clientGetRedir, "client|getredir", 2, [.noScript, .loading, .stale], .connection,
                     since: "6.0.0"
                 )

@@ -1,4 +1,38 @@
 extension CommandTable {
+    /// Stampede control and hot keys. Ours.
     @CommandFamily static var leases: [CommandSpec] {
+        CommandSpec(.leaseGet, "lease.get", -3, [.readonly, .fast], .string, since: "1.0.0")
+            .summary(
+                "Reads a string; if it is missing or stale, gives one client a lease to load it.", "O(1)"
+            )
+            .keys(.at(1, [.readWrite, .access, .update]))
+            .tips("nondeterministic_output")
+            .arguments(
+                .key(), .integer("lease-ms"), .integer("wait-ms").after("WAIT").optional,
+                .double("beta").after("BETA").optional
+            )
+            .runs(Leases.get)
+        CommandSpec(
+            .leaseSet, "lease.set", -6, [.write, .denyOOM, .fast], .string, since: "1.0.0", propagates: .value
+        )
+        .summary("Stores a string if the lease is still valid.", "O(1)")
+        .keys(.at(1, [.readWrite, .update]))
+        .arguments(
+            .key(), .integer("token"), .string("value"), .integer("hard-ms").after("PX"),
+            .integer("soft-ms").after("SOFT").optional
+        )
+        .runs(Leases.set)
+        CommandSpec(
+            .leaseRelease, "lease.release", 3, [.write, .fast], .string, since: "1.0.0", propagates: .value
+        )
+        .summary("Gives up a lease, so that another client can load the key.", "O(1)")
+        .keys(.at(1, [.readWrite, .update]))
+        .arguments(.key(), .integer("token"))
+        .runs(Leases.release)
+        CommandSpec(.hotkeys, "hotkeys", -1, [.noScript, .loading, .stale], .server, since: "1.0.0")
+            .summary("Lists this node's most requested keys with their rates.", "O(N) in the number of cores")
+            .also([.keyspace, .dangerous])
+            .tips("nondeterministic_output", "request_policy:all_nodes", "response_policy:special")
+            .arguments(.integer("count").after("COUNT").optional)
     }
 }

@@ -188,6 +188,7 @@ extension CoreState {
         shard.sharesNumbers = new.sharesNumbers
         shard.packingLimits = new.values.packing
         shard.eventClasses = new.keyEvents
+        tuneCaching()
         if new.maxMemory != old.maxMemory { eviction.forgetParts() }
         reconsiderCompaction()
         cluster.bus?.configure(from: node)

@@ -59,6 +59,7 @@ struct CoreReport: Sendable {
 
     var log = CoreLogReport()
     var replication = ReplicationReport()
+    var caching = CachingReport()
     /// From the first core of a cluster node.
     var cluster: ClusterSummary?
     var monitoring = MonitoringState()
@@ -89,6 +90,7 @@ extension CoreState {
         report.counters = statistics.counters
         report.log = logReport
         report.replication = replicationReport
+        report.caching = cachingReport
         (report.cluster, report.monitoring) = (cluster.bus?.machine.summary, monitoring)
         report.rates = statistics.rates.perSecond
         report.commands = (0..<StatIndex.count).map { statistics.byCommand[$0] }

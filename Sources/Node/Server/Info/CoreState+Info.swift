@@ -77,6 +77,7 @@ extension CoreState {
         eviction.resetStatistics()
         shard.resetCompactionCounts()
         shard.itemCounts = ItemCounts()
+        resetCachingStatistics()
         (compaction.cycles, compaction.nanos) = (0, 0)
         log.stream.delayedSyncs = 0
         guard id == Self.director else { return }

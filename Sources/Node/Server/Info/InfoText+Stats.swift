@@ -43,10 +43,8 @@ extension InfoText {
             "latest_fork_usec", "total_forks",
             "migrate_cached_sockets", "slave_expires_tracked_keys")
         writeCompaction()
-        zeros(
-            "tracking_total_keys", "tracking_total_items",
-            "tracking_total_prefixes",
-            "unexpected_error_replies")
+        writeTracking()
+        zeros("unexpected_error_replies")
         field("total_error_replies", report.sum(\.counters.errorReplies))
         field("dump_payload_sanitizations", 0)
         field("total_reads_processed", report.sum(\.counters.receives))

@@ -65,7 +65,8 @@ extension InfoText {
         field("client_recent_max_input_buffer", report.largest(\.inputBufferMax))
         field("client_recent_max_output_buffer", report.largest(\.outputBufferMax))
         field("blocked_clients", report.sum(\.clientsBlocked))
-        zeros("tracking_clients", "clients_in_timeout_table")
+        field("tracking_clients", report.sum(\.caching.trackingClients))
+        zeros("clients_in_timeout_table")
     }
 
     private mutating func writeCPU() {

@@ -1,0 +1,144 @@
+import Wire
+
+/// A connection, as any core can name it.
+package struct ClientAddress: Hashable, Sendable {
+    package let core: Int
+    package let connection: UInt64
+
+    package init(core: Int, connection: UInt64) { (self.core, self.connection) = (core, connection) }
+}
+
+/// Which clients must hear of changes to the keys of one shard. As in Redis, a key name stands for that key in every database.
+package struct TrackingTable {
+    private struct Entry {
+        let key: [UInt8]
+        var readers: Set<ClientAddress> = []
+
+        var byteCount: Int { key.count + 160 + readers.count * 32 }
+    }
+
+    /// Entries are spread over many dictionaries, so that growing or freeing one is a short pause.
+    private static var partCount: Int { 256 }
+
+    /// The keys that each client has yet to be told of.
+    private var invalidations: [ClientAddress: [[UInt8]]] = [:]
+    private var clients: [ClientAddress: TrackingOptions] = [:]
+    private var parts: [[UInt64: Entry]] = []
+    private var partsToFree: [[UInt64: Entry]] = []
+    private var nextPartToEvict = 0
+    private var prefixes: [[UInt8]: Set<ClientAddress>] = [:]
+    /// How many prefixes have each length.
+    private var prefixLengths: [Int: Int] = [:]
+
+    package private(set) var keyCount = 0
+    /// Pairs of key and client.
+    package private(set) var itemCount = 0
+    package private(set) var byteCount = 0
+
+    package init() {}
+
+    package var hasClients: Bool { !clients.isEmpty }
+    package var prefixCount: Int { prefixes.count }
+
+    /// Turns tracking on for a client, changes its options, or with nil turns it off.
+    package mutating func setOptions(_ options: TrackingOptions?, of client: ClientAddress) {
+        for prefix in clients[client]?.prefixes ?? [] {
+            prefixes[prefix]?.remove(client)
+            guard prefixes[prefix]?.isEmpty == true else { continue }
+            prefixes[prefix] = nil
+            let left = prefixLengths[prefix.count, default: 1] - 1
+            prefixLengths[prefix.count] = left > 0 ? left : nil
+        }
+        for prefix in options?.prefixes ?? [] {
+            if prefixes[prefix] == nil { prefixLengths[prefix.count, default: 0] += 1 }
+            prefixes[prefix, default: []].insert(client)
+        }
+        clients[client] = options
+        if clients.isEmpty { forgetKeys() }
+    }
+
+    /// The client is told of the next change to the key.
+    package mutating func remember(_ key: [UInt8], hash: UInt64, for client: ClientAddress) {
+        guard clients[client] != nil else { return }
+        if parts.isEmpty { parts = Array(repeating: [:], count: Self.partCount) }
+        var entry = take(hash) ?? Entry(key: key)
+        if entry.key != key {
+            invalidate(entry)
+            entry = Entry(key: key)
+        }
+        // Clients that have left stay in an entry, which must not grow with them for ever.
+        if entry.readers.count >= 2 * clients.count {
+            entry.readers = entry.readers.filter { clients[$0] != nil }
+        }
+        entry.readers.insert(client)
+        put(entry, hash)
+    }
+
+    /// A key has changed. An author with NOLOOP is not told, and stays a reader of the key.
+    package mutating func noteChange(of key: RawSpan, hash: UInt64, by author: ClientAddress?) {
+        let spared = author.flatMap { clients[$0]?.skipsOwnWrites == true ? $0 : nil }
+        if var entry = take(hash) {
+            if let spared, entry.key == key.copied(), entry.readers.remove(spared) != nil {
+                put(Entry(key: entry.key, readers: [spared]), hash)
+            }
+            invalidate(entry)
+        }
+        for length in prefixLengths.keys where length <= key.byteCount {
+            guard let listeners = prefixes[key.extracting(0..<length).copied()] else { continue }
+            let name = key.copied()
+            for client in listeners where client != spared { invalidations[client, default: []].append(name) }
+        }
+    }
+
+    /// Forgets all keys without invalidating them: the caller tells every client to drop its whole cache.
+    package mutating func forgetKeys() {
+        partsToFree += parts.filter { !$0.isEmpty }
+        (parts, keyCount, itemCount, byteCount) = ([], 0, 0, 0)
+    }
+
+    /// A slice of upkeep: frees forgotten keys, and invalidates keys beyond either limit. Returns whether more is left.
+    package mutating func trim(keysMax: Int, bytesMax: Int) -> Bool {
+        _ = partsToFree.popLast()
+        var budget = 1024
+        while keyCount > keysMax || byteCount > bytesMax {
+            guard budget > 0 else { return true }
+            nextPartToEvict = (nextPartToEvict + 1) % Self.partCount
+            guard let hash = parts[nextPartToEvict].keys.first, let entry = take(hash) else { continue }
+            invalidate(entry)
+            budget -= 1
+        }
+        return !partsToFree.isEmpty
+    }
+
+    package mutating func takeInvalidations() -> [ClientAddress: [[UInt8]]] {
+        exchange(&invalidations, with: [:])
+    }
+
+    private mutating func invalidate(_ entry: Entry) {
+        for client in entry.readers {
+            guard let options = clients[client], options.mode != .broadcast else { continue }
+            invalidations[client, default: []].append(entry.key)
+        }
+    }
+
+    private mutating func take(_ hash: UInt64) -> Entry? {
+        guard keyCount > 0, let entry = parts[Self.part(of: hash)].removeValue(forKey: hash) else {
+            return nil
+        }
+        count(entry, -1)
+        return entry
+    }
+
+    private mutating func put(_ entry: Entry, _ hash: UInt64) {
+        count(entry, 1)
+        parts[Self.part(of: hash)][hash] = entry
+    }
+
+    private mutating func count(_ entry: Entry, _ sign: Int) {
+        keyCount += sign
+        itemCount += sign * entry.readers.count
+        byteCount += sign * entry.byteCount
+    }
+
+    private static func part(of hash: UInt64) -> Int { Int(hash % UInt64(partCount)) }
+}
