@@ -89,13 +89,25 @@ extension Page {
           new Chart("Memory", bytes, total("proxy_memory_resident_bytes")),
         ];
 
-        // Primaries by their first slot, so that a shard keeps its color through a failover; each before its replicas.
+        // By node ID. A replica has its primary's color, so a shard keeps its color through a failover.
+        const colors = new Map();
+
+        // Primaries by address, each before its replicas.
         function arrange(nodes) {
           const heads = nodes.filter(node => !nodes.some(other => other.id === node.primary && !other.primary));
-          heads.sort((a, b) => (a.slots[0]?.[0] ?? SLOTS) - (b.slots[0]?.[0] ?? SLOTS) || a.name.localeCompare(b.name));
-          return heads.flatMap((head, index) =>
-            [head, ...nodes.filter(node => node.primary === head.id && !heads.includes(node))]
-              .map(node => ({...node, color: COLORS[index % COLORS.length]})));
+          heads.sort((a, b) => a.name.localeCompare(b.name, "en", {numeric: true}));
+          const taken = new Set();
+          return heads.flatMap((head, index) => {
+            let color = colors.get(head.id);
+            if (!color || head.slots.length && taken.has(color)) {
+              const used = heads.map(other => colors.get(other.id));
+              color = COLORS.find(each => !used.includes(each)) ?? COLORS[index % COLORS.length];
+            }
+            if (head.slots.length) taken.add(color);
+            const shard = [head, ...nodes.filter(node => node.primary === head.id && !heads.includes(node))];
+            for (const node of shard) colors.set(node.id, color);
+            return shard.map(node => ({...node, color}));
+          });
         }
 
         function drawNodes(nodes, isProxy) {
@@ -146,7 +158,7 @@ extension Page {
           if (access === "wrongLogin") login = null;
           const isHidden = keys.some(key => key.name === null);
           $("login").hidden = access === "refused" || !isHidden;
-          $("keys-note").textContent = !keys.length ? "No key is hot."
+          $("keys-note").textContent = !keys.length ? "No key has enough requests to be listed."
             : login === null ? "Wrong user or password."
             : !isHidden ? ""
             : access === "refused" ? "Names are not available on this connection. Use coronet top."
@@ -170,7 +182,7 @@ extension Page {
         }
 
         function draw(status, topology) {
-          const name = `${location.hostname}:${status.port}`, isCluster = topology.nodes.length > 0;
+          const name = location.hostname + (+status.port ? `:${status.port}` : ""), isCluster = topology.nodes.length > 0;
           const self = measured({id: status.id, name, myself: true, slots: [[0, SLOTS - 1]]});
           const members = topology.nodes.map(node =>
             measured({...node, name: node.host ? address(node.host, node.port) : name}));
@@ -201,7 +213,7 @@ extension Page {
           try {
             const [status, topology] = await Promise.all([get("status.json", login ?? {}), get("topology.json")]);
             const peers = topology.nodes.filter(node => !node.myself).map(pollPeer);
-            await Promise.race([Promise.all(peers), new Promise(resolve => setTimeout(resolve, 300))]);
+            await Promise.race([Promise.all(peers), new Promise(resolve => setTimeout(resolve, charts ? 300 : 1500))]);
             record(feedOf(status.id), status);
             draw(status, topology);
             document.body.className = "";

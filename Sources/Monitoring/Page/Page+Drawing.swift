@@ -67,14 +67,22 @@ extension Page {
           }).join("");
         }
 
+        // Outside, the owner of each slot; inside, each owner's share.
         function drawRing(owners, moves, caption) {
+          const stroke = owner => owner.failing ? "#d6404d" : owner.color;
+          let start = 0;
+          const shares = owners.map(owner => {
+            const first = start, gap = owners.length > 1 ? Math.min(70, slotCount(owner.slots) / 4) : 0;
+            start += slotCount(owner.slots);
+            return svg("path", {class: "share", d: arcs([[first + gap / 2, start - 1 - gap / 2]], 83), stroke: stroke(owner)});
+          });
           const served = slotCount(owners.filter(owner => !owner.failing).flatMap(owner => owner.slots));
           const parts = [
-            svg("circle", {r: 102}),
+            svg("circle", {r: 106}), ...shares,
             ...owners.map(owner => svg(
-              "path", {class: "owned", d: arcs(owner.slots, 102), stroke: owner.failing ? "#d6404d" : owner.color},
+              "path", {class: "owned", d: arcs(owner.slots, 106), stroke: stroke(owner)},
               svg("title", {}, `${owner.name}: ${whole(slotCount(owner.slots))} slots`))),
-            ...moves.map(move => svg("path", {class: "moving", d: arcs(move.slots, 123, 40), stroke: move.color})),
+            ...moves.map(move => svg("path", {class: "moving", d: arcs(move.slots, 122, 40), stroke: move.color})),
             svg("text", {class: "big", y: 0}, whole(served)),
             svg("text", {y: 19}, served === SLOTS ? "slots, all served" : `of ${whole(SLOTS)} slots served`),
             svg("text", {y: 35}, caption),

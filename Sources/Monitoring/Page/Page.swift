@@ -100,7 +100,8 @@ enum Page {
         @media (max-width: 900px) { main, #charts, #details { grid-template-columns: minmax(0, 1fr); } }
         section { padding: 14px 16px; border: 1px solid var(--line); border-radius: 10px; background: var(--card); }
         #ring { display: block; width: 100%; max-width: 290px; margin: auto; }
-        #ring path, #ring circle { fill: none; stroke-width: 26; }
+        #ring path, #ring circle { fill: none; stroke-width: 17; }
+        #ring .share { stroke-width: 19; }
         #ring circle { stroke: var(--line); }
         #ring .moving { stroke-width: 7; animation: pulse 1s infinite alternate; }
         @keyframes pulse { to { opacity: .45; } }

@@ -1,3 +1,5 @@
+import Caching
+import Monitoring
 import Synchronization
 
 /// What one core counts for monitoring.
@@ -15,6 +17,8 @@ final class SharedMonitoring: Sendable {
 
 struct MetricsReport: Sendable {
     let node: NodeReport
+    /// The hottest of each core.
+    let hotKeys: [HotKey]
 }
 
 extension CoreState {
@@ -28,9 +32,11 @@ extension CoreState {
     private mutating func collectMetrics() {
         node.monitoring.isWanted.store(false, ordering: .relaxed)
         collectFromCores { state in
-            state.report(withLatencies: true)
+            (report: state.report(withLatencies: true), hotKeys: state.hotKeys(count: Snapshot.hotKeysMax))
         } then: { state, cores in
-            let report = MetricsReport(node: state.nodeReport(cores.sorted { $0.core < $1.core }))
+            let report = MetricsReport(
+                node: state.nodeReport(cores.map(\.report).sorted { $0.core < $1.core }),
+                hotKeys: cores.flatMap(\.hotKeys))
             state.node.monitoring.report.withLock { $0 = report }
             state.node.monitoring.delivered.signal()
         }

@@ -1,3 +1,4 @@
+import Caching
 import Cluster
 import Commands
 import Monitoring
@@ -40,6 +41,9 @@ final class NodeMetrics: MetricsSource {
         var snapshot = Snapshot(
             info: InfoText.write(InfoSection.allCases.filter { $0 != .latencystats }, of: report))
         snapshot.latencies = Self.latencies(report)
+        snapshot.hotKeys = collected.hotKeys.sorted { $0.rate > $1.rate }.prefix(Snapshot.hotKeysMax).map {
+            Snapshot.HotKey(key: $0.key, perSecond: Double($0.rate))
+        }
         snapshot.notReady = reasonNotReady(report)
         guard let cluster = report.cores.first?.cluster else { return snapshot }
         snapshot.members = cluster.nodes.map { node in
