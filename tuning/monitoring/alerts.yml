@@ -1,0 +1,126 @@
+# Prometheus alert rules for Coronet. After a change: promtool test rules alerts-test.yml
+groups:
+  - name: coronet
+    rules:
+      - alert: CoronetDown
+        expr: up{job="coronet"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer scrapes"
+          runbook: |
+            Run `coronet cluster status` against another node: has a replica taken over?
+            If the process is gone, read the end of its log and start it again.
+            If /healthz answers but /metrics gives 503, one core is blocked; look at SLOWLOG GET afterwards.
+
+      - alert: CoronetSlotsUncovered
+        expr: max by (cluster) (coronet_cluster_slots_uncovered) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} hash slots have no reachable primary"
+          runbook: |
+            Requests for these slots fail. `coronet cluster status` names the node.
+            Restart it, or run CLUSTER FAILOVER FORCE on its replica.
+            If only some nodes report this, they are cut off from the others: check the cluster bus port.
+
+      - alert: CoronetSaveFailed
+        expr: coronet_rdb_last_save_ok * coronet_aof_last_write_ok * coronet_aof_last_rewrite_ok == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write its snapshot or AOF"
+          runbook: |
+            The node may be refusing writes, and a restart would lose recent data.
+            Its log names the file and the error. Check the free space and the permissions of `dir`.
+            Then run BGSAVE or BGREWRITEAOF, and check INFO persistence.
+
+      # A standalone node counts only if it has had a replica within a day.
+      - alert: CoronetPrimaryWithoutReplica
+        expr: |
+          coronet_primary == 1
+          and (coronet_cluster_slots_owned > 0
+            or max_over_time(coronet_replicas[1d]) > 0 unless coronet_cluster_slots_owned
+            or min_over_time(coronet_primary[1d]) == 0 unless coronet_cluster_slots_owned)
+          unless on (instance) coronet_replica_online == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Primary {{ $labels.instance }} has no replica in sync"
+          runbook: |
+            Nothing can take over if this node fails. After a failover, restart the old primary: it returns as a replica.
+            On a replica that is running, INFO replication gives the cause in master_link_last_error.
+            For a lost host, use `coronet cluster replace`.
+
+      - alert: CoronetReplicationLag
+        expr: coronet_replica_lag_seconds > 0.1 and coronet_replica_online == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Replica {{ $labels.replica }} is {{ $value | humanizeDuration }} behind"
+          runbook: |
+            A failover now would lose the writes of that time.
+            Compare the replica's core load with its primary's in `coronet top`, and check the network between them.
+            Move reads off the replica, or spread the writes over more primaries.
+
+      # The floors on traffic, here and below, keep idle nodes quiet.
+      - alert: CoronetHitRateLow
+        expr: |
+          rate(coronet_keyspace_hits_total[5m])
+            / (rate(coronet_keyspace_hits_total[5m]) + rate(coronet_keyspace_misses_total[5m]) > 10) < 0.9
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The hit rate of {{ $labels.instance }} is {{ $value | humanizePercentage }}"
+          runbook: |
+            Misses reach your database. If evictions are high too, raise maxmemory or add a primary.
+            If expiries are high, lengthen the TTLs. After a restart or a flush, the rate recovers by itself.
+            Otherwise look for a release that changed key names.
+
+      - alert: CoronetEvictionStorm
+        expr: rate(coronet_evicted_keys_total[1m]) > 100 and rate(coronet_evicted_keys_total[1m]) * 60 > 0.1 * coronet_keys
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} evicts more than a tenth of its keys every minute"
+          runbook: |
+            The working set does not fit. Look for a bulk load, or for large values with `redis-cli --bigkeys`.
+            Check coronet_memory_clients_bytes: client buffers count toward maxmemory.
+            Raise maxmemory or add a primary. allkeys-lfu resists scans better than allkeys-lru.
+
+      - alert: CoronetMemoryHigh
+        expr: |
+          coronet_memory_used_bytes / (coronet_memory_max_bytes > 0)
+            * on (instance) group_left (policy) coronet_memory_policy_info > 0.95
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of maxmemory"
+          runbook: |
+            With noeviction, or a volatile policy and no expiring keys, writes fail at 100 %.
+            Raise maxmemory, add a primary, or give keys a TTL.
+            A cache with an allkeys policy is meant to be full: silence policy=~"allkeys.*" and rely on CoronetEvictionStorm.
+
+      - alert: CoronetLatencyHigh
+        expr: |
+          histogram_quantile(0.99, sum without (command) (rate(coronet_command_duration_seconds_bucket[5m]))) > 0.001
+          and rate(coronet_commands_total[5m]) > 100
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The p99 execution time of {{ $labels.instance }} is {{ $value | humanizeDuration }}"
+          runbook: |
+            Find the command in the dashboard's panel "p99 by command", then read SLOWLOG GET.
+            Replace KEYS and reads of whole large values by SCAN and ranges.
+            If all commands are slow, run `coronet doctor` and look for swapping or a CPU quota.
+
+      - alert: CoronetHotKey
+        expr: coronet_hot_keys > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has a hot key"
+          runbook: |
+            One core serves each key, so more nodes will not help. HOTKEYS or `coronet top` names it.
+            If it is mostly read, cache it in the clients (CLIENT TRACKING) or read it from replicas.
+            If it is mostly written, split it into several keys.
