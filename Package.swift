@@ -63,7 +63,7 @@ let package = Package(
             name: "Commands", dependencies: ["Caching", "Durability", "Keyspace", "Memcached", "Wire"],
             swiftSettings: house),
         .target(
-            name: "Configuration", dependencies: ["Commands", "Durability", "Keyspace", "Wire"],
+            name: "Configuration", dependencies: ["Access", "Commands", "Durability", "Keyspace", "Wire"],
             swiftSettings: house),
         .target(
             name: "Service",

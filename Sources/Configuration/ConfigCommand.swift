@@ -1,3 +1,4 @@
+import Access
 import Wire
 
 /// CONFIG GET, SET and REWRITE as functions over values. Node finds out who asks and writes the reply.
@@ -72,7 +73,11 @@ public enum ConfigCommand {
                 guard Directive[id].change != .afterRestart || text == changed[id] else {
                     throw Complaint("can't be changed while the node runs")
                 }
+                let isNew = text != changed[id]
                 changed.take(id, text, from: "CONFIG SET")
+                if Directive[id].name == "requirepass", isNew || changed.hasStaleRequirepass {
+                    changed.users.setDefaultPassword(text)
+                }
             } catch {
                 throw SetError(argument, error.text)
             }

@@ -23,7 +23,7 @@ public struct ConfigLoad {
     private var store: SettingsStore
     /// The first `save` line of a load replaces the default; later ones add to it.
     private var sawSave = false
-    private var defaultUser: DefaultUser?
+    private var userLines = UserLines()
     /// What `dir` has said so far. As with Redis, relative paths behind it begin there.
     private var folder: String?
     /// Why the latest `dir` cannot be used. A later one may still replace it.
@@ -49,7 +49,9 @@ public struct ConfigLoad {
                 [option.name] + option.values, place: "command line", shown: "--" + option.name, depth: 0)
         }
         if let error = load.folderError { throw error }
-        try load.defaultUser?.check(password: load.store["requirepass"])
+        let aclFile = load.store["aclfile"]
+        if !aclFile.isEmpty { load.store.aclPath = absolutePath(load.resolved(aclFile)) }
+        try load.userLines.apply(to: &load.store, files: files)
         if let problem = load.store.problem { throw ConfigError(place: "configuration", text: problem) }
         return load.store
     }
@@ -77,6 +79,10 @@ public struct ConfigLoad {
                 continue
             }
             let place = "\(shownPath):\(number)"
+            if let words = UserLines.words(of: Array(line)) {
+                try userLines.add(words, place: place)
+                continue
+            }
             guard let words = ConfigLine.words(of: Array(line)) else {
                 let name = line.split(separator: 32)[0].filter { $0 > 32 && $0 < 127 }
                 throw ConfigError(
@@ -99,7 +105,11 @@ public struct ConfigLoad {
             if let folderError, values[0].first != "/" { throw folderError }
             return try include(resolved(values[0]), place: place, depth: depth)
         }
-        if name == "user", let user = DefaultUser(values, place: place) { return defaultUser = user }
+        if name == "user" {
+            // On the command line, the rules may stand in one argument.
+            let words = values.count == 1 ? values[0].split(separator: " ").map(String.init) : values
+            return try userLines.add(words.map { Array($0.utf8) }, place: place)
+        }
         if name == "rename-command" { return try rename(values, place: place, shown: shown) }
         if let standing = Directive.fileOnly[name] {
             guard case .refused(let reason) = standing else { return }

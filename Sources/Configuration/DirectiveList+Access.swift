@@ -1,15 +1,11 @@
 extension Directive {
     static let accessDirectives: [Directive] = [
         .init(
-            "aclfile", .text, "", .atStart,
-            .refused("there are no users besides the default one yet; requirepass sets its password"),
-            .security,
-            "file of users"),
-        .init(
-            "acllog-max-len", .large, "128", .live, .accepted(Reason.users), .security,
-            "entries of the ACL log"),
+            "aclfile", .text, "", .atStart, .honoured, .security,
+            "file of users, for ACL LOAD and ACL SAVE; empty: none"),
+        .init("acllog-max-len", .large, "128", .live, .honoured, .security, "entries that ACL LOG keeps"),
         .init(
             "acl-pubsub-default", .choice(["allchannels", "resetchannels"]), "resetchannels", .live,
-            .accepted(Reason.users), .security, "channels of a new user"),
+            .honoured, .security, "channels that a new user may use"),
     ]
 }

@@ -48,7 +48,6 @@ extension Directive {
         "list-max-ziplist-entries": .accepted("Redis dropped it long ago"),
         "list-max-ziplist-value": .accepted("Redis dropped it long ago"),
         "lua-replicate-commands": .accepted("Redis dropped it long ago"),
-        "user": .refused("there are no users besides the default one yet; requirepass sets its password"),
         "loadmodule": .refused("modules are not supported"),
         "sentinel": .refused("this is a node, not a sentinel"),
     ]
@@ -61,7 +60,6 @@ enum Reason {
     static let cluster = "this cluster feature is not implemented"
     static let types = "strings are the only value type so far"
     static let scripts = "scripts are not built yet"
-    static let users = "there are no users besides the default one yet"
     static let noFork = "Coronet never forks"
     static let cores = "every core does its own I/O; see cpus"
     static let table = "tables grow in small steps on every write"

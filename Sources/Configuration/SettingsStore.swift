@@ -1,3 +1,4 @@
+import Access
 import Commands
 
 /// Every directive's value, as text. A plain value: copy it, change the copy, throw it away if the change fails.
@@ -12,6 +13,10 @@ public struct SettingsStore: Sendable {
     public var file: String?
     /// The `rename-command` lines. CONFIG neither shows nor changes them.
     package var renames = CommandRenames()
+    /// From `user` lines, the ACL file, `requirepass` and the ACL command.
+    package var users = UserTable()
+    /// The absolute path of `aclfile`, which a later `dir` does not change; nil without one.
+    package var aclPath: String?
 
     /// Every directive at its default.
     public init() {
@@ -36,6 +41,9 @@ public struct SettingsStore: Sendable {
 
     /// Takes some directives back to what they were.
     package mutating func restore(_ names: [String], from before: SettingsStore) {
+        if names.contains(where: { $0.lowercased() == "requirepass" }) {
+            users.restoreDefaultPasswords(from: before.users)
+        }
         for id in names.compactMap(Directive.find) {
             texts[id.index] = before.texts[id.index]
             places[id.index] = before.places[id.index]

@@ -10,14 +10,17 @@ enum Terminal {
     /// Overwrites the passwords of the command line where everybody who may list processes could read them.
     static func hideSecrets(alsoAfter options: [String] = []) {
         var isValue = false
+        var isRule = false
         for index in 1..<max(1, Int(CommandLine.argc)) {
             // Unsafe: the process's own argument vector, of `argc` strings; only bytes before their ends are changed.
             guard let argument = unsafe CommandLine.unsafeArgv[index] else { continue }
             // Name and value may stand in one argument.
             let name = unsafe String(cString: argument).prefix { $0 != " " && $0 != "=" }
             let isSecret = Directive.isSecret(String(name)) || options.contains(String(name))
-            let start = isValue ? 0 : name.utf8.count
-            if isValue || isSecret {
+            // The rules after `--user` may hold passwords.
+            if name.hasPrefix("--") { isRule = options.isEmpty && name == "--user" }
+            let start = isValue || isRule && name != "--user" ? 0 : name.utf8.count
+            if isValue || isSecret || isRule {
                 unsafe memset(argument + start, Int32(UInt8(ascii: "*")), strlen(argument + start))
             }
             let length = unsafe strlen(argument)

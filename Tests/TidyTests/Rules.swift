@@ -10,7 +10,7 @@ enum Rules {
         "Memcached": ["Wire"],
         "Commands": ["Caching", "Durability", "Keyspace", "Memcached", "Wire", "Glibc"],
         "Durability": ["Keyspace", "Wire", "CShims"],
-        "Configuration": ["Commands", "Durability", "Keyspace", "Wire", "Glibc"],
+        "Configuration": ["Access", "Commands", "Durability", "Keyspace", "Wire", "Glibc"],
         "Service": ["CShims", "Configuration", "Reactor", "Logging", "Glibc", "Synchronization"],
         "Statistics": ["Commands", "Reactor", "BasicContainers"],
         "PersistenceFiles": [
@@ -90,6 +90,7 @@ enum Rules {
     static let unsafeModules: Set<String> = ["Memory", "Reactor", "Keyspace", "TLS", "Scripting"]
     static let unsafeFiles: [String: String] = [
         "Wire/ByteBuffer.swift": "the one growable buffer under everything that is written",
+        "Access/PasswordHash.swift": "OpenSSL's SHA-256 takes buffers",
         "Configuration/ConfigFiles.swift": "system calls that take paths and buffers",
         "Service/Logging/LogSink.swift": "a pipe's system calls take buffers",
         "Service/Logging/LogFile.swift": "system calls that take paths and buffers",

@@ -1,6 +1,11 @@
+import Access
+import Wire
+
 extension CoreState {
-    /// Whether a connection's user may see the name of a key in `HOTKEYS`, an announcement or an invalidation.
+    /// Whether a connection may learn the name of a key.
     func mayReveal(_ key: [UInt8], to index: Int) -> Bool {
-        connections[index].flags.contains(.authenticated)
+        let flags = connections[index].flags
+        return flags.contains(.authenticated)
+            && (!flags.contains(.restricted) || user(of: index).mayRead(key: key.span.raw))
     }
 }

@@ -1,3 +1,4 @@
+import Access
 import Commands
 import Wire
 
@@ -33,6 +34,7 @@ struct ClientFilter: Sendable {
     var address: String?
     var localAddress: String?
     var kind: ClientKind?
+    var userID: UInt64?
     /// Seconds since it connected, at least.
     var ageSecondsMin: Int64?
     /// Whether the asking client is spared.
@@ -44,14 +46,16 @@ struct ClientFilter: Sendable {
     }
 
     /// The filters of CLIENT KILL; nil if one is wrong, and has been answered.
-    init?(_ call: borrowing Call, reply: inout ReplyWriter) {
+    init?(_ call: borrowing Call, users: UserTable, reply: inout ReplyWriter) {
         var index = 2
         while index < call.arguments.count {
             guard index + 1 < call.arguments.count else {
                 reply.syntaxError()
                 return nil
             }
-            guard take(call.arguments[index], call.arguments[index + 1], reply: &reply) else { return nil }
+            guard take(call.arguments[index], call.arguments[index + 1], users, reply: &reply) else {
+                return nil
+            }
             index += 2
         }
     }
@@ -61,7 +65,9 @@ struct ClientFilter: Sendable {
         self.sparesAsker = sparesAsker
     }
 
-    private mutating func take(_ name: RawSpan, _ value: RawSpan, reply: inout ReplyWriter) -> Bool {
+    private mutating func take(
+        _ name: RawSpan, _ value: RawSpan, _ users: UserTable, reply: inout ReplyWriter
+    ) -> Bool {
         if name.spells("id") {
             guard let id = Decimal.parse(value), id > 0 else {
                 return refuse("ERR client-id should be greater than 0", &reply)
@@ -84,8 +90,8 @@ struct ClientFilter: Sendable {
         } else if name.spells("laddr") {
             localAddress = String(decoding: value.copied(), as: UTF8.self)
         } else if name.spells("user") {
-            // There is one user, and everybody is that user.
-            guard value.spellsExactly("default") else {
+            userID = users[value.copied()]?.id
+            guard userID != nil else {
                 reply.error("ERR No such user '", quoting: value, "'")
                 return false
             }
@@ -108,6 +114,7 @@ extension CoreState {
     func matches(_ slot: Int, _ filter: ClientFilter) -> Bool {
         if let id = filter.id, id != connections[slot].id { return false }
         if let kind = filter.kind, kind != ClientKind(of: connections[slot].flags) { return false }
+        if let id = filter.userID, isPrimaryLink(slot) || id != user(of: slot).id { return false }
         if let age = filter.ageSecondsMin, connections[slot].ageSeconds(at: now) < age {
             return false
         }

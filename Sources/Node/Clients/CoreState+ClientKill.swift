@@ -6,9 +6,11 @@ extension CoreState {
     /// CLIENT KILL address | filter value ...
     mutating func clientKill(_ slot: Int, _ call: borrowing Call) -> Progress {
         let isOldForm = call.arguments.count == 3
+        let users = tuning.access.users
         let filter =
             isOldForm
-            ? ClientFilter.only(at: call.arguments[2]) : ClientFilter(call, reply: &connections[slot].reply)
+            ? ClientFilter.only(at: call.arguments[2])
+            : ClientFilter(call, users: users, reply: &connections[slot].reply)
         guard let filter else { return .goOn }
         let (asker, askersCore) = (connections[slot].socket, id)
         // Its own transaction holds keys, and nobody could wait for all.

@@ -1,3 +1,4 @@
+import Access
 import Commands
 import Wire
 
@@ -146,6 +147,11 @@ extension CoreState {
 
     // MARK: One line
 
+    /// The connection's line of CLIENT LIST, without its line feed.
+    func clientDescription(_ slot: Int) -> String {
+        String(decoding: line(of: slot).text.dropLast().prefix(4096), as: UTF8.self)
+    }
+
     /// A connection in one line: the fields of redis-server 7.0 in its order, then those that 7.2 added.
     private func line(of slot: Int) -> ClientLine {
         var line = FieldLine()
@@ -169,7 +175,7 @@ extension CoreState {
         line.add("events", connections[slot].flags.contains(.sending) ? "rw" : "r")
         let isExecuting = connections[slot].flags.contains(.executing)
         line.add("cmd", isExecuting ? "exec" : connections[slot].lastCommand.spec?.name ?? "NULL")
-        line.add("user", "default")
+        line.add("user", isPrimaryLink(slot) ? Array("(superuser)".utf8) : user(of: slot).nameBytes)
         line.add("redir", redirect(of: slot))
         line.add("resp", Int(connections[slot].reply.version.rawValue))
         line.add("lib-name", connections[slot].identity?.libraryName ?? [])

@@ -1,3 +1,4 @@
+import Access
 import Commands
 import Wire
 
@@ -6,32 +7,18 @@ extension CoreState {
     /// AUTH [username] password
     mutating func auth(_ slot: Int, _ call: borrowing Call) {
         switch call.arguments.count {
-        case 2 where tuning.passwordIsEmpty:
+        case 2 where tuning.access.users.defaultUser.needsNoPassword:
             connections[slot].reply.error(
                 """
                 ERR AUTH <password> called without any password configured for the default user. \
                 Are you sure your configuration is correct?
                 """)
-        case 2: answerLogIn(slot, isAccepted: Password.matches(call.arguments[1], tuning.password))
-        case 3: answerLogIn(slot, isAccepted: accepts(call.arguments[1], call.arguments[2]))
+        case 2, 3:
+            let last = call.arguments.count - 1
+            let name = last == 1 ? User.defaultName : call.arguments[1].copied()
+            if logIn(slot, name: name, password: call.arguments[last]) { connections[slot].reply.ok() }
         default: connections[slot].reply.syntaxError()
         }
-    }
-
-    private mutating func answerLogIn(_ slot: Int, isAccepted: Bool) {
-        guard isAccepted else { return connections[slot].reply.error(Self.wrongPassword) }
-        connections[slot].flags.insert(.authenticated)
-        connections[slot].reply.ok()
-    }
-
-    /// There is one user. Without a password, any will do.
-    private func accepts(_ user: RawSpan, _ password: RawSpan) -> Bool {
-        user.spellsExactly("default")
-            && (tuning.passwordIsEmpty || Password.matches(password, tuning.password))
-    }
-
-    private static var wrongPassword: StaticString {
-        "WRONGPASS invalid username-password pair or user is disabled."
     }
 
     /// HELLO [version [AUTH username password] [SETNAME name]]
@@ -65,11 +52,8 @@ extension CoreState {
             let option = call.arguments[index]
             let left = call.arguments.count - 1 - index
             if option.spells("auth"), left >= 2 {
-                guard accepts(call.arguments[index + 1], call.arguments[index + 2]) else {
-                    connections[slot].reply.error(Self.wrongPassword)
-                    return false
-                }
-                connections[slot].flags.insert(.authenticated)
+                let name = call.arguments[index + 1].copied()
+                guard logIn(slot, name: name, password: call.arguments[index + 2]) else { return false }
                 index += 3
             } else if option.spells("setname"), left >= 1 {
                 guard ClientWord.isPlain(call.arguments[index + 1]) else {

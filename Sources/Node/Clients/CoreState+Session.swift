@@ -51,7 +51,7 @@ extension CoreState {
         forgetTransaction(slot)
         endSubscriptions(of: slot)
         endCaching(slot)
-        if tuning.passwordIsEmpty { connections[slot].flags.insert(.authenticated) }
+        logOut(slot)
         connections[slot].database = DatabaseIndex(rawValue: 0)
         connections[slot].reply.version = .v2
         connections[slot].identity?.name = []

@@ -91,7 +91,7 @@ extension CoreState {
             return links.close(link, reason: "not started")
         }
         let isDenied =
-            tuning.isProtected && tuning.passwordIsEmpty && !SocketAddress.isLoopback(peerOf: descriptor)
+            admitsLoopbackOnly && !SocketAddress.isLoopback(peerOf: descriptor)
         let peer = SocketAddress.peer(of: descriptor)
         guard !isDenied, bus.links.count < 2 * ClusterMachine.membersMax else {
             let reason = isDenied ? "protected mode is on and no password is set" : "too many links"

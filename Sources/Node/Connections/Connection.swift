@@ -1,3 +1,4 @@
+import Access
 import Commands
 import Replication
 import Statistics
@@ -57,7 +58,7 @@ struct Connection: ~Copyable {
         static let hindering: Flags = [
             .blocked, .throttled, .resuming, .closingAfterReply, .closing, .gathering, .ordering,
             .inTransaction,
-            .executing, .awaitsReplicas, .subscribed,
+            .executing, .awaitsReplicas, .subscribed, .restricted,
         ]
         /// Further requests wait in `carry`, for whatever reason.
         static let waiting: Flags = [.blocked, .throttled, .resuming]
@@ -143,6 +144,8 @@ struct Connection: ~Copyable {
     /// What it has queued or watches.
     var transaction: Transaction?
     var memcached: MemcachedClient?
+    /// Nil for the default user.
+    var user: User?
     /// Names and totals that only CLIENT LIST and its like read.
     var identity: ConnectionIdentity?
     /// Shared with the cores that build replies for it; made when a limit first applies.

@@ -48,7 +48,7 @@ extension CoreState {
         connections[slot] = Connection(
             socket: socket, descriptor: descriptor, id: node.takeClientID(), now: now.rawValue)
         connections[slot].flags = [.open, .counted]
-        if tuning.passwordIsEmpty { connections[slot].flags.insert(.authenticated) }
+        logOut(slot)
         if listener == .unix { connections[slot].flags.insert(.unixSocket) }
         if listener == .corePort { connections[slot].flags.insert(.corePort) }
         if listener == .memcached { beginMemcachedSession(slot) }
@@ -63,7 +63,7 @@ extension CoreState {
             statistics.counters.connectionsRejected += 1
             return "ERR max number of clients reached"
         }
-        let mayComeFromElsewhere = !tuning.isProtected || !tuning.passwordIsEmpty || listener == .unix
+        let mayComeFromElsewhere = !admitsLoopbackOnly || listener == .unix
         if !mayComeFromElsewhere, !SocketAddress.isLoopback(peerOf: descriptor) {
             statistics.counters.connectionsRejected += 1
             // Who has gone already (a health check that ends with a reset) comes from nowhere: no warning for that.

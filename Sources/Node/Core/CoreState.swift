@@ -28,7 +28,6 @@ struct CoreState: ~Copyable {
     var links = Links()
     var replication = ReplicationState()
     var pubsub = PubSubState()
-    var access = AccessState()
     var scripting = ScriptingState()
     var caching = CachingState()
     var monitoring = MonitoringState()

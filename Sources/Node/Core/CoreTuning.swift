@@ -28,7 +28,6 @@ struct CoreTuning: Sendable {
     /// The circumstances that every call has.
     var callFlags: CallFlags = []
     var isProtected = true
-    var password: [UInt8] = []
     /// Cycles that a millisecond has; the largest number where time goes by turns only.
     var milliCycles = UInt64.max
     /// Cycles from which on a command is worth a second look: a small part of a millisecond, or less if one of the next two is.
@@ -63,8 +62,6 @@ struct CoreTuning: Sendable {
     var keyEvents: KeyEventClasses = []
     /// False only in debug builds, for the test that shows what the ordering is for.
     var ordersMultiShardCalls = true
-
-    var passwordIsEmpty: Bool { password.isEmpty }
 
     /// Whether replies are measured while they are built.
     var limitsClients: Bool { clientBytesMax > 0 || outputLimits.normal.hardBytes > 0 }

@@ -1,3 +1,4 @@
+import Access
 import Commands
 import PubSub
 import Durability
@@ -24,7 +25,9 @@ final class NodeContext: Sendable {
     let journal = Journal()
     let replication = SharedReplication()
     let subscriptions = SubscriptionDirectory()
-    let access = SharedAccess()
+    let accessLog = Mutex(AccessLog())
+    /// Held while ACL SAVE writes.
+    let aclFileLock = Mutex(())
     let tls = SharedTLS()
     let scripting = SharedScripting()
     let caching = SharedCaching()

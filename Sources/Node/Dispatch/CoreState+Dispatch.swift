@@ -159,6 +159,9 @@ extension CoreState {
         if flags.contains(.awaitsReplicas), waitsBehindHeldWrites(slot, request.command) {
             return .stopBefore
         }
+        if flags.contains(.restricted), let progress = refuseIfDenied(slot, request.command, arguments) {
+            return progress
+        }
         if flags.contains(.subscribed), let progress = refuseWhileSubscribed(slot, request.command, arguments)
         {
             return progress

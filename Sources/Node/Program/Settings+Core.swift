@@ -91,7 +91,6 @@ extension CoreTuning {
         if eviction.policy.tracksFrequency { callFlags.insert(.tracksFrequency) }
         sharesNumbers = maxMemory == 0 || !eviction.policy.choosesByUse
         isProtected = settings.protectedMode
-        password = settings.password
         databases = settings.databases
         if settings.slowLogMicroseconds >= 0 {
             slowLogCycles = Cycles.ticks(micros: settings.slowLogMicroseconds)

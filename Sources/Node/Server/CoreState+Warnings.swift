@@ -33,7 +33,7 @@ extension CoreState {
         if cut > 0 { logger.warning("\(cut) clients closed: see client-output-buffer-limit") }
     }
 
-    private var protection: String { tuning.isProtected && tuning.passwordIsEmpty ? "on" : "off" }
+    private var protection: String { admitsLoopbackOnly ? "on" : "off" }
 
     /// How much a counter has grown; CONFIG RESETSTAT may have set it back.
     private static func growth(of counter: UInt64, since known: inout UInt64) -> UInt64 {

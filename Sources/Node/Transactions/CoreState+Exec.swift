@@ -9,7 +9,9 @@ extension CoreState {
     mutating func beginExec(_ slot: Int) -> Progress? {
         guard let transaction = connections[slot].transaction, !transaction.hasErrors else { return nil }
         // Tracking sees commands where their connection is.
-        let cores = connections[slot].flags.contains(.tracking) ? nil : coresToExecute(transaction)
+        let staysHere =
+            connections[slot].flags.contains(.tracking) || hasLostPermissions(slot, for: transaction)
+        let cores = staysHere ? nil : coresToExecute(transaction)
         let mayGoNow = cores.map { mayExecute(on: $0, slot) } ?? connections[slot].order.isEmpty
         guard mayGoNow else { return stopUntilAnswered(slot) }
         if cluster.isOn, let progress = checkSlot(slot, of: transaction) { return progress }
@@ -166,6 +168,7 @@ extension CoreState {
         }
         letGo(transaction)
         showExec(slot)
+        if connections[slot].flags.contains(.staleUser) { refreshUser(slot, awaitsReply: true) }
         let flags = connections[slot].flags
         connections[slot].flags.subtract([.executing, .closingAfterExecuting, .lostWhileExecuting])
         connections[slot].passSilence()

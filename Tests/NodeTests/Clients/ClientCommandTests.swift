@@ -168,23 +168,12 @@ import Testing
 
     @Test func limitsAreLiftedInTheMiddleOfAPipeline() throws {
         let harness = try NodeHarness(seed: 38, cores: 1, bufferSize: 60_000) {
-            $0.password = Array("secret".utf8)
+            $0.access.users.setDefaultPassword("secret")
         }
         let peer = harness.connect(core: 0)
         let many = ["EXISTS"] + (0..<30).map { "k\($0)" }
         let long = String(repeating: "x", count: 20_000)
         let reply = harness.ask(peer, ["PING"], ["AUTH", "secret"], many, ["ECHO", long])
         #expect(reply == "-NOAUTH Authentication required.\r\n+OK\r\n:0\r\n$20000\r\n\(long)\r\n")
-    }
-
-    @Test func passwordsAreComparedWhole() {
-        let password = Array("secret".utf8)
-        for guess in ["", "s", "secre", "secret ", "secretsecret", "Secret", "secreT"] {
-            let bytes = Array(guess.utf8)
-            let isAccepted = Password.matches(bytes.span.raw, password)
-            #expect(!isAccepted, "\(guess)")
-        }
-        let isAccepted = Password.matches(password.span.raw, password)
-        #expect(isAccepted)
     }
 }

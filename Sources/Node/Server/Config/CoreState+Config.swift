@@ -194,11 +194,7 @@ extension CoreState {
         cluster.bus?.configure(from: node)
         updateConditions()
         diagnostics.slowLog.trim(to: new.slowLogEntriesMax)
-        guard new.passwordIsEmpty, !old.passwordIsEmpty else { return }
-        // Nobody needs a password any more, those who never gave one included.
-        for slot in 0..<connections.count where connections[slot].flags.contains(.open) {
-            connections[slot].flags.insert(.authenticated)
-        }
+        applyUsers(after: old.access.users)
     }
 
     /// CONFIG REWRITE

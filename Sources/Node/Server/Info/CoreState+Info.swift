@@ -1,3 +1,4 @@
+import Access
 import Commands
 import PubSub
 import PersistenceFiles
@@ -34,6 +35,7 @@ extension CoreState {
         facts.nowMicros = SystemClock.wallNanos / 1000
         facts.startedAt = node.identity.startedAt
         facts.runID = node.identity.runID
+        facts.denials = node.access.totals
         facts.subscribedNames = SubscriptionKind.allCases.map(node.subscriptions.nameCount)
         facts.processID = ProcessReport.processID
         facts.system = ProcessReport.system
@@ -82,6 +84,7 @@ extension CoreState {
         log.stream.delayedSyncs = 0
         guard id == Self.director else { return }
         resetReplicationStatistics()
+        node.accessLog.withLock { $0.totals = [:] }
         node.persistence.saves.store(0, ordering: .relaxed)
         node.logFigures.rewrites.store(0, ordering: .relaxed)
     }

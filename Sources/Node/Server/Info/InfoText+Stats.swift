@@ -1,3 +1,4 @@
+import Access
 import Reactor
 import Statistics
 
@@ -52,6 +53,10 @@ extension InfoText {
         zeros(
             "io_threaded_reads_processed", "io_threaded_writes_processed", "reply_buffer_shrinks",
             "reply_buffer_expands")
+        field("acl_access_denied_auth", report.facts.denials[.auth] ?? 0)
+        field("acl_access_denied_cmd", report.facts.denials[.command] ?? 0)
+        field("acl_access_denied_key", report.facts.denials[.key] ?? 0)
+        field("acl_access_denied_channel", report.facts.denials[.channel] ?? 0)
     }
 
     /// What moved and what lay well, by blocks (entries and segments of tables) and by keys.

@@ -1,3 +1,4 @@
+import Access
 import Keyspace
 import Statistics
 import Service
@@ -14,6 +15,7 @@ struct NodeReport: Sendable {
         var runID = ""
         /// By `SubscriptionKind`.
         var subscribedNames = [0, 0, 0]
+        var denials: [Denial.Reason: Int] = [:]
         var processID: Int32 = 0
         var system = ""
         var executable = ""

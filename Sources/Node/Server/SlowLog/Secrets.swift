@@ -10,6 +10,11 @@ struct Secrets: Equatable {
         switch command {
         case .auth: indices = Array(1..<max(1, arguments.count))
         case .hello: indices = Self.passwords(ofHello: arguments)
+        case .acl where arguments.count > 2:
+            // A dry run may be one of AUTH.
+            let first =
+                arguments[1].spells("setuser") ? 2 : arguments[1].spells("dryrun") ? 4 : arguments.count
+            indices = Array(first..<max(first, arguments.count))
         case .migrate:
             indices = Array(MigrateRequest(arguments).logins.joined())
         case .config:
