@@ -15,7 +15,8 @@ import Wire
 
     @Test func whatIsWholeAndNotHeldIsNamed() {
         #expect(obstacle(payload([0, 1, 97])) == nil)
-        #expect(obstacle(payload([1, 1, 1, 97])) == .typeNotHeld(1))
+        #expect(obstacle(payload([1, 1, 1, 97])) == nil)
+        #expect(obstacle(payload([28, 1, 1, 97])) == .typeNotHeld(28))
         #expect(obstacle(payload([99, 1])) == .unknownType(99))
         #expect(obstacle(payload([0, 1, 97], version: 15)) == .version(15), "of a later server")
     }
@@ -26,7 +27,7 @@ import Wire
     }
 
     @Test func whatIsDamagedIsNoValueOfAnotherType() {
-        #expect(obstacle(payload([1, 1, 1, 97], isDamaged: true)) == nil)
+        #expect(obstacle(payload([28, 1, 1, 97], isDamaged: true)) == nil)
         #expect(obstacle([]) == nil)
         #expect(obstacle(payload([])) == nil)
     }

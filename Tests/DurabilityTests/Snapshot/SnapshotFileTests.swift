@@ -125,12 +125,12 @@ import Wire
     }
 
     @Test func foreignTypesAreNamedWithTheirPlace() {
-        // A list of one element behind the header.
+        // An array behind the header.
         let file =
-            Array("REDIS0010".utf8) + [0xFE, 0, 1, 1, 0x6B, 1, 1, 0x61, 0xFF]
+            Array("REDIS0010".utf8) + [0xFE, 0, 28, 1, 0x6B, 1, 1, 0x61, 0xFF]
             + [UInt8](repeating: 0, count: 8)
-        #expect(throws: RDBReader.Failure(.typeNotHeld(1), at: 11)) { try load(file, cores: 1) }
-        #expect(RDBError.typeNotHeld(1).sentence.contains("list"))
+        #expect(throws: RDBReader.Failure(.typeNotHeld(28), at: 11)) { try load(file, cores: 1) }
+        #expect(RDBError.typeNotHeld(28).sentence.contains("array"))
     }
 
     @Test(arguments: [
