@@ -53,6 +53,10 @@ enum Rules {
             "Wire",
             "Logging", "Glibc", "Synchronization",
         ],
+        "CoronetClient": ["NIOCore", "NIOPosix", "NIOSSL", "Logging", "CoreMetrics", "Synchronization"],
+        "CoronetCache": [
+            "CoronetClient", "NIOCore", "Logging", "CoreMetrics", "Synchronization", "Foundation",
+        ],
         "coronet": [
             "Etcd", "Proxy", "Monitoring", "TLS",
             "Configuration", "PersistenceFiles", "Service", "Node", "Doctor", "Bench", "ArgumentParser",
@@ -169,9 +173,15 @@ enum Rules {
         ]
     }
 
+    /// The client libraries run inside applications, so the rules that match these samples do not hold for them.
+    private static let clientModules: Set = ["CoronetClient", "CoronetCache"]
+    private static let clientSamples = ["import Foundation", "await reply"]
+
     static func bannedCallsAreNotMade(_ sources: [SourceFile]) -> [String] {
         sources.flatMap { file in
-            banned.flatMap { rule in
+            banned.filter { rule in
+                !clientModules.contains(file.module) || !clientSamples.contains { $0.contains(rule.pattern) }
+            }.flatMap { rule in
                 file.places(of: rule.pattern).map { "\($0): use \(rule.instead) instead" }
             }
         }
