@@ -10,6 +10,8 @@ public final class SnapshotChunk {
     public var offset = 0
     /// Its memory may be known to the kernel by address while its encoder lives.
     let isFixed: Bool
+    /// It holds one large collection that came in slices.
+    var isSliced = false
 
     /// A chunk that holds so many bytes and no more, in memory that a disk can read by itself.
     init(room: Int, isFixed: Bool = false) {

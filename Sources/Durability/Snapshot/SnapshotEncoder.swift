@@ -32,6 +32,10 @@ public final class SnapshotEncoder: SnapshotSink {
     /// Bytes in chunks that have not been returned as written.
     public var pendingBytes: Int { closedBytes + (current?.content.bytes.count ?? 0) }
 
+    /// Those of them that writes may have caused. A large collection is the walk's own work, which it stops after.
+    package var backlogBytes: Int { pendingBytes - slicedBytes }
+    private var slicedBytes = 0
+
     /// A chunk is full from here on: large enough that the disk does not mind, small enough to be written soon.
     public static let chunkBytes = 512 << 10
     /// Chunks that do not grow, and what one holds: entries of up to 16 KiB never overflow it.
@@ -129,6 +133,7 @@ public final class SnapshotEncoder: SnapshotSink {
     /// The chunk has been written, or is given up.
     public func recycle(_ chunk: SnapshotChunk) {
         closedBytes -= chunk.content.bytes.count
+        if chunk.isSliced { (slicedBytes, chunk.isSliced) = (slicedBytes - chunk.content.bytes.count, false) }
         chunk.content.removeAll()
         putAside(chunk)
     }
@@ -172,6 +177,7 @@ extension SnapshotEncoder: SlicingSnapshotSink {
         copying = isLast ? nil : (chunk, end)
         guard isLast else { return false }
         close(chunk)
+        (slicedBytes, chunk.isSliced) = (slicedBytes + chunk.content.bytes.count, true)
         sliced.reset(compresses: false)
         isSlicing = false
         return true

@@ -184,8 +184,8 @@ extension CoreState {
     /// When the disk does not keep up with what writes have to hand out early, writes wait: on all cores, since a
     /// client's next write may go anywhere.
     private mutating func weigh(_ share: inout SnapshotShare) {
-        let held = share.encoder.pendingBytes
-        share.bytesHeldMax = max(share.bytesHeldMax, held + shard.bytesAside)
+        let held = share.encoder.backlogBytes
+        share.bytesHeldMax = max(share.bytesHeldMax, share.encoder.pendingBytes + shard.bytesAside)
         share.heldMost = max(SnapshotShare.heldMin, shard.usedBytes / 32)
         let isCongested = held > (share.isCongested ? share.heldMost / 2 : share.heldMost)
         if isCongested != share.isCongested { setCongested(isCongested, &share) }
@@ -198,7 +198,7 @@ extension CoreState {
 
     /// Before a client's write, while a snapshot is under way: a batch of them may bring more than a slice gets rid of.
     mutating func weighHeld() {
-        guard let held = snapshots.share?.encoder.pendingBytes, let most = snapshots.share?.heldMost,
+        guard let held = snapshots.share?.encoder.backlogBytes, let most = snapshots.share?.heldMost,
             held > most, var share = snapshots.share
         else { return }
         if !share.isCongested {
