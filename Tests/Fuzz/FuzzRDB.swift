@@ -8,6 +8,8 @@
 //   2. each item lies behind the one before, and what it says lies inside it;
 //   3. nothing that it holds is longer than the file allows.
 
+import Wire
+
 /// What came of a file: where each item ended, and why it was over.
 private struct Verdict: Equatable {
     var items: [RDBItem] = []
