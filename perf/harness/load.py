@@ -52,7 +52,7 @@ class Generator:
                 "--cpus", ",".join(str(cpu) for cpu in self.cpus), "--connections", str(load.connections),
                 "--pipeline", str(load.pipeline), *amount, "--warmup", "0", "--keys", str(load.keys),
                 "--key-prefix", KEY_PREFIX.decode(), "--key-size", str(len(KEY_PREFIX) + KEY_DIGITS), "--distribution", load.distribution, "--value-size", load.value_size, "--quiet"]
-        line += ["--command", load.command] if load.command else ["--mix", load.mix]
+        line += [word for each in load.command.split(";") for word in ("--command", each.strip())] if load.command else ["--mix", load.mix]
         if load.mget_keys:
             line += ["--mget-keys", str(load.mget_keys)]
         if load.ttl:

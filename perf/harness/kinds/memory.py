@@ -2,6 +2,7 @@
 Each cell has a server of its own: what was freed before must not be filled again."""
 
 import time
+from typing import Any
 
 from .. import filling
 from ..results import Measurement
@@ -18,7 +19,7 @@ def measure(scenario, cells, servers, run):
     for cell in cells:
         for server in servers:
             with server:
-                metrics = per_key(server, cell)
+                metrics = per_element(server, cell) if "elements" in cell.options else per_key(server, cell)
             yield Measurement(scenario.name, cell.name, server.name, run.repetition, metrics, {})
 
 
@@ -34,5 +35,32 @@ def per_key(server, cell) -> dict:
     return {
         "usedBytesPerKey": (server.used_memory() - used) / count - KEY_BYTES - size,
         "residentBytesPerKey": (server.rss() - resident) / count - KEY_BYTES - size,
+        "storedPerSecond": count / seconds,
+    }
+
+
+def per_element(server: Any, cell: Any) -> dict[str, float]:
+    """The same for the elements of collections, keys included. Members and values have 16 bytes; scores are Unix times."""
+    add, keys, elements = cell.options["add"], cell.options["keys"], cell.options["elements"]
+    used, resident, began = server.used_memory(), server.rss(), time.monotonic()
+    commands = []
+    for key in range(keys):
+        for first in range(0, elements, 100):
+            words: list[object] = []
+            for number in range(first, min(first + 100, elements)):
+                member = f"member:{number:09}"
+                words += {"HSET": (member, member), "ZADD": (1_700_000_000 + number, member)}.get(add, (member,))
+            commands.append((add, f"key:{key:012}", *words))
+    with server.connect(timeout=filling.TIMEOUT_SECONDS) as connection:
+        for first in range(0, len(commands), 100):
+            connection.pipeline(commands[first:first + 100])
+    seconds = time.monotonic() - began
+    time.sleep(SETTLE_SECONDS)
+    if server.key_count() != keys:
+        raise RuntimeError(f"{server.name} holds {server.key_count()} of {keys} keys")
+    count, size = keys * elements, 32 if add == "HSET" else 16
+    return {
+        "usedBytesPerKey": (server.used_memory() - used) / count - size,
+        "residentBytesPerKey": (server.rss() - resident) / count - size,
         "storedPerSecond": count / seconds,
     }
