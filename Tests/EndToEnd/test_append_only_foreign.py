@@ -9,6 +9,7 @@ from support import settings
 from support.append_log import client, contents, kill, last_increment, refuses_to_start, run_check, start_in, start_redis_in
 from support.resp import encode
 from support.server import Server
+from test_dump import with_footer
 
 
 @pytest.mark.parametrize("cores", [1, 2])
@@ -115,13 +116,11 @@ def _write_foreign(connection, kind: str) -> str:
     if kind == "function":
         connection.function_load("#!lua name=mine\nredis.register_function('f', function() return 7 end)")
         return "'FUNCTION': it contains libraries of functions"
-    with Server(binary=settings.REDIS) as other:
-        client(other).rpush("list", "a")
-        connection.restore("list", 0, client(other).dump("list"))
-    return "'RESTORE': a value has type 18, list"
+    connection.restore("module", 0, with_footer(b"\x00\x01a"))
+    return "'RESTORE': a value has type 7, module"
 
 
-@pytest.mark.parametrize("kind", ["list", "function"])
+@pytest.mark.parametrize("kind", ["module", "function"])
 def test_what_would_be_lost_is_not_passed_over(folder, kind):
     """The next rewrite would leave it out."""
     theirs = start_redis_in(folder)
@@ -129,7 +128,9 @@ def test_what_would_be_lost_is_not_passed_over(folder, kind):
     name = _write_foreign(client(theirs), kind)
     client(theirs).set("after", 1)
     kill(theirs)
-    offset = last_increment(folder).read_bytes().index(b"*4" if kind == "list" else b"*3\r\n$8\r\nFUNCTION")
+    path = last_increment(folder)
+    path.write_bytes(path.read_bytes().replace(with_footer(b"\x00\x01a"), with_footer(b"\x07\x01\x00")))
+    offset = path.read_bytes().index(b"*4" if kind == "module" else b"*3\r\n$8\r\nFUNCTION")
     assert f"incr.aof: offset {offset}: {name}" in refuses_to_start(folder)
     found = run_check(folder / "appendonlydir")
     assert found.returncode == 1 and f"offset {offset}: {name}" in found.stdout

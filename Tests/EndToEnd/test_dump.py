@@ -98,13 +98,13 @@ def test_cut_payloads_with_a_right_footer(node, redis, value):
             assert ours.command("GET", "k") == theirs.command("GET", "k"), length
 
 
-def test_foreign_types_are_refused(node, redis):
-    with node.connect() as ours, redis.connect() as theirs:
-        theirs.command("DEL", "list")
-        theirs.command("RPUSH", "list", "a", "b")
-        reply = ours.ask("RESTORE", "k", "0", theirs.ask("DUMP", "list"), "REPLACE")
-        assert reply == "ERR Bad data format"
-        theirs.command("DEL", "list")
+def test_unsupported_and_malformed_values_are_refused(node):
+    with node.connect() as ours:
+        ours.command("SET", "k", "stays")
+        # A module's value, an empty list, a member twice, a score that is no number, a list that ends early.
+        for body in (b"\x07\x01\x00", b"\x01\x00", b"\x02\x02\x01a\x01a", b"\x03\x01\x01a\xfd", b"\x01\x02\x01a"):
+            assert ours.ask("RESTORE", "k", "0", with_footer(body), "REPLACE") == "ERR Bad data format"
+        assert ours.ask("GET", "k") == b"stays"
 
 
 def with_footer(body: bytes) -> bytes:

@@ -8,6 +8,7 @@ import redis
 
 from support import settings
 from support.append_log import client, kill, last_increment, refuses_to_start, run_check, start_in, start_redis_in, wait_for_rewrite
+from support.foreign_snapshots import FOLDER
 from support.resp import encode
 from support.snapshots import spoil
 
@@ -77,14 +78,14 @@ def test_a_log_is_only_as_whole_as_its_base(folder):
 
 @pytest.mark.parametrize("preamble", ["yes", "no"])
 def test_what_no_node_starts_with_is_named(folder, preamble):
-    """A log of redis-server that is whole, and holds what this version does not."""
-    server = start_redis_in(folder, **{"aof-use-rdb-preamble": preamble})
+    """A log of redis-server that is whole, and holds what this version does not: an array of Redis 8.8."""
+    server = start_redis_in(folder)
     client(server).set("a", 1)
-    client(server).rpush("l", "x")
-    if preamble == "yes":
-        client(server).bgrewriteaof()
-        wait_for_rewrite(client(server))
     kill(server)
+    if preamble == "yes":
+        next((folder / "appendonlydir").glob("*.base.rdb")).write_bytes((FOLDER / "redis-8.8.rdb").read_bytes())
+    else:
+        last_increment(folder).write_bytes(last_increment(folder).read_bytes() + encode("ARSET", "array", 0, "x"))
     assert _check("aof", folder / "appendonlydir") == 1
     assert _check("aof", folder / "appendonlydir", "--fix") == 1
     refuses_to_start(folder)
