@@ -21,6 +21,8 @@ package struct ProxyOptions: Sendable {
     package var etcd: EtcdOptions?
     /// Nil for one unpinned thread.
     package var cpus: [Int]?
+    /// The user that reads the topology; nil for the default user.
+    package var user: String?
     package var password: String?
     package var readsFromReplicas = false
     /// Twice the default `cluster-node-timeout`, which covers a failover.

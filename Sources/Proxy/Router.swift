@@ -17,6 +17,9 @@ final class Router {
     var backends: [Backend.Key: Backend] = [:]
     /// Shared backends by endpoint index and RESP version, which saves hashing a key per request.
     var backendCache: [Backend?] = []
+    /// At most one per client, until the next tick.
+    var logins: [Credentials: Login] = [:]
+    var loginCount = 0
     /// Requests that wait for another attempt. Bounded by the clients' pipelines.
     var held: [Request] = []
     var spareRequests: [Request] = []
@@ -65,6 +68,7 @@ final class Router {
             if now.nanoseconds(since: backend.lastProgress) > limit { close(backend, because: "timed out") }
         }
         retryHeldRequests()
+        forgetUnusedLogins()
     }
 
     func adoptLatestMap() {
@@ -72,6 +76,7 @@ final class Router {
         guard version != mapVersion else { return }
         let old = exchange(&map, with: context.map.withLock { $0 })
         (mapVersion, backendCache) = (version, [])
+        for login in logins.values { login.backendCache = [] }
         let refusing = map.refusedLogins.filter { old.refusedLogins[$0.key] == nil }.values
         let failed = Set(map.topology.nodes.filter { $0.failed }.map { $0.id })
         for backend in backends.values {

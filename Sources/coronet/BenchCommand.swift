@@ -27,6 +27,9 @@ struct BenchCommand: ParsableCommand {
     var wire = defaults.wire
     @Flag(help: "Send each key to the endpoint that CLUSTER SLOTS names for it; follow MOVED and ASK.")
     var cluster = defaults.cluster
+    @Option(help: "The ACL user to log in as. (default: default)")
+    var user: String?
+
     @Option(help: "Password for AUTH.")
     var password: String?
     @Option(
@@ -108,6 +111,7 @@ struct BenchCommand: ParsableCommand {
     private var options: BenchOptions {
         var options = BenchOptions()
         (options.host, options.port, options.socket, options.wire) = (host, port, socket, wire)
+        options.user = user
         (options.cluster, options.password, options.cpus) = (cluster, password, cpus)
         (options.connections, options.pipeline) = (connections, pipeline)
         (options.rate, options.poisson, options.spin) = (rate, poisson, spin)

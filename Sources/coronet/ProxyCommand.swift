@@ -43,8 +43,12 @@ struct ProxyCommand: ParsableCommand {
     var cpus: String?
 
     @Option(
+        help: "The ACL user that reads the topology. Clients log in as their own users. (default: default)")
+    var user: String?
+
+    @Option(
         name: [.long, .customShort("a")],
-        help: "The password of the nodes, which clients must give too. (default: $REDISCLI_AUTH)")
+        help: "That user's password. With one, clients must log in too. (default: $REDISCLI_AUTH)")
     var password: String?
 
     @Flag(help: "Send reads to replicas, which may return stale data.")
@@ -79,6 +83,10 @@ struct ProxyCommand: ParsableCommand {
             (!clientTLS.tlsMemcached || memcachedPort != nil, "--tls-memcached needs --memcached-port."),
             (port == nil || port != memcachedPort, "--port and --memcached-port must differ."),
             (CPUList.parse(cpus ?? "0")?.isEmpty == false, "--cpus must be a list such as 0-3,8."),
+            (
+                user == nil || password ?? ServiceManager.environment("REDISCLI_AUTH") != nil,
+                "--user needs a password."
+            ),
             (password != "", "--password must not be empty."),
             ((1...3600).contains(timeout), "--timeout must be from 1 to 3600."),
             ((1...1_000_000).contains(maxclients), "--maxclients must be from 1 to 1000000."),
@@ -96,6 +104,7 @@ struct ProxyCommand: ParsableCommand {
         options.seeds = cluster
         options.cpus = cpus.flatMap(CPUList.parse)
         options.password = password ?? ServiceManager.environment("REDISCLI_AUTH")
+        options.user = user == "default" ? nil : user
         options.readsFromReplicas = readFromReplicas
         (options.timeoutSeconds, options.clientsMax) = (timeout, maxclients)
         options.clientBytesMax = clientBufferMb << 20

@@ -1,3 +1,4 @@
+import Access
 import Glibc
 @testable import Configuration
 import Testing
@@ -187,14 +188,10 @@ func files(_ contents: [String: String]) -> ConfigFiles {
         #expect(try load("user default on nopass sanitize-payload ~* &* +@all\n")["port"] == "6379")
         let guarded = try load("user default on \(hash) ~* &* +@all\nrequirepass secret\n")
         #expect(guarded["requirepass"] == "secret")
-        #expect(error("user default on \(hash) ~* &* +@all\n").contains("set it with requirepass"))
+        #expect(guarded.users.defaultUser.has(password: Array("secret".utf8)))
+        #expect(try load("user default on \(hash) ~* &* +@all\n").users.anonymousUser == nil)
+        #expect(try load("user default on nopass ~* +@all\n").users.defaultUser.isUnrestricted)
         #expect(error("user default on nopass ~* &* +@all\nrequirepass x\n").contains("leave out one"))
-        for line in [
-            "user default on nopass ~cache:* &* +@all", "user default off nopass ~* &* +@all",
-            "user bob on nopass ~* &* +@all",
-        ] {
-            #expect(error(line + "\n").contains("not supported"), "\(line)")
-        }
     }
 
     @Test func whatNobodyCouldReachIsNoNode() throws {

@@ -131,7 +131,8 @@ import Testing
         #expect(level["values"] as? [String] == ["debug", "verbose", "notice", "warning", "nothing"])
         #expect(level["default"] as? String == "notice" && level["change"] as? String == "live")
         #expect(level["standing"] as? String == "honoured" && level["reason"] is NSNull)
-        let folder = try #require(directives.first { $0["name"] as? String == "aclfile" })
+        let folder = try #require(
+            directives.first { $0["name"] as? String == "aof-load-corrupt-tail-max-size" })
         #expect(folder["standing"] as? String == "refused" && folder["reason"] is String)
         let switches = try #require(object["switches"] as? [[String: Any]])
         #expect(
@@ -147,6 +148,6 @@ import Testing
         #expect(help.contains("log-format plain | json [plain]"))
         #expect(help.contains("coalesce-usecs <0..1000> [50] *"))
         let parts = help.split(separator: "Refused Redis directives")
-        #expect(parts.map { $0.contains(" aclfile") } == [false, true])
+        #expect(parts.map { $0.contains(" aof-load-corrupt-tail-max-size") } == [false, true])
     }
 }

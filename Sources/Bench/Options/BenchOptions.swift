@@ -24,6 +24,8 @@ public struct BenchOptions: Sendable {
     public var cluster = false
     /// For AUTH.
     public var password: String?
+    /// The ACL user; nil for the default user.
+    package var user: String?
     /// Encrypts the connections.
     package var security: (any ChannelSource)?
     /// One generator core on each; empty for one that is not pinned.

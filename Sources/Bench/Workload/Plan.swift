@@ -93,10 +93,11 @@ struct Plan: ~Copyable {
         }
         switch options.wire {
         case .memcached: break
-        case .resp2: if let password = options.password { say(["AUTH", password]) }
+        case .resp2:
+            if let password = options.password { say(["AUTH", options.user, password].compactMap { $0 }) }
         case .resp3:
             if let password = options.password {
-                say(["HELLO", "3", "AUTH", "default", password])
+                say(["HELLO", "3", "AUTH", options.user ?? "default", password])
             } else {
                 say(["HELLO", "3"])
             }
@@ -138,6 +139,7 @@ extension BenchOptions {
         try require(
             !(rate == nil && (poisson || spin)), "--poisson and --spin belong to an open loop: give a --rate")
         let readsMany = commands.isEmpty && mix.entries.contains { $0.kind == .mget }
+        try require(user == nil || password != nil, "--user needs --password")
         if wire == .memcached {
             try require(!cluster, "--cluster cannot be used with --protocol memcached")
             try require(commands.isEmpty, "--command cannot be used with --protocol memcached")

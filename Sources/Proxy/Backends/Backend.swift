@@ -10,6 +10,8 @@ final class Backend: Connection {
         case watch, subscriber
         /// A node closes the connection on a request or reply above its limits, which must not affect other clients.
         case isolated
+        /// Carries nothing but AUTH, to verify clients' credentials.
+        case logins
     }
 
     struct Key: Hashable {
@@ -17,6 +19,7 @@ final class Backend: Connection {
         let version: RESPVersion
         let purpose: Purpose
         let clientID: Int?
+        let loginID: Int?
     }
 
     static let connectNanosMax: UInt64 = 3_000_000_000
@@ -28,6 +31,7 @@ final class Backend: Connection {
 
     let key: Key
     var owner: Client?
+    var login: Login?
     var nodeID: String?
     var parser = ReplyParser()
     /// Unanswered requests. None is written before the handshake has succeeded.
@@ -39,11 +43,11 @@ final class Backend: Connection {
     var skippedError: String?
     var lastProgress = Instant.past
 
-    init(_ key: Key, password: String?) {
+    init(_ key: Key, credentials: Credentials?) {
         self.key = key
         super.init()
-        let login = password.map { ["AUTH", "default", $0] } ?? []
-        output.append(texts: ["HELLO", key.version == .v2 ? "2" : "3"] + login)
+        let hello = ["HELLO", key.version == .v2 ? "2" : "3"].map { Array($0.utf8) }
+        output.append(words: hello + (credentials.map { [Array("AUTH".utf8), $0.user, $0.password] } ?? []))
         if key.purpose == .replicaReads {
             output.append(texts: ["READONLY"])
             handshakeReplies += 1

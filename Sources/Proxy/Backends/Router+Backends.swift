@@ -37,22 +37,39 @@ extension Router {
     /// - Parameter endpoint: An index into the map's endpoints.
     func send(_ request: Request, to endpoint: Int) {
         let state = request.state
-        guard state.kind == .plain, !state.mayBlock, state.brokenConnections < 2,
+        if state.kind == .login {
+            return send(request, over: backend(endpoint, .v2, .logins, nil, owner: nil))
+        }
+        let login = request.client?.login
+        guard state.kind == .plain || state.kind == .permission, !state.mayBlock, state.brokenConnections < 2,
             request.command.count <= Backend.sharedRequestBytesMax
         else {
             guard let client = request.client, !client.isClosed else { return complete(request) { _ in } }
             let purpose: Backend.Purpose =
-                state.kind == .plain ? .isolated : state.kind == .subscribe ? .subscriber : .watch
+                state.kind == .plain || state.kind == .permission
+                ? .isolated : state.kind == .subscribe ? .subscriber : .watch
             return send(
                 request,
-                over: backend(endpoint, purpose == .subscriber ? .v2 : state.version, purpose, owner: client))
+                over: backend(
+                    endpoint, purpose == .subscriber ? .v2 : state.version, purpose, login, owner: client))
         }
         let place = endpoint * 4 + (state.version == .v2 ? 0 : 1) + (state.prefersReplica ? 2 : 0)
+        if let login { return send(request, to: endpoint, place: place, as: login) }
         while backendCache.count <= place { backendCache.append(nil) }
         if let cached = backendCache[place], !cached.isClosed { return send(request, over: cached) }
         let shared = backend(
-            endpoint, state.version, state.prefersReplica ? .replicaReads : .shared, owner: nil)
+            endpoint, state.version, state.prefersReplica ? .replicaReads : .shared, nil, owner: nil)
         backendCache[place] = shared
+        send(request, over: shared)
+    }
+
+    @inline(never)
+    private func send(_ request: Request, to endpoint: Int, place: Int, as login: Login) {
+        while login.backendCache.count <= place { login.backendCache.append(nil) }
+        if let cached = login.backendCache[place], !cached.isClosed { return send(request, over: cached) }
+        let purpose: Backend.Purpose = request.state.prefersReplica ? .replicaReads : .shared
+        let shared = backend(endpoint, request.state.version, purpose, login, owner: nil)
+        if login.clientCount > 0 { login.backendCache[place] = shared }
         send(request, over: shared)
     }
 
@@ -67,13 +84,17 @@ extension Router {
         schedule(backend)
     }
 
-    private func backend(_ endpoint: Int, _ version: RESPVersion, _ purpose: Backend.Purpose, owner: Client?)
+    private func backend(
+        _ endpoint: Int, _ version: RESPVersion, _ purpose: Backend.Purpose, _ login: Login?, owner: Client?
+    )
         -> Backend
     {
         let key = Backend.Key(
-            endpoint: map.endpoints[endpoint], version: version, purpose: purpose, clientID: owner?.id)
+            endpoint: map.endpoints[endpoint], version: version, purpose: purpose, clientID: owner?.id,
+            loginID: login?.id)
         if let open = backends[key] { return open }
-        let backend = Backend(key, password: options.password)
+        let backend = Backend(key, credentials: login?.credentials ?? ownCredentials)
+        backend.login = login
         (backend.owner, backend.nodeID) = (owner, map.nodeIDs[key.endpoint])
         owner?.ownBackends.append(backend)
         backends[key] = backend
@@ -167,6 +188,9 @@ extension Router {
         let skippedError = exchange(&backend.skippedReplies, with: 0) > 0 ? backend.skippedError.take() : nil
         backend.requests.removeFirst()
         backend.requestBytes -= request.command.count
+        if request.state.kind == .permission, let skippedError, skippedError.hasPrefix("NOPERM") {
+            return fail(request, skippedError)
+        }
         if let error {
             // A transaction is aborted by the refusal of a queued command, which the client has not seen.
             let cause = error.hasPrefix("EXECABORT") ? skippedError : nil

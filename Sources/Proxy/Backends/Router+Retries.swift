@@ -64,7 +64,7 @@ extension Router {
         switch request.state.kind {
         case .laterWatch, .watchedExec: loseWatch(request)
         case .unsubscribe: complete(request) { $0.ok() }
-        case .plain, .firstWatch, .subscribe:
+        case .plain, .login, .permission, .firstWatch, .subscribe:
             request.state.retries += 1
             request.state.prefersReplica = false
             return true

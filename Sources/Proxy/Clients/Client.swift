@@ -32,6 +32,9 @@ final class Client: Connection {
 
     var version = RESPVersion.v2
     var isAuthenticated: Bool
+    /// Nil if it uses the proxy's own credentials. Kept after the client has left, for its last requests.
+    var login: Login?
+    var verdict: Verdict?
     var name: [UInt8] = []
     var readsFromReplicas: Bool
     var transaction: Transaction?

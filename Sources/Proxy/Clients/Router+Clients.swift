@@ -35,6 +35,7 @@ extension Router {
         clients[client.id] = nil
         context.clientCount.subtract(1, ordering: .relaxed)
         client.pending = RequestQueue()
+        client.login?.clientCount -= 1
         releaseBackends(of: client)
         schedule(client)
     }

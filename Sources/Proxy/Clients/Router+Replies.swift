@@ -28,6 +28,11 @@ extension Router {
     func complete(_ request: Request, bytes: RawSpan) {
         let whole = request.detailsIfAny?.parent.take()
         guard let client = request.client, !client.isClosed else { return }
+        var bytes = bytes
+        if request.state.kind == .login || request.state.kind == .permission {
+            takeVerdict(bytes, for: client)
+            bytes = bytes.extracting(0..<0)
+        }
         if request.state.kind != .plain, !bytes.isEmpty, bytes.byte(at: 0) == UInt8(ascii: "-") {
             // The session is not in the state that the proxy has recorded.
             if request.details.subscription != nil { client.isQuitting = true }

@@ -9,7 +9,6 @@ import Wire
 extension Router {
     /// The Redis version that nodes report.
     static let redisVersion = "7.4.0"
-    private static let wrongPassword = "WRONGPASS invalid username-password pair or user is disabled."
     private static let badName = "ERR Client names cannot contain spaces, newlines or special characters."
 
     /// Returns false if the command is not one of these.
@@ -18,8 +17,8 @@ extension Router {
         switch spec.id {
         case .ping: ping(arguments.words, client, &out)
         case .echo: out.bulk(arguments[1])
-        case .auth: authenticate(arguments.words, client, &out)
-        case .hello: hello(arguments.words, client, &out)
+        case .auth: authenticate(arguments, client, &out)
+        case .hello: hello(arguments.words, Self.credentials(in: arguments, .hello), client, &out)
         case .command: CommandReply.write(spec.subcommand, arguments, reply: &out)
         case .info:
             let sections = arguments.words.dropFirst().map(Self.keyword)
@@ -46,6 +45,7 @@ extension Router {
             (client.isAuthenticated, client.readsFromReplicas) = (
                 options.password == nil, options.readsFromReplicas
             )
+            setLogin(nil, of: client)
             out.simple("RESET")
         // Clients that detect clusters recognise this text.
         case .cluster: out.error("ERR This instance has cluster support disabled")
@@ -79,32 +79,25 @@ extension Router {
         return true
     }
 
-    private func authenticate(_ words: [[UInt8]], _ client: Client, _ out: inout ReplyWriter) {
-        guard words.count <= 3 else { return out.error("ERR syntax error") }
-        guard words.count == 3 || options.password != nil else {
+    private func authenticate(_ arguments: Arguments, _ client: Client, _ out: inout ReplyWriter) {
+        guard let credentials = Self.credentials(in: arguments, .auth) else {
+            return out.error("ERR syntax error")
+        }
+        guard arguments.count == 3 || options.password != nil else {
             return out.error(
                 "ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?"
             )
         }
-        let user = words.count == 3 ? words[1] : Array("default".utf8)
-        if logIn(client, user: user, password: words[words.count - 1]) {
+        if logIn(client, credentials, isVerified: client.verdict != nil) {
             out.ok()
         } else {
             out.error(Self.wrongPassword)
         }
     }
 
-    private func logIn(_ client: Client, user: [UInt8], password given: [UInt8]) -> Bool {
-        guard user.elementsEqual("default".utf8) else { return false }
-        guard let password = options.password.map({ Array($0.utf8) }) else { return true }
-        // No early exit: the time taken must not reveal how much of a guess is right.
-        var difference = given.count ^ password.count
-        for index in given.indices { difference |= Int(given[index] ^ password[index % password.count]) }
-        if difference == 0 { client.isAuthenticated = true }
-        return difference == 0
-    }
-
-    private func hello(_ words: [[UInt8]], _ client: Client, _ out: inout ReplyWriter) {
+    private func hello(
+        _ words: [[UInt8]], _ credentials: Credentials?, _ client: Client, _ out: inout ReplyWriter
+    ) {
         let versions: [String: RESPVersion] = ["2": .v2, "3": .v3]
         guard let version = words.count > 1 ? versions[Self.keyword(words[1])] : client.version else {
             return out.error("NOPROTO unsupported protocol version")
@@ -112,15 +105,16 @@ extension Router {
         var name = client.name
         var rest = words.dropFirst(2)
         while let option = rest.popFirst().map(Self.keyword) {
-            if option == "auth", let user = rest.popFirst(), let password = rest.popFirst() {
-                guard logIn(client, user: user, password: password) else {
-                    return out.error(Self.wrongPassword)
-                }
+            if option == "auth", rest.count >= 2 {
+                rest.removeFirst(2)
             } else if option == "setname", let given = rest.popFirst() {
                 name = given
             } else {
                 return out.error("ERR Syntax error in HELLO option")
             }
+        }
+        if let credentials, !logIn(client, credentials, isVerified: client.verdict != nil) {
+            return out.error(Self.wrongPassword)
         }
         guard client.isAuthenticated else {
             return out.error("NOAUTH HELLO needs its AUTH option or an earlier AUTH")

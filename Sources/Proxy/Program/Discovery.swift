@@ -41,7 +41,8 @@ final class Discovery: Sendable {
     func pollNodes() throws {
         let options = context.options
         let reader = TopologyReader(
-            seeds: options.seeds, client: AdminClient(password: options.password, tls: context.tls.nodes))
+            seeds: options.seeds,
+            client: AdminClient(user: options.user, password: options.password, tls: context.tls.nodes))
         var known = options.seeds.isEmpty ? nil : try reader.read(notOlderThan: nil).topology
         var due = Instant.past
         var problem: String?

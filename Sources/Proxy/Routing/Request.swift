@@ -27,6 +27,8 @@ final class Request {
         /// The first WATCH of a transaction, a later one, and its MULTI ... EXEC.
         case firstWatch, laterWatch, watchedExec
         case subscribe, unsubscribe
+        /// The proxy's questions for a `Verdict`: AUTH, and any other.
+        case login, permission
     }
 
     /// The plain values, which are reset together when the object is reused.
