@@ -42,6 +42,7 @@ let package = Package(
             name: "CLua", path: "CShims/lua",
             linkerSettings: [
                 .linkedLibrary("lua5.1"), .linkedLibrary("lua5.1-cjson"), .linkedLibrary("lua5.1-bitop"),
+                .linkedLibrary("crypto"),
             ]),
 
         // The engine, bottom to top. Arrows point down only.
@@ -91,7 +92,7 @@ let package = Package(
         .target(name: "Access", dependencies: ["COpenSSL", "Commands", "Wire"], swiftSettings: house),
         .target(name: "TLS", dependencies: ["COpenSSL", "Reactor", "Wire"], swiftSettings: house),
         .target(
-            name: "Scripting", dependencies: ["CLua", "COpenSSL", "Commands", "Wire"], swiftSettings: house),
+            name: "Scripting", dependencies: ["CLua", "Commands", "Wire"], swiftSettings: house),
         .target(name: "Caching", dependencies: ["Wire"], swiftSettings: house),
         .target(
             name: "Monitoring",

@@ -1,1 +1,287 @@
-#include "lua_shims.h"
+// The interpreter's life: memory, compiling, running.
+#define OPENSSL_SUPPRESS_DEPRECATED 1
+
+#include <openssl/sha.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "machine.h"
+
+enum { instructions_per_tick = 10000, buffer_bytes_kept = 16 << 10, garbage_bytes_kept = 4 << 20 };
+// What stays on the main thread's stack between scripts.
+enum { handler_index = 1, job_index = 2 };
+
+// The one-shot functions look their algorithm up at each call, which takes longer than hashing a script.
+void coronet_sha1(const void *bytes, size_t length, void *digest) {
+    SHA_CTX context;
+    SHA1_Init(&context);
+    SHA1_Update(&context, bytes, length);
+    SHA1_Final(digest, &context);
+}
+
+// Memory
+
+static void *allocate(void *context, void *block, size_t old_size, size_t size) {
+    coronet_lua *lua = context;
+    if (size == 0) {
+        free(block);
+        lua->used -= old_size;
+        return NULL;
+    }
+    if (size > old_size && (size > lua->limit || lua->used - old_size > lua->limit - size)) return NULL;
+    void *moved = block ? realloc(block, size) : malloc(size);
+    if (moved) lua->used += size - old_size;
+    return moved;
+}
+
+void output_grow(lua_State *L, coronet_lua *lua, size_t more) {
+    size_t needed = lua->byte_count + more, capacity = needed + needed / 2;
+    // Ranges have 32 bits.
+    char *bytes = needed < INT32_MAX ? allocate(lua, lua->bytes, lua->byte_capacity, capacity) : NULL;
+    if (!bytes) luaL_error(L, "not enough memory");
+    lua->bytes = bytes;
+    lua->byte_capacity = capacity;
+}
+
+void output_begin_words(lua_State *L, coronet_lua *lua, size_t count) {
+    if (count > lua->word_capacity) {
+        size_t size = sizeof *lua->words;
+        coronet_lua_range *words = allocate(lua, lua->words, lua->word_capacity * size, count * size);
+        if (!words) luaL_error(L, "not enough memory");
+        lua->words = words;
+        lua->word_capacity = count;
+    }
+    lua->byte_count = lua->word_count = 0;
+    output_header(L, lua, '*', (long long)count);
+}
+
+void output_word(lua_State *L, coronet_lua *lua, const char *bytes, size_t length) {
+    output_header(L, lua, '$', (long long)length);
+    lua->words[lua->word_count++] = (coronet_lua_range){(uint32_t)lua->byte_count, (uint32_t)length};
+    output_append(L, lua, bytes, length);
+    output_append(L, lua, "\r\n", 2);
+}
+
+// An error reply. Needs no memory: what does not fit the buffer is cut off.
+static void output_failure(coronet_lua *lua, const char *prefix, const char *text) {
+    int length = snprintf(lua->bytes, lua->byte_capacity - 2, "-%s%s", prefix, text ? text : "unknown error");
+    size_t count = length > 0 && (size_t)length < lua->byte_capacity - 2 ? (size_t)length : strlen(lua->bytes);
+    for (size_t index = 0; index < count; index++) {
+        if (lua->bytes[index] == '\r' || lua->bytes[index] == '\n') lua->bytes[index] = ' ';
+    }
+    memcpy(lua->bytes + count, "\r\n", 2);
+    lua->byte_count = count + 2;
+}
+
+static int collect(lua_State *L) {
+    lua_gc(L, LUA_GCCOLLECT, 0);
+    return 0;
+}
+
+static void collect_garbage(coronet_lua *lua) {
+    size_t limit = lua->limit;
+    lua->limit = SIZE_MAX;
+    if (lua_cpcall(lua->state, collect, NULL) != 0) lua_pop(lua->state, 1);
+    lua->limit = limit;
+    lua->used_after_trim = lua->used;
+}
+
+void coronet_lua_trim(coronet_lua *lua) {
+    if (lua->used <= 2 * lua->used_after_trim + garbage_bytes_kept && lua->used <= lua->limit / 2) return;
+    char *bytes = allocate(lua, lua->bytes, lua->byte_capacity, buffer_bytes_kept);
+    if (bytes) {
+        lua->bytes = bytes;
+        lua->byte_capacity = buffer_bytes_kept;
+    }
+    lua->byte_count = 0;
+    collect_garbage(lua);
+}
+
+void coronet_lua_set_limit(coronet_lua *lua, size_t bytes) { lua->limit = bytes; }
+
+size_t coronet_lua_used(const coronet_lua *lua) { return lua->used; }
+
+// On the script's stack
+
+void machine_yield(coronet_lua *lua, coronet_lua_event event) {
+    lua->event = event;
+    coronet_fiber_leave(lua->fiber);
+}
+
+static void tick(lua_State *L, lua_Debug *unused) {
+    (void)unused;
+    machine_yield(machine_of(L), coronet_lua_ticked);
+}
+
+// The error handler: makes any error value the text of an error reply, which says where it was raised.
+static int describe_error(lua_State *L) {
+    coronet_lua *lua = machine_of(L);
+    if (lua_istable(L, 1)) {
+        lua_pushliteral(L, "err");
+        lua_rawget(L, 1);
+        if (!lua_isstring(L, -1)) lua_pushliteral(L, "ERR unknown error");
+    } else {
+        lua_pushfstring(L, "ERR %s", lua_isstring(L, 1) ? lua_tostring(L, 1) : luaL_typename(L, 1));
+    }
+    lua_Debug frame;
+    for (int level = 1; !lua->is_loading && lua_getstack(L, level, &frame); level++) {
+        if (!lua_getinfo(L, "Sl", &frame) || frame.currentline < 0) continue;
+        lua_pushfstring(
+            L, "%s script: %s, on %s:%d.", lua_tostring(L, -1), lua->name, frame.source, frame.currentline);
+        break;
+    }
+    return 1;
+}
+
+static void push_arguments(lua_State *L, const coronet_lua_job *job, size_t first, size_t count) {
+    lua_createtable(L, (int)count, 0);
+    for (size_t index = 0; index < count; index++) {
+        coronet_lua_range range = job->arguments[first + index];
+        lua_pushlstring(L, (const char *)job->bytes + range.offset, range.length);
+        lua_rawseti(L, -2, (int)index + 1);
+    }
+}
+
+// Its upvalues are the globals and the names KEYS and ARGV.
+static int run_job(lua_State *L) {
+    coronet_lua *lua = machine_of(L);
+    const coronet_lua_job *job = &lua->job;
+    lua_rawgeti(L, LUA_REGISTRYINDEX, job->handle);
+    if (lua->is_loading) {
+        lua_call(L, 0, 0);
+        lua->byte_count = 0;
+        output_append(L, lua, "+OK\r\n", 5);
+        return 0;
+    }
+    for (int list = 0; list < 2; list++) {
+        if (!lua->for_functions) lua_pushvalue(L, lua_upvalueindex(2 + list));
+        push_arguments(L, job, list ? job->key_count : 0, list ? job->argument_count : job->key_count);
+        if (!lua->for_functions) lua_rawset(L, lua_upvalueindex(1));
+    }
+    lua_call(L, lua->for_functions ? 2 : 0, 1);
+    lua->byte_count = 0;
+    reply_write(L, lua, 0);
+    return 0;
+}
+
+static void serve(void *context) {
+    coronet_lua *lua = context;
+    lua_State *L = lua->state;
+    for (;;) {
+        lua_pushvalue(L, job_index);
+        int status = lua_pcall(L, 0, 0, handler_index);
+        if (status != 0) {
+            const char *text = lua_type(L, -1) == LUA_TSTRING ? lua_tostring(L, -1) : NULL;
+            output_failure(lua, status == LUA_ERRRUN ? "" : "ERR ", text);
+            lua_pop(L, 1);
+            if (status == LUA_ERRMEM) collect_garbage(lua);
+        }
+        machine_yield(lua, coronet_lua_finished);
+    }
+}
+
+// On the caller's stack
+
+static int furnish(lua_State *L) {
+    coronet_lua *lua = machine_of(L);
+    output_grow(L, lua, buffer_bytes_kept);
+    open_sandbox(L);
+    lua_pushcfunction(L, describe_error);
+    lua_rawgeti(L, LUA_REGISTRYINDEX, lua->globals);
+    lua_pushliteral(L, "KEYS");
+    lua_pushliteral(L, "ARGV");
+    lua_pushcclosure(L, run_job, 3);
+    *(int *)lua_touserdata(L, 1) = luaL_ref(L, LUA_REGISTRYINDEX);
+    ((int *)lua_touserdata(L, 1))[1] = luaL_ref(L, LUA_REGISTRYINDEX);
+    return 0;
+}
+
+coronet_lua *coronet_lua_open(bool for_functions) {
+    coronet_lua *lua = calloc(1, sizeof *lua);
+    if (!lua) return NULL;
+    lua->for_functions = for_functions;
+    lua->limit = SIZE_MAX;
+    lua->state = lua_newstate(allocate, lua);
+    lua->fiber = coronet_fiber_open(serve, lua);
+    int job_and_handler[2];
+    if (!lua->state || !lua->fiber || lua_cpcall(lua->state, furnish, job_and_handler) != 0) {
+        coronet_lua_close(lua);
+        return NULL;
+    }
+    lua_rawgeti(lua->state, LUA_REGISTRYINDEX, job_and_handler[1]);
+    lua_rawgeti(lua->state, LUA_REGISTRYINDEX, job_and_handler[0]);
+    lua_sethook(lua->state, tick, LUA_MASKCOUNT, instructions_per_tick);
+    return lua;
+}
+
+void coronet_lua_close(coronet_lua *lua) {
+    // The only finalizers are cjson's, so no script code runs here.
+    lua->limit = SIZE_MAX;
+    if (lua->state) lua_close(lua->state);
+    if (lua->fiber) coronet_fiber_close(lua->fiber);
+    free(lua->bytes);
+    free(lua->words);
+    free(lua);
+}
+
+typedef struct {
+    const char *source;
+    size_t length;
+    int handle;
+} compilation;
+
+static int compile(lua_State *L) {
+    compilation *work = lua_touserdata(L, 1);
+    const char *name = machine_of(L)->for_functions ? "@user_function" : "@user_script";
+    if (load_text(L, work->source, work->length, name) != 0) return lua_error(L);
+    work->handle = luaL_ref(L, LUA_REGISTRYINDEX);
+    return 0;
+}
+
+int coronet_lua_compile(coronet_lua *lua, const void *source, size_t length) {
+    compilation work = {source, length, 0};
+    if (lua_cpcall(lua->state, compile, &work) == 0) return work.handle;
+    snprintf(lua->bytes, lua->byte_capacity, "%s", lua_tostring(lua->state, -1));
+    lua->byte_count = strlen(lua->bytes);
+    lua_pop(lua->state, 1);
+    return 0;
+}
+
+static int forget(lua_State *L) {
+    luaL_unref(L, LUA_REGISTRYINDEX, *(int *)lua_touserdata(L, 1));
+    return 0;
+}
+
+void coronet_lua_forget(coronet_lua *lua, int handle) {
+    size_t limit = lua->limit;
+    lua->limit = SIZE_MAX;
+    if (lua_cpcall(lua->state, forget, &handle) != 0) lua_pop(lua->state, 1);
+    lua->limit = limit;
+}
+
+coronet_lua_event coronet_lua_run(coronet_lua *lua, const coronet_lua_job *job) {
+    size_t length = job->name_length < sizeof lua->name ? job->name_length : sizeof lua->name - 1;
+    if (length > 0) memcpy(lua->name, job->name, length);
+    lua->name[length] = 0;
+    lua->job = *job;
+    lua->is_loading = false;
+    lua->version = 2;
+    return coronet_lua_resume(lua, NULL, 0);
+}
+
+coronet_lua_event coronet_lua_load(coronet_lua *lua, int handle) {
+    lua->job = (coronet_lua_job){.handle = handle};
+    lua->is_loading = true;
+    return coronet_lua_resume(lua, NULL, 0);
+}
+
+coronet_lua_event coronet_lua_resume(coronet_lua *lua, const void *answer, size_t length) {
+    lua->answer = answer;
+    lua->answer_end = answer ? lua->answer + length : NULL;
+    coronet_fiber_enter(lua->fiber);
+    return lua->event;
+}
+
+coronet_lua_output coronet_lua_read(const coronet_lua *lua) {
+    return (coronet_lua_output){lua->bytes, lua->byte_count, lua->words, lua->word_count, lua->number};
+}

@@ -1,3 +1,4 @@
+import Scripting
 import Testing
 
 @testable import Node

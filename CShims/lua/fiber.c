@@ -1,0 +1,67 @@
+// swapcontext makes a system call at every switch, so it is used only to get onto the new stack. The checked longjmp
+// refuses to change stacks.
+#undef _FORTIFY_SOURCE
+#define _GNU_SOURCE 1
+
+#include <setjmp.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <ucontext.h>
+
+#include "machine.h"
+
+// Address space. Lua's 200 nested C calls and the deepest pattern that the sandbox allows take less than a quarter.
+enum { stack_bytes = 16 << 20, guard_bytes = 1 << 20 };
+
+struct coronet_fiber {
+    jmp_buf inside, outside;
+    char *stack;
+    void (*body)(void *);
+    void *argument;
+};
+
+static _Thread_local coronet_fiber *starting;
+
+static void start(void) {
+    coronet_fiber *fiber = starting;
+    coronet_fiber_leave(fiber);
+    fiber->body(fiber->argument);
+    abort();
+}
+
+static bool prepare(coronet_fiber *fiber) {
+    ucontext_t context;
+    if (mprotect(fiber->stack, guard_bytes, PROT_NONE) != 0 || getcontext(&context) != 0) return false;
+    // A huge page would make 2 MiB of it resident. Kernels without them refuse, which is as good.
+    (void)madvise(fiber->stack, stack_bytes, MADV_NOHUGEPAGE);
+    context.uc_stack = (stack_t){.ss_sp = fiber->stack + guard_bytes, .ss_size = stack_bytes - guard_bytes};
+    context.uc_link = NULL;
+    makecontext(&context, start, 0);
+    starting = fiber;
+    return _setjmp(fiber->outside) != 0 || setcontext(&context) == 0;
+}
+
+coronet_fiber *coronet_fiber_open(void (*body)(void *), void *argument) {
+    coronet_fiber *fiber = calloc(1, sizeof *fiber);
+    if (!fiber) return NULL;
+    fiber->body = body;
+    fiber->argument = argument;
+    int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK;
+    fiber->stack = mmap(NULL, stack_bytes, PROT_READ | PROT_WRITE, flags, -1, 0);
+    if (fiber->stack != MAP_FAILED && prepare(fiber)) return fiber;
+    coronet_fiber_close(fiber);
+    return NULL;
+}
+
+void coronet_fiber_close(coronet_fiber *fiber) {
+    if (fiber->stack != MAP_FAILED) munmap(fiber->stack, stack_bytes);
+    free(fiber);
+}
+
+void coronet_fiber_enter(coronet_fiber *fiber) {
+    if (_setjmp(fiber->outside) == 0) _longjmp(fiber->inside, 1);
+}
+
+void coronet_fiber_leave(coronet_fiber *fiber) {
+    if (_setjmp(fiber->inside) == 0) _longjmp(fiber->outside, 1);
+}

@@ -1,0 +1,82 @@
+// What the files of this target share.
+#pragma once
+
+#include <lua5.1/lauxlib.h>
+#include <lua5.1/lua.h>
+#include <lua5.1/lualib.h>
+#include <string.h>
+
+#include "lua_shims.h"
+
+typedef struct coronet_fiber coronet_fiber;
+
+// A function on a stack of its own. `body` never returns.
+coronet_fiber *coronet_fiber_open(void (*body)(void *), void *argument);
+void coronet_fiber_close(coronet_fiber *fiber);
+// Runs the fiber until it leaves.
+void coronet_fiber_enter(coronet_fiber *fiber);
+void coronet_fiber_leave(coronet_fiber *fiber);
+
+struct coronet_lua {
+    lua_State *state;
+    coronet_fiber *fiber;
+    bool for_functions, is_loading;
+    // Lua's heap and the two buffers below.
+    size_t used, limit, used_after_trim;
+
+    char *bytes;
+    size_t byte_count, byte_capacity;
+    coronet_lua_range *words;
+    size_t word_count, word_capacity;
+    int number;
+    coronet_lua_event event;
+    const char *answer, *answer_end;
+
+    coronet_lua_job job;
+    char name[128];
+    // The RESP version that redis.call sees.
+    int version;
+    // The table behind the read-only globals.
+    int globals;
+    unsigned short random[3];
+};
+
+static inline coronet_lua *machine_of(lua_State *L) {
+    void *lua;
+    lua_getallocf(L, &lua);
+    return lua;
+}
+
+// Returns to the caller of `run` or `resume`, and comes back with the answer.
+void machine_yield(coronet_lua *lua, coronet_lua_event event);
+
+// The output buffer. These raise a Lua error at the memory limit.
+void output_grow(lua_State *L, coronet_lua *lua, size_t more);
+void output_header(lua_State *L, coronet_lua *lua, char mark, long long number);
+void output_begin_words(lua_State *L, coronet_lua *lua, size_t count);
+void output_word(lua_State *L, coronet_lua *lua, const char *bytes, size_t length);
+
+static inline void output_append(lua_State *L, coronet_lua *lua, const void *bytes, size_t length) {
+    if (length > lua->byte_capacity - lua->byte_count) output_grow(L, lua, length);
+    memcpy(lua->bytes + lua->byte_count, bytes, length);
+    lua->byte_count += length;
+}
+
+// Writes a number so that it ends at `end`, and returns where it begins. Takes up to 20 bytes.
+char *format_integer(char *end, long long number);
+
+// Pops a value and appends it to the output as a reply.
+void reply_write(lua_State *L, coronet_lua *lua, int depth);
+// Pushes the value of the next reply of the answer.
+void reply_push(lua_State *L, coronet_lua *lua);
+// Pushes {err = text}. Text without a code word gets ERR.
+void reply_push_error(lua_State *L, const char *text, size_t length);
+
+// Each of these pushes a library's table.
+void open_redis(lua_State *L);
+void open_cmsgpack(lua_State *L);
+void open_struct(lua_State *L);
+// Fills the globals and makes them read-only.
+void open_sandbox(lua_State *L);
+// Like luaL_loadbuffer, but refuses bytecode.
+int load_text(lua_State *L, const char *source, size_t length, const char *name);

@@ -1,0 +1,81 @@
+import Synchronization
+
+/// Libraries whose function names do not collide.
+package struct FunctionSet: Sendable {
+    /// What FUNCTION LOAD, DELETE, FLUSH or RESTORE does.
+    package enum Change: Sendable {
+        case add([Library], replacing: Bool)
+        case delete(String)
+        case replaceAll([Library])
+    }
+
+    /// Bytes of code that all libraries may have together.
+    static var bytesMax: Int { 256 << 20 }
+
+    /// Oldest first.
+    package private(set) var libraries: [Library] = []
+    /// By the name in lower case.
+    private var functions: [[UInt8]: Script] = [:]
+
+    package init() {}
+
+    package var functionCount: Int { functions.count }
+    package var bytes: Int { libraries.reduce(0) { $0 + $1.source.text.count } }
+
+    package func find(_ name: [UInt8]) -> Script? { functions[name] ?? functions[Self.folded(name)] }
+
+    static func folded(_ name: [UInt8]) -> [UInt8] { name.map { $0 &- 65 < 26 ? $0 | 0x20 : $0 } }
+
+    /// The set after a change.
+    func applying(_ change: Change) throws(ScriptError) -> FunctionSet {
+        var changed = self
+        switch change {
+        case .replaceAll(let new): return try FunctionSet().applying(.add(new, replacing: false))
+        case .delete(let name):
+            guard changed.remove(name) else { throw ScriptError("ERR Library not found") }
+        case .add(let new, let replacing):
+            if replacing { for library in new { _ = changed.remove(library.name) } }
+            for library in new { try changed.add(library) }
+            guard changed.bytes <= Self.bytesMax else {
+                throw ScriptError("OOM libraries may take 256 MiB in all")
+            }
+        }
+        return changed
+    }
+
+    private mutating func add(_ library: Library) throws(ScriptError) {
+        guard !libraries.contains(where: { $0.name == library.name }) else {
+            throw ScriptError("ERR Library '\(library.name)' already exists")
+        }
+        for function in library.functions
+        where functions.updateValue(function, forKey: Self.folded(function.name)) != nil {
+            throw ScriptError("ERR Function \(String(decoding: function.name, as: UTF8.self)) already exists")
+        }
+        libraries.append(library)
+    }
+
+    private mutating func remove(_ name: String) -> Bool {
+        guard let index = libraries.firstIndex(where: { $0.name == name }) else { return false }
+        for function in libraries.remove(at: index).functions { functions[Self.folded(function.name)] = nil }
+        return true
+    }
+}
+
+/// The node's functions. Shared; each core keeps a copy of the set until `version` changes.
+package final class FunctionStore: Sendable {
+    private let functions = Mutex(FunctionSet())
+    private let changes = Atomic<UInt64>(0)
+
+    package init() {}
+
+    package var version: UInt64 { changes.load(ordering: .acquiring) }
+    package var current: FunctionSet { functions.withLock { $0 } }
+
+    /// Makes all of the change or none.
+    package func apply(_ change: FunctionSet.Change) throws(ScriptError) {
+        try functions.withLock { set throws(ScriptError) in
+            set = try set.applying(change)
+            changes.add(1, ordering: .releasing)
+        }
+    }
+}

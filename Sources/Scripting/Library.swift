@@ -1,0 +1,56 @@
+/// The functions that one FUNCTION LOAD has brought. Constant.
+package struct Library: Sendable {
+    /// Processor time that a library's code may take when a client loads it, and when it is loaded again: by each
+    /// core, from a file, on a replica.
+    package static var loadMillisMax: Int { 500 }
+    package static var reloadMillisMax: Int { 10_000 }
+    static var functionsMax: Int { 10_000 }
+
+    package let name: String
+    package let source: Source
+    package let functions: [Script]
+
+    /// Runs the code in an interpreter of its own to learn what it registers.
+    package init(_ code: [UInt8], memoryLimit: Int, withinMillis millis: Int) throws(ScriptError) {
+        let source = Source(code)
+        name = try Self.name(in: source.shebang)
+        let registered = try Interpreter(forFunctions: true, limit: memoryLimit).load(
+            source, withinMillis: millis)
+        guard !registered.isEmpty else { throw ScriptError("ERR No functions registered") }
+        // A function gets its keys as a parameter, which the analysis does not follow.
+        let reach = KeyAnalysis.namesKeyspaceCommand(LuaToken.all(in: source)) ? KeyReach.keyspace : .unknown
+        self.source = source
+        functions = registered.map {
+            Script(
+                function: $0.name, description: $0.description, flags: $0.flags, source: source, reach: reach)
+        }
+    }
+
+    private static func name(in shebang: [String]?) throws(ScriptError) -> String {
+        guard let shebang else { throw ScriptError("ERR Missing library metadata") }
+        guard let engine = shebang.first?.dropFirst(2) else {
+            throw ScriptError("ERR Invalid library metadata")
+        }
+        var name: String?
+        for option in shebang.dropFirst() {
+            guard option.lowercased().hasPrefix("name=") else {
+                throw ScriptError("ERR Invalid metadata value given: \(option)")
+            }
+            guard name == nil else {
+                throw ScriptError("ERR Invalid metadata value, name argument was given multiple times")
+            }
+            name = String(option.dropFirst(5).filter { $0 != "\"" && $0 != "'" })
+        }
+        guard let name else { throw ScriptError("ERR Library name was not given") }
+        try check(name: Array(name.utf8))
+        guard engine.lowercased() == "lua" else { throw ScriptError("ERR Engine '\(engine)' not found") }
+        return name
+    }
+
+    static func check(name: [UInt8]) throws(ScriptError) {
+        guard name.isEmpty || !name.allSatisfy(LuaToken.isNameByte) else { return }
+        throw ScriptError(
+            "ERR Library names can only contain letters, numbers, or underscores(_) and must be at least one character long"
+        )
+    }
+}

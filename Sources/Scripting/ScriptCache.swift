@@ -1,0 +1,93 @@
+import Synchronization
+
+/// The node's scripts by their SHA-1. Shared; cores look into it through a `ScriptCache.View`.
+///
+/// Bound: scripts that only EVAL has brought are dropped, the older half at once, beyond `evaluatedMax` or
+/// `evaluatedBytesMax`. Those of SCRIPT LOAD stay, and more than `bytesMax` are refused.
+package final class ScriptCache: Sendable {
+    package static var evaluatedMax: Int { 10_000 }
+    static var evaluatedBytesMax: Int { 128 << 20 }
+    static var bytesMax: Int { 512 << 20 }
+
+    private struct Contents {
+        var scripts: [SHA1: (script: Script, isLoaded: Bool)] = [:]
+        /// Those that EVAL has brought, oldest first. SCRIPT LOAD may have named some since.
+        var evaluated: [(digest: SHA1, bytes: Int)] = []
+        var evaluatedBytes = 0
+        var bytes = 0
+
+        mutating func dropOlderHalf() {
+            let count = (evaluated.count + 1) / 2
+            for old in evaluated[..<count] {
+                evaluatedBytes -= old.bytes
+                guard scripts[old.digest]?.isLoaded == false else { continue }
+                scripts[old.digest] = nil
+                bytes -= old.bytes
+            }
+            evaluated.removeFirst(count)
+        }
+    }
+
+    private let contents = Mutex(Contents())
+    private let removals = Atomic<UInt64>(0)
+
+    package init() {}
+
+    /// Changes whenever scripts are removed.
+    package var epoch: UInt64 { removals.load(ordering: .acquiring) }
+
+    package var size: (count: Int, bytes: Int) { contents.withLock { ($0.scripts.count, $0.bytes) } }
+
+    package func find(_ digest: SHA1) -> Script? { contents.withLock { $0.scripts[digest]?.script } }
+
+    /// - Parameter isLoaded: whether SCRIPT LOAD brings it.
+    package func add(_ script: Script, as digest: SHA1, isLoaded: Bool) throws(ScriptError) {
+        let bytes = script.source.text.count + 256
+        let fits = contents.withLock { contents in
+            if contents.scripts[digest] != nil {
+                if isLoaded { contents.scripts[digest]?.isLoaded = true }
+                return true
+            }
+            if isLoaded {
+                guard contents.bytes + bytes <= Self.bytesMax else { return false }
+            } else {
+                if contents.evaluated.count >= Self.evaluatedMax
+                    || contents.evaluatedBytes > Self.evaluatedBytesMax
+                {
+                    contents.dropOlderHalf()
+                    removals.add(1, ordering: .releasing)
+                }
+                contents.evaluated.append((digest, bytes))
+                contents.evaluatedBytes += bytes
+            }
+            contents.scripts[digest] = (script, isLoaded)
+            contents.bytes += bytes
+            return true
+        }
+        if !fits { throw ScriptError("OOM the script cache holds 512 MiB; empty it with SCRIPT FLUSH") }
+    }
+
+    package func flush() {
+        contents.withLock {
+            $0 = Contents()
+            removals.add(1, ordering: .releasing)
+        }
+    }
+
+    /// One core's copy of the entries that it has used, so that EVALSHA takes no lock.
+    package struct View {
+        private var scripts: [SHA1: Script] = [:]
+        private var epoch: UInt64 = 0
+
+        package init() {}
+
+        package mutating func find(_ digest: SHA1, in cache: ScriptCache) -> Script? {
+            let latest = cache.epoch
+            if epoch != latest { (scripts, epoch) = ([:], latest) }
+            if let script = scripts[digest] { return script }
+            let script = cache.find(digest)
+            scripts[digest] = script
+            return script
+        }
+    }
+}
