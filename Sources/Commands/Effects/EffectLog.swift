@@ -102,6 +102,16 @@ public struct EffectLog: ~Copyable {
         writer.buffer.append("*1\r\n$4\r\nexec\r\n" as StaticString)
     }
 
+    /// Adds the commands of another batch, to be applied together.
+    package mutating func append(block: borrowing EffectLog, at now: UnixMillis) {
+        guard block.commandCount > 0 else { return }
+        beginTransaction()
+        repeatBytes(block.writer.buffer.bytes, in: DatabaseIndex(number: block.firstDatabase), at: now)
+        commandCount += block.commandCount - 1
+        selected = block.selected
+        endTransaction()
+    }
+
     private static let multi = Array("*1\r\n$5\r\nmulti\r\n".utf8)
 
     // MARK: one request

@@ -102,6 +102,9 @@ public struct RDBCheck: ~Copyable {
         case .fact(let name, let value):
             note(name, value)
             keepItem()
+        case .function:
+            report.foreign[RDB.functions, default: 0] += 1
+            keepItem()
         case .foreign(let name):
             report.foreign[name, default: 0] += 1
             keepItem()

@@ -11,6 +11,8 @@ public enum RDBItem: Equatable, Sendable {
     case resize(keys: UInt64, expiring: UInt64)
     /// A fact about the file.
     case fact(name: RDBString, value: RDBString)
+    /// The code of a function library.
+    case function(RDBString)
     /// Something beside keys that this program does not hold, and what it is.
     case foreign(String)
     /// The end. The checksum is nil in versions without one.
@@ -97,10 +99,7 @@ extension RDBCursor {
             case .keyFacts: throw .itemNotHeld("module metadata for keys")
             case .slotInfo: for _ in 0..<3 { _ = try length() }
             case .functionBeforeRelease: throw .itemNotHeld("functions of a release candidate")
-            case .function:
-                if !passing { throw .itemNotHeld(RDB.functions) }
-                _ = try string()
-                return .foreign(RDB.functions)
+            case .function: return .function(try string())
             case .moduleFact:
                 try skipModule()
                 return .foreign(RDBItem.moduleData)

@@ -34,6 +34,8 @@ public struct RDBLoader: ~Copyable {
     public private(set) var keysLoaded = 0
     /// Keys passed over because their time is over.
     public private(set) var keysExpired = 0
+    /// The code of the function libraries; core 0 collects it.
+    package private(set) var libraries: [[UInt8]] = []
     /// AUX records of modules.
     package private(set) var moduleRecordsSkipped = 0
     /// Facts about the file, as far as they are known.
@@ -100,6 +102,11 @@ public struct RDBLoader: ~Copyable {
             try storeWaiting(into: &shard, at: now)
             switch item {
             case .entry: break
+            case .function(let code):
+                guard core == 0 else { break }
+                var text = ByteBuffer()
+                guard reader.window.unpack(code, into: &text) else { throw failure(.compression) }
+                libraries.append(text.bytes.copied())
             case .foreign: moduleRecordsSkipped += 1
             case .select(let number):
                 guard number < UInt64(databaseCount) else { throw failure(.database(number)) }

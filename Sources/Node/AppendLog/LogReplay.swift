@@ -4,6 +4,7 @@ import Durability
 import Glibc
 import Keyspace
 import Reactor
+import Scripting
 import Wire
 
 /// One core's place in the replay. Lives on its core.
@@ -166,6 +167,10 @@ struct LogReplay: ~Copyable {
         }
         // Redis's transactions: their commands follow one by one.
         if command == .multi || command == .exec { return }
+        if command == .function {
+            guard let error = state.replayFunctionChange(arguments) else { return }
+            throw failure("'FUNCTION' answers: \(error.text)")
+        }
         if command == .select { return try select(arguments, of: state.tuning.databases) }
         let profile = CommandTable.profile(of: command)
         if !kept.isEmpty {

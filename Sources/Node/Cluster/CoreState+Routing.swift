@@ -164,6 +164,7 @@ extension CoreState {
 
     @inline(never)
     private mutating func routeSpecially(_ connection: Int, _ call: borrowing Call) -> Progress? {
+        if call.command.runsScript { return nil }
         guard case .checkedCore(let owner) = cluster.target else {
             if connections[connection].flags.remove(.asking) != nil, call.command == .multi {
                 transaction(of: connection).routing.isAsking = true

@@ -93,7 +93,7 @@ extension CoreState {
 
     /// Output has grown large: either its class has a limit, or the client is made to read before it may ask on.
     private mutating func weighOutput(slot: Int) {
-        if connections[slot].flags.contains(anyOf: .replicationLink) { return }
+        if connections[slot].flags.contains(anyOf: .unlimited) { return }
         if connections[slot].dropsOutput { return connections[slot].dropOutput() }
         limitOutput(slot: slot)
         let limit = tuning.outputLimit(of: connections[slot].flags)
@@ -104,7 +104,7 @@ extension CoreState {
 
     /// A connection may have so much output standing: beyond its class's limit it is closed.
     mutating func limitOutput(slot: Int) {
-        if connections[slot].flags.contains(anyOf: .replicationLink) { return }
+        if connections[slot].flags.contains(anyOf: .unlimited) { return }
         let bytes = UInt64(connections[slot].outputBytes)
         let limit = tuning.outputLimit(of: connections[slot].flags)
         if limit.hardBytes > 0, bytes >= limit.hardBytes {

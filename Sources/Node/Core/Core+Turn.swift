@@ -36,6 +36,7 @@ extension Core where Ring: ~Copyable {
         executeBatch()
         state.drainMail()
         if state.replication.isReplica { state.advancePrimarySession() }
+        if state.scripting.suspended != nil { state.continueScript() }
         resume()
         let round = state.background.nextRound
         state.runBackground()

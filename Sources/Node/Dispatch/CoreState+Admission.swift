@@ -38,6 +38,7 @@ extension CoreState {
 
     /// While the data is loaded, and after a failed snapshot: what may not run then.
     private func mustRefuse(_ flags: CommandFlags, _ command: CommandID) -> Bool {
+        if conditions.contains(.busyScript), !flags.contains(.allowBusy) { return true }
         // A primary that stalls during a full sync must not keep its replica from being redirected.
         if conditions.contains(.fullSync), command == .replicaof || command == .slaveof { return false }
         if conditions.contains(.loading), !flags.contains(.loading) { return true }
@@ -110,6 +111,11 @@ extension CoreState {
         _ slot: Int, _ command: CommandID, _ commandFlags: CommandFlags, _ index: StatIndex
     ) -> Progress {
         let flags = connections[slot].flags
+        if conditions.contains(.busyScript), flags.contains(.authenticated), command != .exec,
+            !commandFlags.contains(.allowBusy)
+        {
+            return yieldToScript(slot, index)
+        }
         if flags.contains(.authenticated), !flags.contains(.monitor), !conditions.contains(.loading),
             conditions.contains(.cannotLog), commandFlags.contains(.write)
         {

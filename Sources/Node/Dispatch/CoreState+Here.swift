@@ -8,6 +8,7 @@ extension CoreState {
     /// after asking all cores.
     mutating func performHere(_ slot: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Progress {
         if call.command == .publish || call.command == .spublish { return publishMessage(slot, call) }
+        if call.command.runsScript { return beginScript(slot, call) }
         let start = beginReply(slot: slot)
         var progress = Progress.goOn
         var index = StatIndex(call.command)
@@ -80,7 +81,6 @@ extension CoreState {
         case .punsubscribe: unsubscribe(slot, call, .pattern)
         case .ssubscribe: subscribe(slot, call, .shardChannel)
         case .sunsubscribe: unsubscribe(slot, call, .shardChannel)
-        case .eval, .evalRO, .evalsha, .evalshaRO, .fcall, .fcallRO: return performScript(slot, call)
         case .hotkeys: return performHotKeys(slot, call)
         case .replicaof, .slaveof, .psync, .sync, .replconf, .role, .wait, .failover:
             return performReplication(slot, call)

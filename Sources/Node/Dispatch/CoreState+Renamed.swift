@@ -30,7 +30,7 @@ extension CoreState {
 
 extension RequestCopy {
     /// The request in RESP, with another command name.
-    fileprivate init(_ arguments: Arguments, named name: String) {
+    init(_ arguments: Arguments, named name: String) {
         var writer = ReplyWriter()
         var ranges: [ArgumentRange] = []
         writer.array(arguments.count)

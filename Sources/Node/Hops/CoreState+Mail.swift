@@ -79,6 +79,9 @@ extension CoreState {
         case .ordering(let step, let call): advance(call, step)
         case .control(let call): perform(call)
         case .controlDone(let call): finish(call)
+        case .script(let request, let copy): runLocalScript(request, copy)
+        case .scriptReply(let reply, let caller, let ticket, let hasWritten):
+            deliverScriptReply(reply.span.raw, to: caller, ticket: ticket, hasWritten: hasWritten)
         case .monitorLines(let mail): showLines(mail)
         case .monitorLinesShown(let mail): takeBack(mail)
         }

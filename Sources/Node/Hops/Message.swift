@@ -1,3 +1,5 @@
+import Reactor
+
 /// What cores say to each other. A message hands over what it names: the sender does not touch it again until it
 /// comes back.
 enum Message {
@@ -10,6 +12,9 @@ enum Message {
     /// Do something beside the data path, then send it back.
     case control(ControlCall)
     case controlDone(ControlCall)
+    /// Run a script that needs only your shard.
+    indirect case script(ScriptRequest, RequestCopy)
+    indirect case scriptReply([UInt8], SocketID, ticket: UInt32, hasWritten: Bool)
     /// Lines for the recipient's monitors.
     case monitorLines(MonitorMail)
     /// They are shown: the sender may fill the mail again.

@@ -17,7 +17,7 @@ extension CoreState {
     @inline(never)
     private mutating func openAccount(_ index: Int) -> OutputAccount? {
         let flags = connections[index].flags
-        guard flags.isDisjoint(with: .replicationLink) else { return nil }
+        guard flags.isDisjoint(with: .unlimited) else { return nil }
         let isSilenced = flags.contains(anyOf: flags.contains(.executing) ? .replyOff : .silenced)
         if isSilenced || connections[index].dropsOutput { return .discarding }
         if connections[index].account == nil { connections[index].account = OutputAccount(node.clientMemory) }
@@ -61,7 +61,7 @@ extension CoreState {
 
     @inline(never)
     private mutating func checkLimits(_ index: Int) {
-        guard connections[index].flags.isDisjoint(with: .replicationLink) else { return }
+        guard connections[index].flags.isDisjoint(with: .unlimited) else { return }
         if let limit = connections[index].account?.exceededLimit { return disconnect(index, over: limit) }
         updateAccount(index)
         if tuning.clientBytesMax > 0 { weighClient(index) }

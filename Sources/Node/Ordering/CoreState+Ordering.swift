@@ -83,6 +83,7 @@ extension CoreState {
     /// Not what belongs to a transaction: that holds the keys already.
     private func isOrdered(_ call: MultiCall) -> Bool {
         tuning.ordersMultiShardCalls && !call.flags.contains(.holdsKeys)
+            || call.transaction?.runsScripts == true
     }
 
     /// A message about a multi-shard call.

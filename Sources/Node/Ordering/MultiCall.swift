@@ -124,7 +124,7 @@ final class MultiCall: @unchecked Sendable {
         self.init(
             origin: origin, asker: asker, ticket: ticket, command: .exec, route: .multiKey, step: 1,
             database: DatabaseIndex(rawValue: 0), flags: [], version: version, request: request, parts: parts,
-            isWrite: transaction.writes, now: now, transaction: transaction)
+            isWrite: transaction.mayWrite, now: now, transaction: transaction)
     }
 
     /// The part of core `core`.

@@ -81,6 +81,10 @@ extension CoreState {
     ) {
         loading = nil
         noteProgress(of: share)
+        var failure = failure
+        if id == Self.director, let bad = adoptLibraries(failure == nil ? share.loader.libraries : []) {
+            failure = bad
+        }
         let skipped = share.loader.moduleRecordsSkipped
         if id == Self.director, failure == nil, skipped > 0 {
             node.logger.warning(

@@ -101,7 +101,7 @@ extension CoreState {
 
 /// What keeps ordinary commands from running. Lives on one core.
 struct Conditions: OptionSet {
-    let rawValue: UInt8
+    let rawValue: UInt16
     /// The data is being loaded.
     static let loading = Conditions(rawValue: 1 << 0)
     /// The last snapshot failed, and writes are to stop then.

@@ -198,6 +198,7 @@ extension CoreState {
 
     /// All shards are held, and the snapshot contains exactly the writes that are in the journal.
     mutating func snapshotPointReached(_ job: SnapshotJob) {
+        job.libraries.withLock { [node] in $0 = node.scripting.libraries }
         if let rewrite = job.rewrite { joinRewrite(rewrite, of: job) }
         if let sync = job.sync { startFeeds(of: sync) }
     }

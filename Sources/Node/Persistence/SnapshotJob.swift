@@ -48,6 +48,8 @@ final class SnapshotJob: Sendable {
     let isFailed = Atomic<Bool>(false)
     /// It failed because it was not wanted any more.
     private let wasGivenUp = Atomic<Bool>(false)
+    /// The code of the function libraries at the snapshot point.
+    let libraries = Mutex<[[UInt8]]>([])
     private let shared = Mutex(Shared())
 
     private struct Shared {
@@ -147,12 +149,16 @@ final class SnapshotJob: Sendable {
 
     /// The first bytes of the file.
     func header(facts: [(name: String, value: String)]) -> [UInt8] {
-        if options.writesRecords { return SnapshotLayout.headerOfRecords(summed: options.sumsRecords) }
+        let libraries = libraries.withLock { $0 }
+        if options.writesRecords {
+            return SnapshotLayout.headerOfRecords(summed: options.sumsRecords)
+                + FunctionPayload.commands(loading: libraries)
+        }
         let databases = shared.withLock { $0.databases }
         return SnapshotLayout.header(
             facts: facts,
             databases: databases.sorted { $0.key < $1.key }.map { ($0.key, $0.value.keys, $0.value.expiring) }
-        )
+        ) + FunctionPayload.records(of: libraries)
     }
 
     /// Bytes of the whole file, once all pieces are known.

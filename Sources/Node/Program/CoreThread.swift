@@ -2,6 +2,7 @@ import Keyspace
 import Configuration
 import Logging
 import Reactor
+import Scripting
 
 /// Runs one core on its thread, from making the ring to the last connection.
 struct CoreThread: Sendable {
@@ -36,6 +37,7 @@ struct CoreThread: Sendable {
         do {
             var core = try makeCore()
             core.state.snapshots.warmUp()
+            core.state.openScriptClient(on: core.ring.reserveSocket())
             gate.report(id, .running(core.ring.wakeHandle, core.ring.features))
             guard gate.waitForAll(id) else { return }
             core.state.diagnostics.ringFeatures = core.ring.features
@@ -94,6 +96,8 @@ extension Core where Ring: ~Copyable {
         state.isStopping = true
         while ring.now() < end {
             turn()
+            // It may never end, and none of its writes is in the journal.
+            if state.node.scripting.running.busyError != nil { break }
             state.closeIdleConnections()
             let isDrained = state.connectionCount == 0 && state.outbox.isEmpty
             state.panel.isDrained.store(isDrained, ordering: .releasing)

@@ -56,7 +56,7 @@ extension CoreState {
                         reason: "the primary uses database \(arguments[1].text.prefix(20)); raise 'databases'"
                     )
                 }
-                if command == .function, arguments[1].spells("flush") { return .skip }
+                if command == .function { return .apply }
             }
         }
         if arguments[0].spells("script") {

@@ -80,9 +80,11 @@ extension CoreState {
         reply(to: waiter) { $0.error(error) }
     }
 
-    /// For `rdb-filter-only`: there are no functions, so nothing passes the filter.
+    /// For `rdb-filter-only`: a snapshot without keys.
     private mutating func sendEmptySnapshot(to request: SyncRequest) {
-        let header = SnapshotLayout.header(facts: [], databases: [])
+        let header =
+            SnapshotLayout.header(facts: [], databases: [])
+            + FunctionPayload.records(of: node.scripting.libraries)
         let bytes = header + SnapshotLayout.end(after: SummedPieces(), summing: false).bytes
         let pipe = SnapshotPipe()
         let reader = pipe.openReader()

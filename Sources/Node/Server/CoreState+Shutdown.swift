@@ -3,6 +3,7 @@ import Service
 import Keyspace
 import Logging
 import Reactor
+import Scripting
 import Wire
 
 extension CoreState {
@@ -11,6 +12,10 @@ extension CoreState {
     mutating func shutdown(_ slot: Int, _ call: borrowing Call) -> Progress {
         guard let request = ShutdownRequest(call.arguments) else {
             connections[slot].reply.error("ERR syntax error" as StaticString)
+            return .goOn
+        }
+        if !request.mustNotSave, let error = node.scripting.running.busyError {
+            connections[slot].reply.error(error)
             return .goOn
         }
         if request.isAbort {

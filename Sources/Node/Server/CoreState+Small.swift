@@ -12,20 +12,6 @@ extension CoreState {
         connections[slot].reply.bulk(integer: micros % 1_000_000)
     }
 
-    /// FUNCTION FLUSH [ASYNC | SYNC]: there are no functions, so it has been done.
-    mutating func functionFlush(_ slot: Int, _ call: borrowing Call) {
-        guard call.arguments.count <= 3 else {
-            return connections[slot].reply.error(
-                "ERR unknown subcommand or wrong number of arguments for '\(call.arguments[1].text)'. "
-                    + "Try FUNCTION HELP.")
-        }
-        if call.arguments.count == 3, !["sync", "async"].contains(call.arguments[2].text.lowercased()) {
-            return connections[slot].reply.error(
-                "ERR FUNCTION FLUSH only supports SYNC|ASYNC option" as StaticString)
-        }
-        connections[slot].reply.ok()
-    }
-
     /// LOLWUT [VERSION version] [columns [rows]]
     mutating func lolwut(_ slot: Int, _ call: borrowing Call) {
         let isVersioned = call.arguments.count > 2 && call.arguments[1].text.lowercased() == "version"

@@ -16,7 +16,8 @@ extension CoreState {
         guard mayGoNow else { return stopUntilAnswered(slot) }
         if cluster.isOn, let progress = checkSlot(slot, of: transaction) { return progress }
         if !isPrimaryLink(slot), let progress = waitToExecute(slot, transaction) { return progress }
-        if conditions.contains(.synchronous), transaction.writes, let progress = holdReplyForReplicas(slot) {
+        if conditions.contains(.synchronous), transaction.mayWrite, let progress = holdReplyForReplicas(slot)
+        {
             return progress
         }
         return cores.map { execDivided(slot, transaction, on: $0) }
@@ -26,7 +27,9 @@ extension CoreState {
     private mutating func waitToExecute(_ slot: Int, _ transaction: Transaction) -> Progress? {
         if snapshots.isWalking, transaction.writes { weighHeld() }
         let profile = commands.profile(of: transaction.writes ? .set : .get)
-        if pause.isActive, mustPause(slot, .exec, profile.flags) { return .stopBefore }
+        if pause.isActive, mustPause(slot, .exec, transaction.mayWrite ? .write : .readonly) {
+            return .stopBefore
+        }
         let isRefused =
             transaction.writes && !conditions.isDisjoint(with: [.cannotLog, .cannotPersist])
             || transaction.usesData
@@ -115,6 +118,10 @@ extension CoreState {
     /// All keys are held, and nobody else can touch them.
     mutating func beginExecuting(_ call: MultiCall) {
         guard let transaction = call.transaction else { return }
+        if let (request, copy) = transaction.script.take() {
+            runScript(request, copy.arguments, under: transaction, repliesAtOnce: false)
+            return
+        }
         let slot = Int(call.asker.slot)
         // Gone before anything was done: nothing is.
         guard isCurrent(call.asker), !connections[slot].flags.contains(.closing) else {
@@ -195,7 +202,7 @@ extension CoreState {
     }
 
     /// Its keys are free, on all cores.
-    private mutating func letGo(_ transaction: Transaction) {
+    mutating func letGo(_ transaction: Transaction) {
         guard let call = transaction.call else { return }
         transaction.call = nil
         transaction.isOver = true

@@ -119,7 +119,7 @@ extension CoreState {
     }
 
     /// Commands that wait for an instant at which nobody holds any key, or for what comes after this one.
-    private static func takesAllShards(_ command: CommandID) -> Bool {
+    static func takesAllShards(_ command: CommandID) -> Bool {
         switch command {
         case .bgsave, .bgrewriteaof, .debug, .migrate, .shutdown, .waitaof: true
         default: false

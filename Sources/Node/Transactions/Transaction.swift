@@ -38,6 +38,11 @@ final class Transaction: @unchecked Sendable {
     var redirect: String?
     /// One of them may change something.
     private(set) var writes = false
+    /// One of them is a script, or changes functions: whether it writes, and which keys it uses, is not known.
+    var runsScripts = false
+    var mayWrite: Bool { writes || runsScripts }
+    /// Instead of commands: a script that begins when its shards are held.
+    var script: (request: ScriptRequest, arguments: RequestCopy)?
     /// One of them reads or writes keys.
     private(set) var usesData = false
     /// One of them may need memory.
@@ -116,6 +121,7 @@ final class Transaction: @unchecked Sendable {
         if call.command.readsUndeclaredKeys(call.arguments) { wantsAllKeys = true }
         // It may end the log, which must not be in the middle of somebody's write.
         if call.command == .config { wantsAllKeys = true }
+        if call.command.runsScript || call.command == .function { (runsScripts, wantsAllKeys) = (true, true) }
         if let owner, owners.count == count { owners.append(owner) }
         commands.body.append(call, from: .connection(client, ticket: 0), version: version)
     }

@@ -42,8 +42,6 @@ package struct ForeignRecord: Error {
     private static func obstacle(to command: CommandID, _ record: Arguments) -> RDBError? {
         switch command {
         case .restore where record.count > 3: DumpPayload.obstacle(in: record[3])
-        case .function where record.count > 2 && (record[1].spells("load") || record[1].spells("restore")):
-            .itemNotHeld(RDB.functions)
         default: nil
         }
     }

@@ -24,7 +24,7 @@ public struct SnapshotCheck: FileCheck {
         let types = report.types.keys.filter { !RDB.holds(type: $0) }.sorted()
         let held =
             types.map { "values of the type \(Self.name(ofType: $0))" }
-            + report.foreign.keys.filter { $0 != RDBItem.moduleData }.sorted()
+            + report.foreign.keys.filter { $0 != RDBItem.moduleData && $0 != RDB.functions }.sorted()
         if held.isEmpty { return nil }
         return "this version of Coronet cannot load it: it holds \(held.joined(separator: ", "))"
     }

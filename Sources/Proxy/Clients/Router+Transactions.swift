@@ -22,7 +22,8 @@ extension Router {
         guard let transaction = client.transaction else { return true }
         let slots = slots(arguments, spec)
         guard Subscription.Kind(spec.id) == nil,
-            !slots.isEmpty || [.ping, .echo, .time, .publish, .unwatch].contains(spec.id)
+            !slots.isEmpty || spec.id.runsScript
+                || [.ping, .echo, .time, .publish, .unwatch].contains(spec.id)
         else {
             return refuse(client, "ERR the proxy cannot run '\(spec.name)' in a transaction: it has no key")
         }

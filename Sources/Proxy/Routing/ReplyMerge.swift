@@ -31,6 +31,10 @@ enum ReplyMerge {
     case first, sum, concatenate, random
     /// Arrays of names and counts, with the same names.
     case sumByName
+    /// Arrays of 0 and 1, of one length: 1 where all have it.
+    case allTrue
+    /// The exception: an error is the reply only if all parts fail, and NOTBUSY only if all say it.
+    case anySuccess
     /// For each key, the part that holds it.
     case gather([Int])
     case scan(ScanCursor)
@@ -38,6 +42,12 @@ enum ReplyMerge {
 
     /// Returns false if a reply has an unexpected form.
     func write(_ replies: [[UInt8]], map: SlotMap, into out: inout ReplyWriter) -> Bool {
+        if case .anySuccess = self {
+            let success = replies.first { $0.first != UInt8(ascii: "-") }
+            let reply = success ?? replies.first { !$0.starts(with: "-NOTBUSY".utf8) } ?? replies.first
+            out.buffer.append(reply ?? [])
+            return reply != nil
+        }
         if let error = replies.first(where: { $0.first == UInt8(ascii: "-") }) {
             out.buffer.append(error)
             return true
@@ -48,7 +58,14 @@ enum ReplyMerge {
         }
         guard let first = replies.first else { return false }
         switch self {
-        case .first, .fixed: out.buffer.append(first)
+        case .first, .fixed, .anySuccess: out.buffer.append(first)
+        case .allTrue:
+            let lists = replies.map(Self.elements)
+            guard lists.allSatisfy({ $0.count == lists[0].count }) else { return false }
+            out.array(lists[0].count)
+            for index in lists[0].indices {
+                out.integer(lists.allSatisfy { Self.value($0[index]) == .integer(1) } ? 1 : 0)
+            }
         case .random:
             out.buffer.append(replies.filter { Self.value($0[...]) != .null }.randomElement() ?? first)
         case .sum: return Self.writeSum(replies.map { $0[...] }, into: &out)

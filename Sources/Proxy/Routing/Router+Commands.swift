@@ -55,10 +55,22 @@ extension Router {
             return broadcast(arguments, spec, .concatenate, of: client)
         case .pubsub where spec.subcommand == .pubsubShardNumSub:
             return broadcast(arguments, spec, .sumByName, of: client)
-        case .publish, .pubsub, .time:
+        case .script, .function: return routeScriptControl(arguments, spec, of: client)
+        case _ where spec.id.runsScript && slots(arguments, spec).isEmpty, .publish, .pubsub, .time:
             return forward(arguments, spec.id, to: Slot(0), .everything, of: client)
         case .reset where !client.pending.isEmpty: return false
         default: return answerLocally(arguments, spec, of: client) || routeByKeys(arguments, spec, of: client)
+        }
+    }
+
+    /// Every primary gets every script and library, so that a call finds it wherever its keys are.
+    private func routeScriptControl(_ arguments: Arguments, _ spec: CommandSpec, of client: Client) -> Bool {
+        switch spec.subcommand {
+        case .scriptExists: broadcast(arguments, spec, .allTrue, of: client)
+        case .scriptKill, .functionKill: broadcast(arguments, spec, .anySuccess, of: client)
+        case .scriptLoad, .scriptFlush, .functionLoad, .functionDelete, .functionFlush, .functionRestore:
+            broadcast(arguments, spec, .first, of: client)
+        default: forward(arguments, spec.id, to: Slot(0), .everything, of: client)
         }
     }
 
@@ -132,7 +144,7 @@ extension Router {
         request.state.slot = slot
         request.state.isRepeatable = !access.isWrite
         request.state.prefersReplica =
-            !access.isWrite && client.mayUseReplica && !Self.readsVersion(id, arguments)
+            !access.isWrite && client.mayUseReplica && !Self.readsVersion(id, arguments) && id != .evalshaRO
         client.enqueue(request, access, bytes: request.command.count)
         dispatch(request)
         return true

@@ -137,6 +137,14 @@ struct SocketTable: ~Copyable {
         return SocketID(slot: slot, generation: self[slot].generation)
     }
 
+    /// Takes a slot for good, without a socket in it.
+    mutating func reserve() -> SocketID {
+        let socket = insert(-1)
+        self[socket.slot].flags = []
+        openCount -= 1
+        return socket
+    }
+
     /// Frees a slot. Its next user has another generation, so that late completions of this one are told apart.
     mutating func remove(slot: UInt32) {
         precondition(self[slot].flags.contains(.open), "a socket is removed once")

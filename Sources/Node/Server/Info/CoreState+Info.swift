@@ -34,6 +34,7 @@ extension CoreState {
         var facts = NodeReport.Facts()
         facts.nowMicros = SystemClock.wallNanos / 1000
         facts.startedAt = node.identity.startedAt
+        facts.scripts = node.scripting.figures
         facts.runID = node.identity.runID
         facts.denials = node.access.totals
         facts.subscribedNames = SubscriptionKind.allCases.map(node.subscriptions.nameCount)

@@ -27,19 +27,6 @@ extension InfoText {
         bytes("total_system_memory", report.facts.machineBytes)
     }
 
-    /// There are no scripts.
-    private mutating func writeScripts() {
-        zeros("used_memory_lua", "used_memory_vm_eval")
-        field("used_memory_lua_human", FixedText.human(0))
-        zeros(
-            "used_memory_scripts_eval", "number_of_cached_scripts", "number_of_functions",
-            "number_of_libraries",
-            "used_memory_vm_functions")
-        bytes("used_memory_vm_total", 0)
-        field("used_memory_functions", 0)
-        bytes("used_memory_scripts", 0)
-    }
-
     private mutating func writeAllocator() {
         let (used, resident) = (report.usedBytes, report.facts.residentBytes)
         let (active, kept) = (report.activeBytes, report.keptBytes)

@@ -31,6 +31,7 @@ struct NodeReport: Sendable {
         var childrenTime = ProcessReport.CPUTime()
         var persistence = PersistenceFigures()
         var log = LogFacts()
+        var scripts = ScriptFigures()
     }
 
     var cores: [CoreReport]
