@@ -20,6 +20,9 @@ def measure(scenario, cells, servers, run):
 def _measure_group(scenario, cell, servers, run):
     for server in servers:
         run.generator.populate(server, cell.load)
+        if "script" in cell.options:
+            with server.connect() as connection:
+                connection.ask("SCRIPT", "LOAD", cell.options["script"])
         run.generator.run(server, cell.load, WARM_SECONDS)
     for server in servers:
         hops = server.hops() if cell.setup.cores > 1 else 0
