@@ -30,6 +30,15 @@ import Reactor
 
     deinit { unsafe SSL_CTX_free(handle) }
 
+    /// When this side's certificate expires, in Unix seconds; nil if it has none.
+    package var expirySeconds: Int? {
+        var time = unsafe tm()
+        guard let certificate = unsafe SSL_CTX_get0_certificate(handle),
+            unsafe ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &time) == 1
+        else { return nil }
+        return unsafe timegm(&time)
+    }
+
     private func require(_ result: Int32, _ subject: TLSError.Subject, _ failure: String) throws(TLSError) {
         if result != 1 { throw TLSError(subject, "\(failure): \(OpenSSL.takeError())") }
     }

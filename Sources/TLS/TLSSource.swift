@@ -7,17 +7,19 @@ import Synchronization
 package final class TLSSource: ChannelSource {
     private struct LogWindow {
         var end = Instant.past
-        var lines: Set<String> = []
+        var peersByCause: [String: Set<String>] = [:]
         var omittedCount = 0
     }
 
-    /// In each window a line is logged once, and only so many lines.
+    /// In each window a cause is logged once per peer, and for only so many peers. A flood then hides no other cause.
     private static let windowMillis: UInt64 = 10_000
-    private static let linesMax = 100
+    private static let peersMax = 20
 
     package let workers: HandshakeWorkers
     private let current: Mutex<TLSContext>
     private let log: @Sendable (String) -> Void
+    package let sessionCount = Atomic(0)
+    package let failureCount = Atomic(0)
     private let window = Mutex(LogWindow())
 
     package init(
@@ -33,10 +35,12 @@ package final class TLSSource: ChannelSource {
     package func use(_ new: TLSContext) { current.withLock { $0 = new } }
 
     package func makeChannel(host: String?) -> any SecureChannel {
-        TLSSession(context, host: host)
+        sessionCount.add(1, ordering: .relaxed)
+        return TLSSession(context, host: host)
     }
 
     package func report(_ cause: String, peer: String) {
+        failureCount.add(1, ordering: .relaxed)
         let direction = context.role == .server ? "from" : "to"
         let line =
             "TLS connection \(direction) \(peer.isEmpty ? "a peer that has left" : peer) closed: \(cause)"
@@ -46,10 +50,10 @@ package final class TLSSource: ChannelSource {
                 if window.omittedCount > 0 { log("\(window.omittedCount) more TLS failures were not logged") }
                 window = LogWindow(end: now.advanced(byMillis: Self.windowMillis))
             }
-            if window.lines.contains(line) { return }
-            guard window.lines.count < Self.linesMax else { return window.omittedCount += 1 }
-            window.lines.insert(line)
-            log(line)
+            guard window.peersByCause[cause, default: []].count < Self.peersMax else {
+                return window.omittedCount += 1
+            }
+            if window.peersByCause[cause, default: []].insert(peer).inserted { log(line) }
         }
     }
 }

@@ -10,8 +10,10 @@ import subprocess
 import pytest
 from support import settings
 from support.metrics import Port
+from support.ports import free_port
 from support.proxy import Proxy
 from support.server import Server
+from support.tls import identity
 from support.waiting import wait_for
 
 
@@ -134,7 +136,8 @@ def test_cluster_state_migrations_and_failovers(cluster):
 def test_every_listed_metric_is_exported(cluster):
     """A misspelt or renamed INFO field would otherwise drop its metric in silence."""
     ports = [Port() for _ in range(3)]
-    primary, _ = [cluster.add({"metrics-port": port.number, "appendonly": "yes"}) for port in ports[:2]]
+    shared = {"appendonly": "yes", **identity().directives}
+    primary, _ = [cluster.add({"metrics-port": port.number, "tls-port": free_port(), **shared}) for port in ports[:2]]
     cluster.form(primaries=1)
     source = (settings.ROOT / "Sources/Monitoring/Metrics/MetricList.swift").read_text()
     listed = set(re.findall(r'\.(?:counter|gauge|flag|text)\(\s*"(\w+)"', source))

@@ -28,6 +28,11 @@ enum MetricList {
         .gauge("clients_blocked", "blocked_clients", "Clients that wait in a blocking command."),
         .counter("connections_total", "total_connections_received", "Connections accepted."),
         .counter("connections_rejected_total", "rejected_connections", "Connections refused."),
+        .counter("tls_handshakes_total", "tls_handshakes_started", "TLS connections accepted or attempted."),
+        .counter("tls_failures_total", "tls_failures", "Connections closed for a TLS error."),
+        .gauge(
+            "tls_certificate_expiry_timestamp_seconds", "tls_certificate_expiry_time",
+            "When the node's certificate expires."),
         .counter("clients_evicted_total", "evicted_clients", "Clients closed for maxmemory-clients."),
         .counter("network_received_bytes_total", "total_net_input_bytes", "Bytes read from clients."),
         .counter("network_sent_bytes_total", "total_net_output_bytes", "Bytes sent to clients."),

@@ -52,6 +52,16 @@ final class SharedTLS: Sendable {
     /// Nil if the settings have never asked for it.
     func source(for use: TLSUse) -> TLSSource? { state.withLock { $0.sources[use] } }
 
+    /// Nil on a node without TLS.
+    var report: TLSReport? {
+        let sources = state.withLock { Array($0.sources.values) }
+        guard !sources.isEmpty else { return nil }
+        return TLSReport(
+            handshakeCount: sources.reduce(0) { $0 + $1.sessionCount.load(ordering: .relaxed) },
+            failureCount: sources.reduce(0) { $0 + $1.failureCount.load(ordering: .relaxed) },
+            expirySeconds: sources.compactMap(\.context.expirySeconds).min())
+    }
+
     /// Makes a ring encrypt the connections of a listener. Returns 0, or an errno value.
     func secure(listener number: Int, on ring: inout IORing) -> Int32 {
         guard let source = source(for: ListenerIndex(listener: number) == .bus ? .bus : .clients) else {

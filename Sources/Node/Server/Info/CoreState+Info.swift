@@ -43,6 +43,7 @@ extension CoreState {
         facts.executable = ProcessReport.executable
         facts.configFile = store.file ?? ""
         facts.corePorts = node.corePorts
+        facts.tls = node.tls.report
         facts.residentBytes = ProcessReport.residentBytes
         facts.machineBytes = Int(clamping: MachineMemory.bytes)
         facts.usedBytesPeak = node.noteUsedBytes()

@@ -35,6 +35,7 @@ extension InfoText {
         field("accepts_failed", report.sum(\.counters.acceptsFailed))
         field("closed_for_input_limit", report.sum(\.counters.queryBufferLimitDisconnections))
         field("closed_for_output_limit", report.sum(\.counters.outputLimitDisconnections))
+        writeTLS()
         writeFailover()
         writeRings()
     }

@@ -21,6 +21,7 @@ struct NodeReport: Sendable {
         var executable = ""
         var configFile = ""
         var corePorts: [UInt16] = []
+        var tls: TLSReport?
         var clusterLinks = 0
         var clusterLinkBytes = 0
         var residentBytes = 0
