@@ -36,6 +36,10 @@ enum MetricList {
         .counter("clients_evicted_total", "evicted_clients", "Clients closed for maxmemory-clients."),
         .counter("network_received_bytes_total", "total_net_input_bytes", "Bytes read from clients."),
         .counter("network_sent_bytes_total", "total_net_output_bytes", "Bytes sent to clients."),
+        .counter("acl_denied_logins_total", "acl_access_denied_auth", "Failed logins."),
+        .counter("acl_denied_commands_total", "acl_access_denied_cmd", "Requests denied for their command."),
+        .counter("acl_denied_keys_total", "acl_access_denied_key", "Requests denied for a key."),
+        .counter("acl_denied_channels_total", "acl_access_denied_channel", "Requests denied for a channel."),
         .gauge("pubsub_channels", "pubsub_channels", "Channels with a subscriber."),
     ]
 

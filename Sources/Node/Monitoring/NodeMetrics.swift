@@ -121,6 +121,4 @@ final class NodeMetrics: MetricsSource {
         ring?.wake(handle)
         ring?.turn(until: .past, into: &events)
     }
-
-    func keyAccess(for request: HTTPRequest) -> KeyAccess { .refused }
 }

@@ -1,0 +1,32 @@
+import Access
+import Commands
+import Configuration
+import Monitoring
+import Synchronization
+import Wire
+
+extension NodeMetrics {
+    /// The names that HOTKEYS would give this caller on the node's plain port.
+    func keyAccess(for request: HTTPRequest) -> KeyAccess {
+        let store = node.configuration.withLock { $0 }
+        let settings = Settings(store)
+        // Without a plain port, clients need a certificate or the Unix socket, and no secret may travel in the clear.
+        guard settings.port != 0, !node.renames.hidden.contains(.hotkeys) else { return .refused }
+        let isLocal = !request.isForwarded && SocketAddress.isLoopback(peerOf: request.descriptor)
+        if settings.protectedMode, store.users.defaultUser.needsNoPassword, !isLocal { return .refused }
+
+        var caller = store.users.anonymousUser
+        if let login = request.login {
+            let name = login.user.isEmpty ? Array("default".utf8) : login.user
+            caller = store.users.authenticate(name: name, password: login.password)
+            guard caller != nil else {
+                node.access.record(
+                    .failedLogin, user: String(decoding: name.prefix(256), as: UTF8.self), context: .toplevel,
+                    client: "addr=\(SocketAddress.peer(of: request.descriptor)) name=metrics-port")
+                return .wrongLogin
+            }
+        }
+        guard let user = caller, user.mayRun(CommandID.hotkeys) else { return .needsLogin }
+        return .granted { key in user.mayRead(key: key.span.raw) }
+    }
+}
