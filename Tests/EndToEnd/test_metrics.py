@@ -90,6 +90,7 @@ def test_a_failed_save_shows(start):
     port.expect(rdb_last_save_ok=0)
 
 
+@pytest.mark.long
 def test_a_blocked_core_fails_scrapes_but_not_the_liveness_check(start):
     port = Port()
     node = start({"metrics-port": port.number})
