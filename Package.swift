@@ -17,18 +17,33 @@ let orderedFunctions: LinkerSetting = .unsafeFlags(
         "-Xlinker", "--symbol-ordering-file=\(Context.packageDirectory)/Sources/coronet/functions.order",
     ], .when(configuration: .release))
 
+let clientDependencies: [Target.Dependency] = [
+    .product(name: "NIOCore", package: "swift-nio"), .product(name: "Logging", package: "swift-log"),
+    .product(name: "CoreMetrics", package: "swift-metrics"),
+]
+
 let package = Package(
     name: "coronet",
     products: [
         .executable(name: "coronet", targets: ["coronet"]),
         // For perf/micro, a package of its own that measures the same modules.
         .library(name: "Engine", targets: ["Memory", "Wire", "Reactor", "Keyspace", "Commands"]),
+        // For applications. They need none of the server's C libraries.
+        .library(name: "CoronetClient", targets: ["CoronetClient"]),
+        .library(name: "CoronetCache", targets: ["CoronetCache"]),
+    ],
+    traits: [
+        .trait(
+            name: "ClientTLS", description: "TLS in CoronetClient. Compiling BoringSSL takes some minutes.")
     ],
     dependencies: [
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
         .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
         .package(url: "https://github.com/apple/swift-collections", from: "1.6.0"),
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
+        .package(url: "https://github.com/apple/swift-nio", from: "2.101.2"),
+        .package(url: "https://github.com/apple/swift-nio-ssl", from: "2.37.6"),
+        .package(url: "https://github.com/apple/swift-metrics", from: "2.13.0"),
     ],
     targets: [
         // The C the house stands on.
@@ -147,6 +162,21 @@ let package = Package(
                 .product(name: "Histogram", package: "hdrhistogram-swift"),
             ],
             swiftSettings: house),
+
+        // The client libraries. They share no code with the server.
+        .target(
+            name: "CoronetClient",
+            dependencies: clientDependencies + [
+                .product(name: "NIOPosix", package: "swift-nio"),
+                .product(name: "NIOSSL", package: "swift-nio-ssl", condition: .when(traits: ["ClientTLS"])),
+            ], swiftSettings: house),
+        .target(
+            name: "CoronetCache", dependencies: clientDependencies + ["CoronetClient"], swiftSettings: house),
+        .testTarget(name: "CoronetClientTests", dependencies: ["CoronetClient"], swiftSettings: house),
+        .testTarget(name: "CoronetCacheTests", dependencies: ["CoronetCache"], swiftSettings: house),
+        .executableTarget(
+            name: "client-checks", dependencies: ["CoronetClient", "CoronetCache"], path: "Tests/ClientChecks"
+        ),
 
         // The programs.
         .executableTarget(

@@ -1,0 +1,84 @@
+import CoronetClient
+import NIOCore
+
+// Each of these finishes its work on the cache even if the task is cancelled: the database may have changed by then.
+extension Cache {
+    /// Deletes a key and its copies. A load that began before this call does not store its result.
+    public func invalidate(_ key: some CacheKey) async throws {
+        try await invalidate(serverKey: serverKey(key))
+    }
+
+    /// Deletes several keys and their copies.
+    public func invalidate(_ keys: some Sequence<some CacheKey>) async throws {
+        let results = await keys.map { serverKey($0) }.concurrentMap { key in
+            await Result { try await self.invalidate(serverKey: key) }
+        }
+        for result in results { try result.get() }
+    }
+
+    /// Stores a value for the policy's `ttl`, without a stale period. With concurrent writers, prefer `writeThrough`.
+    public func set(_ key: some CacheKey, _ value: Value) async throws {
+        let (key, bytes) = (serverKey(key), try codec.bytes(value))
+        defer { near?.invalidate([key]) }
+        try await Task { try await store.overwrite(key, bytes, copies: copies(of: key)) }.value
+    }
+
+    /// Calls `save`, then invalidates the key, also if `save` throws. The next read loads it.
+    ///
+    /// - Throws: The error of `save`; or ``CacheError/notInvalidated(_:)`` if only the cache failed.
+    @discardableResult
+    public func writeAround<Output>(_ key: some CacheKey, save: () async throws -> Output) async throws
+        -> Output
+    {
+        let key = serverKey(key)
+        let output: Output
+        do {
+            output = try await save()
+        } catch {
+            await invalidateOrReport(key)
+            throw error
+        }
+        try await invalidateAfterSave(key)
+        return output
+    }
+
+    /// Calls `save` and caches the value that it returns. Readers of the key wait meanwhile.
+    ///
+    /// If writers overlap, the key is invalidated instead, since the order of their commits is unknown.
+    ///
+    /// - Throws: The error of `save`; or ``CacheError/notInvalidated(_:)`` if only the cache failed.
+    @discardableResult
+    public func writeThrough(_ key: some CacheKey, save: () async throws -> Value) async throws -> Value {
+        let key = serverKey(key)
+        let lease = await store.takeOver(key)
+        let value: Value
+        let bytes: ByteBuffer
+        do {
+            value = try await save()
+            bytes = try codec.bytes(value)
+        } catch {
+            await invalidateOrReport(key)
+            throw error
+        }
+        let isStored = await Task {
+            guard let lease, await store.fulfill(key, lease, bytes, store.lifetime) else { return false }
+            // If this fails, so does the invalidation below, which then throws.
+            return (try? await store.delete(copies(of: key))) != nil
+        }.value
+        if isStored { near?.invalidate([key]) } else { try await invalidateAfterSave(key) }
+        return value
+    }
+
+    func invalidateOrReport(_ key: String) async {
+        do { try await invalidate(serverKey: key) } catch { events.report(.cacheErrors, error) }
+    }
+
+    private func invalidateAfterSave(_ key: String) async throws {
+        do { try await invalidate(serverKey: key) } catch { throw CacheError.notInvalidated(error) }
+    }
+
+    private func invalidate(serverKey key: String) async throws {
+        defer { near?.invalidate([key]) }
+        try await Task { try await store.invalidate(key, copies: copies(of: key)) }.value
+    }
+}
