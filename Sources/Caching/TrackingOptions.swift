@@ -78,7 +78,7 @@ package struct TrackingOptions: Equatable, Sendable {
             throw Refusal(
                 isBroadcast
                     ? "ERR OPTIN and OPTOUT are not compatible with BCAST"
-                    : "ERR You can't use both OPTIN and OPTOUT")
+                    : "ERR You can't specify both OPTIN mode and OPTOUT mode")
         }
         mode = modes.first ?? .everyRead
         if (mode, current) == (.optIn, .optOut) || (mode, current) == (.optOut, .optIn) {

@@ -15,6 +15,8 @@ extension CoreState {
     func maySplit(_ index: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Bool {
         // Splitting copies the request once more, and for a large one a round trip does not matter.
         guard call.arguments.bytes.byteCount < ByteBuffer.mappedMin else { return false }
+        // A share does not say whose it is, which NOLOOP has to know.
+        if tracker(of: index)?.options.skipsOwnWrites == true { return false }
         switch profile.route {
         case .eachKey where profile.flags.contains(.denyOOM):
             guard let transaction = connections[index].transaction, let growth = transaction.growthBytesMax,
