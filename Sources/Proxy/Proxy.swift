@@ -25,6 +25,7 @@ package struct ProxyOptions: Sendable {
     package var user: String?
     package var password: String?
     package var readsFromReplicas = false
+    package var copiesHotKeys = false
     /// Twice the default `cluster-node-timeout`, which covers a failover.
     package var timeoutSeconds = 30
     package var clientsMax = 10000
@@ -54,9 +55,13 @@ final class ProxyContext: Sendable {
     let commandsProcessed = Atomic(0)
     let redirects = Atomic(0)
     let heldRequests = Atomic(0)
+    let hotKeyCount = Atomic(0)
+    let hotKeyHits = Atomic(0)
+    let writeVersions: WriteVersions?
 
     init(_ options: ProxyOptions, tls: ProxyTLS = ProxyTLS()) {
         self.options = options
+        writeVersions = options.copiesHotKeys ? WriteVersions() : nil
         self.tls = tls
     }
 

@@ -35,6 +35,8 @@ extension ProxyContext {
                 "proxy_epoch:\(map.topology.epoch)", "proxy_primaries:\(map.primaries.count)",
                 "proxy_redirects:\(redirects.load(ordering: .relaxed))",
                 "proxy_held_requests:\(heldRequests.load(ordering: .relaxed))",
+                "proxy_hot_keys:\(hotKeyCount.load(ordering: .relaxed))",
+                "proxy_hot_key_hits:\(hotKeyHits.load(ordering: .relaxed))",
                 "proxy_slots_uncovered:\(Slot.count - covered)",
             ],
         ]

@@ -25,6 +25,8 @@ final class Router {
     var spareRequests: [Request] = []
     var argumentRanges: [ArgumentRange] = []
     var commandCount = 0
+    /// Nil without `--hot-keys`.
+    let hotCopies: HotCopies?
 
     // Work for the end of the turn.
     var scheduled: [Connection] = []
@@ -40,6 +42,7 @@ final class Router {
         self.context = context
         self.log = log
         options = context.options
+        hotCopies = options.copiesHotKeys ? HotCopies() : nil
     }
 
     var timeoutNanos: UInt64 { UInt64(options.timeoutSeconds) * 1_000_000_000 }
@@ -68,6 +71,7 @@ final class Router {
             if now.nanoseconds(since: backend.lastProgress) > limit { close(backend, because: "timed out") }
         }
         retryHeldRequests()
+        if let hotCopies { reviewHotKeys(hotCopies) }
         forgetUnusedLogins()
     }
 

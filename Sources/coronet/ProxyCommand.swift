@@ -54,6 +54,9 @@ struct ProxyCommand: ParsableCommand {
     @Flag(help: "Send reads to replicas, which may return stale data.")
     var readFromReplicas = false
 
+    @Flag(help: "Answer GET of hot keys from local copies, which may briefly lag behind other proxies.")
+    var hotKeys = false
+
     @Option(help: "Seconds to hold a request during a failover, and to wait for a silent node.")
     var timeout = ProxyOptions().timeoutSeconds
 
@@ -106,6 +109,7 @@ struct ProxyCommand: ParsableCommand {
         options.password = password ?? ServiceManager.environment("REDISCLI_AUTH")
         options.user = user == "default" ? nil : user
         options.readsFromReplicas = readFromReplicas
+        options.copiesHotKeys = hotKeys
         (options.timeoutSeconds, options.clientsMax) = (timeout, maxclients)
         options.clientBytesMax = clientBufferMb << 20
         options.version = "\(NodeProgram.version)"

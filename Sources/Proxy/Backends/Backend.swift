@@ -12,6 +12,8 @@ final class Backend: Connection {
         case isolated
         /// Carries nothing but AUTH, to verify clients' credentials.
         case logins
+        /// Belongs to a `HotKeyFeed`.
+        case hotKeys
     }
 
     struct Key: Hashable {

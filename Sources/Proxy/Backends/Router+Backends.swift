@@ -84,7 +84,7 @@ extension Router {
         schedule(backend)
     }
 
-    private func backend(
+    func backend(
         _ endpoint: Int, _ version: RESPVersion, _ purpose: Backend.Purpose, _ login: Login?, owner: Client?
     )
         -> Backend
@@ -178,6 +178,7 @@ extension Router {
     }
 
     private func match(_ reply: RawSpan, error: String?, from backend: Backend) {
+        if backend.key.purpose == .hotKeys { return receiveHotKeyFrame(reply, error: error, from: backend) }
         if backend.key.purpose == .subscriber, let owner = backend.owner, relay(reply, to: owner) { return }
         guard let request = backend.requests.first else { return close(backend, because: "unexpected reply") }
         if backend.skippedReplies < backend.leadingReplies(of: request) {
@@ -196,6 +197,8 @@ extension Router {
             let cause = error.hasPrefix("EXECABORT") ? skippedError : nil
             if retry(request, after: cause ?? error, from: backend) { return }
             if let cause { return fail(request, Self.abortPrefix + cause) }
+        } else if request.detailsIfAny != nil, beginLeaseWait(of: request, after: reply) {
+            return
         } else if request.state.kind == .firstWatch {
             request.client?.watch?.backend = backend
         } else if request.state.kind == .subscribe, let subscription = request.details.subscription {

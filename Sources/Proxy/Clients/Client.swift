@@ -35,6 +35,9 @@ final class Client: Connection {
     /// Nil if it uses the proxy's own credentials. Kept after the client has left, for its last requests.
     var login: Login?
     var verdict: Verdict?
+    /// With `--hot-keys`: what its next request, or its open transaction, may change; and the same of pending requests.
+    var nextWrites: WrittenKeys?
+    private var pendingWrites: [(request: ObjectIdentifier, keys: WrittenKeys)] = []
     var name: [UInt8] = []
     var readsFromReplicas: Bool
     var transaction: Transaction?
@@ -75,6 +78,9 @@ final class Client: Connection {
         request.state.access = access
         request.state.requestBytes = bytes
         pending.append(request)
+        if nextWrites != nil, transaction == nil, let keys = nextWrites.take() {
+            pendingWrites.append((ObjectIdentifier(request), keys))
+        }
         pendingBytes += bytes
         if let access { accesses.append(access) }
     }
@@ -82,6 +88,9 @@ final class Client: Connection {
     /// Removes the first pending request.
     func dequeue(_ request: Request) {
         pending.removeFirst()
+        if pendingWrites.first?.request == ObjectIdentifier(request) {
+            pendingWrites.removeFirst().keys.retireCopies()
+        }
         pendingBytes -= request.state.requestBytes
         guard let access = request.state.access else { return }
         firstAccess += 1

@@ -1,3 +1,4 @@
+import Caching
 import Commands
 import Topology
 import Wire
@@ -26,8 +27,10 @@ struct Subscription: Hashable {
     let kind: Kind
     let name: [UInt8]
 
-    /// Keyspace notifications do not cross the cluster bus, so they are subscribed to on every primary.
-    var isNotification: Bool { kind != .shard && name.starts(with: "__key".utf8) }
+    /// Keyspace notifications and hot keys do not cross the cluster bus, so they are subscribed to on every primary.
+    var isNotification: Bool {
+        kind != .shard && name.starts(with: "__key".utf8) || kind == .channel && name == HotKey.channel
+    }
 }
 
 // A subscriber has backend connections of its own, so nodes count it. If one is lost the client is disconnected:

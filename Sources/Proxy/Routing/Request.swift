@@ -68,6 +68,8 @@ final class Request {
         /// Send over this connection.
         var backend: Backend?
         var subscription: Subscription?
+        /// The `LEASE.GET` to send if the key turns out to be busy.
+        var leaseWait: [UInt8]?
         var parts: [Request] = []
         var partsLeft = 0
         var merge = ReplyMerge.first

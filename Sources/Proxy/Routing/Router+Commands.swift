@@ -8,6 +8,7 @@ extension Router {
         "CROSSSLOT Keys in request don't hash to the same slot; give them a common {hash tag}"
 
     func route(_ arguments: Arguments, of client: Client) -> Bool {
+        if let hotCopies, answerFromCopy(arguments, of: client, hotCopies) { return true }
         if client.isInPlainMode, let id = commands.find(arguments[0]), !id.isContainer {
             let profile = commands.profile(of: id)
             if profile.keys.first == 1, profile.keys.last == 1,
@@ -145,6 +146,7 @@ extension Router {
         request.state.isRepeatable = !access.isWrite
         request.state.prefersReplica =
             !access.isWrite && client.mayUseReplica && !Self.readsVersion(id, arguments) && id != .evalshaRO
+        if id == .leaseGet { postponeLeaseWait(of: request, arguments) }
         client.enqueue(request, access, bytes: request.command.count)
         dispatch(request)
         return true
