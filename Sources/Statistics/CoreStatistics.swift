@@ -65,6 +65,7 @@ package struct CoreStatistics: ~Copyable {
     package var rates = RateSampler()
     /// The shard's counters when CONFIG RESETSTAT was said last; they themselves only grow.
     package var shardAtReset: (hits: UInt64, misses: UInt64, expired: UInt64, evicted: UInt64) = (0, 0, 0, 0)
+    package var expiredFieldsAtReset: UInt64 = 0
 
     /// Counts an error reply by its code; codes beyond the bound are not told apart.
     package mutating func noteError(_ code: String) {

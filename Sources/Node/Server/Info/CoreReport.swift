@@ -49,6 +49,7 @@ struct CoreReport: Sendable {
     var hits: UInt64 = 0
     var misses: UInt64 = 0
     var expired: UInt64 = 0
+    var expiredFields: UInt64 = 0
     var evicted: UInt64 = 0
     /// Milliseconds above `maxmemory`: in all, and without end so far.
     var exceededMillis: UInt64 = 0
@@ -145,6 +146,7 @@ extension CoreState {
         report.hits = shard.hits &- statistics.shardAtReset.hits
         report.misses = shard.misses &- statistics.shardAtReset.misses
         report.expired = shard.expired &- statistics.shardAtReset.expired
+        report.expiredFields = shard.expiredFields &- statistics.expiredFieldsAtReset
         report.evicted = shard.evicted &- statistics.shardAtReset.evicted
         report.exceededMillis = eviction.exceededMillis(at: instant)
         report.exceededMillisNow = eviction.exceededMillisNow(at: instant)

@@ -78,6 +78,7 @@ extension CoreState {
         statistics.rates = rates
         statistics.rates.restart()
         statistics.shardAtReset = (shard.hits, shard.misses, shard.expired, shard.evicted)
+        statistics.expiredFieldsAtReset = shard.expiredFields
         eviction.resetStatistics()
         shard.resetCompactionCounts()
         shard.itemCounts = ItemCounts()

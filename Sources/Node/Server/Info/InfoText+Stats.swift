@@ -24,6 +24,7 @@ extension InfoText {
         field("sync_full", report.replication.syncCounts.full)
         field("sync_partial_ok", report.replication.syncCounts.partialAccepted)
         field("sync_partial_err", report.replication.syncCounts.partialRefused)
+        field("expired_subkeys", report.sum(\.expiredFields))
         field("expired_keys", report.sum(\.expired))
         field("expired_stale_perc", "0.00")
         field("expired_time_cap_reached_count", 0)
