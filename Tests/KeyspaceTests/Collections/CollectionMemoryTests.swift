@@ -99,7 +99,7 @@ import Testing
             shard.put(Item(key: Array(repeating: UInt8(number % 251), count: 300)), in: &list)
         }
         shard.remove(try present(shard.look(bytes("other"))), in: db0)
-        while shard.freeRemovedCollections() {}
+        shard.purge()
         let (before, held, hasBegun) = (try shard.items(.list), shard.heldBytes, shard.beginCompaction())
         while shard.compact(units: 500) {}
         let (after, left) = (try shard.items(.list), shard.heldBytes)
