@@ -2,6 +2,8 @@
 turn within each. A cell that is `apart` fills and measures one server after the other: filling gigabytes beside a server slows it
 for seconds on a virtual machine."""
 
+from dataclasses import replace
+
 from ..results import Measurement
 
 CALLS_SECONDS = 0.2
@@ -23,6 +25,9 @@ def _measure_group(scenario, cell, servers, run):
         if "script" in cell.options:
             with server.connect() as connection:
                 connection.ask("SCRIPT", "LOAD", cell.options["script"])
+        if "prepare" in cell.options:
+            rounds = 4 * cell.load.keys // cell.load.pipeline
+            run.generator.run(server, replace(cell.load, command=cell.options["prepare"], round_trips=rounds), 0)
         run.generator.run(server, cell.load, WARM_SECONDS)
     for server in servers:
         hops = server.hops() if cell.setup.cores > 1 else 0
