@@ -1,0 +1,115 @@
+import Keyspace
+import Wire
+
+/// The arguments of SUNION, SINTER, SDIFF, ZUNION, ZINTER, ZDIFF and their STORE and CARD forms.
+struct AlgebraRequest: Sendable {
+    enum Operation { case union, intersection, difference }
+
+    enum Result {
+        case members, count
+        case stored(event: StaticString)
+    }
+
+    enum Aggregate {
+        case sum, min, max
+
+        func combine(_ total: Double, _ score: Double) -> Double {
+            switch self {
+            case .sum: (total + score).isNaN ? 0 : total + score
+            case .min: score < total ? score : total
+            case .max: score > total ? score : total
+            }
+        }
+    }
+
+    let operation: Operation
+    let result: Result
+    /// A command of sorted sets, which also takes sets.
+    let hasScores: Bool
+    /// Argument indices.
+    private(set) var sources: Range<Int>
+    private(set) var weights: [Double] = []
+    private(set) var aggregate = Aggregate.sum
+    private(set) var repliesScores = false
+    private(set) var limit = Int.max
+    /// Reported only if the keys have the right types.
+    private(set) var optionError: CommandError?
+
+    init(_ call: borrowing Call) throws(CommandError) {
+        (operation, result, hasScores) = Self.meaning(of: call.command)
+        let first = if case .stored = result { 2 } else { 1 }
+        sources = first..<call.arguments.count
+        if hasScores {
+            let count = try call.integer(at: first)
+            guard count >= 1 else { throw .noInputKey }
+            guard count < sources.count else { throw .syntax }
+            sources = first + 1..<first + 1 + Int(count)
+        } else if call.command == .sintercard {
+            let count = try call.count(at: 1, atLeast: 1, else: "ERR numkeys should be greater than 0")
+            guard count < sources.count else {
+                throw .message("ERR Number of keys can't be greater than number of args")
+            }
+            sources = 2..<2 + count
+        }
+        weights = Array(repeating: 1, count: sources.count)
+        do {
+            try parseOptions(call)
+        } catch {
+            guard hasScores else { throw error }
+            optionError = error
+        }
+    }
+
+    private static func meaning(of command: CommandID) -> (Operation, Result, hasScores: Bool) {
+        switch command {
+        case .sunion: (.union, .members, false)
+        case .sunionstore: (.union, .stored(event: "sunionstore"), false)
+        case .sinter: (.intersection, .members, false)
+        case .sintercard: (.intersection, .count, false)
+        case .sinterstore: (.intersection, .stored(event: "sinterstore"), false)
+        case .sdiff: (.difference, .members, false)
+        case .sdiffstore: (.difference, .stored(event: "sdiffstore"), false)
+        case .zunion: (.union, .members, true)
+        case .zunionstore: (.union, .stored(event: "zunionstore"), true)
+        case .zinter: (.intersection, .members, true)
+        case .zintercard: (.intersection, .count, true)
+        case .zinterstore: (.intersection, .stored(event: "zinterstore"), true)
+        case .zdiff: (.difference, .members, true)
+        case .zdiffstore: (.difference, .stored(event: "zdiffstore"), true)
+        default: preconditionFailure("the command does not combine sets")
+        }
+    }
+
+    private mutating func parseOptions(_ call: borrowing Call) throws(CommandError) {
+        let counts = if case .count = result { true } else { false }
+        let combines = !counts && operation != .difference
+        var index = sources.upperBound
+        while index < call.arguments.count {
+            let word = call.arguments[index]
+            let rest = call.arguments.count - index - 1
+            if combines, word.spells("weights"), rest >= sources.count {
+                for source in weights.indices {
+                    guard let weight = FloatText.parse(call.arguments[index + 1 + source]) else {
+                        throw .message("ERR weight value is not a float")
+                    }
+                    weights[source] = weight
+                }
+                index += 1 + sources.count
+            } else if combines, word.spells("aggregate"), rest >= 1 {
+                let name = call.arguments[index + 1]
+                guard name.spells("sum") || name.spells("min") || name.spells("max") else { throw .syntax }
+                aggregate = name.spells("sum") ? .sum : name.spells("min") ? .min : .max
+                index += 2
+            } else if case .members = result, word.spells("withscores") {
+                repliesScores = true
+                index += 1
+            } else if counts, word.spells("limit"), rest >= 1 {
+                let most = try call.count(at: index + 1, else: "ERR LIMIT can't be negative")
+                limit = most == 0 ? .max : most
+                index += 2
+            } else {
+                throw .syntax
+            }
+        }
+    }
+}
