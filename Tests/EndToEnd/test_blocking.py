@@ -1,0 +1,181 @@
+"""Blocking commands: order, time-outs, clients that leave, and what is journaled."""
+
+import collections
+import contextlib
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from support import settings
+from support.replication import ask, assert_copies, follow
+from support.resp import encode, parse
+from support.waiting import wait_for
+
+# On a node of two cores, "a" belongs to one and "b" and "c" to the other.
+
+
+def blocked(server):
+    return int(server.info("clients")["blocked_clients"])
+
+
+@pytest.fixture
+def block():
+    """Sends a command on a new connection, and returns that once it is blocked."""
+    with contextlib.ExitStack() as stack:
+
+        def send(server, line, protocol=2):
+            before, connection = blocked(server), stack.enter_context(server.connect(protocol=protocol))
+            connection.id = connection.ask("CLIENT", "ID")
+            connection.send(b"".join(encode(*command.split()) for command in line.split(";")))
+            wait_for(lambda: blocked(server) > before, "the client does not block", every=0.002)
+            return connection
+
+        yield send
+
+
+def reply(connection):
+    return parse(connection.read())
+
+
+def test_waiters_are_served_in_order_before_the_next_command(node, block):
+    waiters = [block(node, line) for line in ["BLPOP a 0", "BLPOP b a 0", "BLMPOP 0 2 a c LEFT COUNT 2", "BRPOP a a 0", "BLPOP a 0"]]
+    with node.connect() as client:
+        assert client.pipeline([("RPUSH", "a", 1, 2, 3, 4, 5), ("EXISTS", "a")]) == [b":5\r\n", b":0\r\n"]
+    assert [reply(waiter)[1] for waiter in waiters[:4]] == [b"1", b"2", [b"3", b"4"], b"5"]
+    assert ask(node, "RPUSH", "b", "kept") == 1 and ask(node, "RPUSH", "a", 6) == 1
+    assert reply(waiters[4]) == [b"a", b"6"]
+    assert ask(node, "LRANGE", "b", 0, -1) == [b"kept"] and blocked(node) == 0
+
+
+def test_moves_keep_their_order_and_wake_the_next_list(node, block):
+    first, second, third = block(node, "BLMOVE a b LEFT RIGHT 0"), block(node, "BLPOP a 0"), block(node, "BRPOPLPUSH b a 0")
+    ask(node, "RPUSH", "a", 1, 2)
+    assert [reply(first), reply(second), reply(third)] == [b"1", [b"a", b"2"], b"1"]
+    assert ask(node, "LRANGE", "a", 0, -1) == [b"1"]
+
+
+def test_a_move_to_a_wrong_type_leaves_the_element(node, block):
+    first, second = block(node, "BLMOVE a b LEFT RIGHT 0"), block(node, "BLPOP a 0")
+    ask(node, "SET", "b", "text")
+    ask(node, "RPUSH", "a", 1)
+    assert reply(first).startswith("WRONGTYPE") and reply(second) == [b"a", b"1"]
+
+
+@pytest.mark.parametrize("protocol, score", [(2, b"1.5"), (3, 1.5)])
+def test_a_waiter_takes_only_its_own_type_and_database(node, block, protocol, score):
+    elsewhere, for_list = block(node, "SELECT 1;BZPOPMIN a 0"), block(node, "BLPOP a c 0")
+    for_set = block(node, "BZPOPMAX a 0", protocol)
+    ask(node, "ZADD", "a", 1.5, "x", 1, "y")
+    assert reply(for_set) == [b"a", b"x", score]
+    ask(node, "RPUSH", "c", 1)
+    assert reply(for_list) == [b"c", b"1"]
+    ask(node, "MOVE", "a", 1)
+    assert [reply(elsewhere), reply(elsewhere)] == [b"OK", [b"a", b"y", b"1"]]
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "RPUSH b x;RENAME b a", "RPUSH b x;COPY b a", "SADD b x;SORT b ALPHA STORE a", "SELECT 1;RPUSH a x;SWAPDB 0 1",
+        "MULTI;RPUSH a gone;DEL a;RPUSH a x;EXEC", "MULTI;RPUSH a y;LPUSH a x;SET b 1;PING;EXEC", "MULTI;RPUSH a y;SET b 1;LPUSH a x;EXEC",
+    ],
+)
+def test_other_writes_wake_waiters_when_they_are_complete(node, block, line):
+    waiter = block(node, "BLPOP a 0")
+    with node.connect() as client:
+        client.pipeline([command.split() for command in line.split(";")])
+    assert reply(waiter) == [b"a", b"x"]
+
+
+def test_time_outs_and_pipelines(node, block):
+    with node.connect() as client:
+        commands = [("PING",), ("BLPOP", "a", "b", 0.01), ("BLMOVE", "a", "b", "LEFT", "LEFT", 0.01), ("BZPOPMIN", "b", 0.0001), ("PING",)]
+        assert client.pipeline(commands) == [b"+PONG\r\n", *[b"*-1\r\n"] * 3, b"+PONG\r\n"]
+        assert client.pipeline([("MULTI",), ("BLPOP", "a", "b", 0), ("BRPOPLPUSH", "a", "b", 0), ("EXEC",)])[-1] == b"*2\r\n*-1\r\n$-1\r\n"
+        for timeout, text in [(-1, "negative"), ("x", "not a float"), ("1e300", "out of range")]:
+            assert text in client.ask("BLPOP", "a", timeout)
+    waiter = block(node, "PING;CLIENT REPLY SKIP;BLPOP a 0;BLPOP a 0;LLEN a")
+    assert reply(waiter) == b"PONG"
+    ask(node, "RPUSH", "a", 1, 2, 3)
+    assert [reply(waiter), reply(waiter)] == [[b"a", b"2"], 1]
+
+
+def test_client_list_unblock_and_kill(node, block):
+    timed_out, failed, killed = (block(node, "BLPOP a b 0;PING") for _ in range(3))
+    assert b" flags=b " in ask(node, "CLIENT", "LIST", "ID", killed.id)
+    assert ask(node, "CLIENT", "UNBLOCK", timed_out.id) == ask(node, "CLIENT", "UNBLOCK", failed.id, "ERROR") == 1
+    assert [reply(timed_out), reply(timed_out)] == [None, b"PONG"]
+    assert reply(failed) == "UNBLOCKED client unblocked via CLIENT UNBLOCK"
+    assert ask(node, "CLIENT", "UNBLOCK", timed_out.id) == 0
+    assert "TIMEOUT or ERROR" in ask(node, "CLIENT", "UNBLOCK", killed.id, "NOW")
+    assert ask(node, "CLIENT", "KILL", "ID", killed.id) == 1
+    assert ask(node, "RPUSH", "a", 1) == ask(node, "LLEN", "a") == 1 and blocked(node) == 0
+
+
+def test_a_client_that_has_left_gets_nothing(node, block):
+    with node.connect() as client:
+        for count in range(1, 21):
+            wait_for(lambda: blocked(node) == 0, every=0.002)
+            block(node, f"BLPOP a{count} b{count} 0").close()
+            assert client.pipeline([("RPUSH", f"a{count}", 1), ("LLEN", f"a{count}")]) == [b":1\r\n"] * 2
+
+
+def test_no_element_is_lost_or_doubled_while_waiters_time_out(start):
+    primary = start({"repl-diskless-sync-delay": 0}, cores=2)
+    replica = follow(start(cores=2), primary)
+    total, received = settings.by_tier(1500, 50_000), []
+
+    def consume(line):
+        with primary.connect(timeout=60) as client:
+            while not client.ask("EXISTS", "finished"):
+                popped = client.ask(*line.split())
+                assert not isinstance(popped, str), popped
+                if isinstance(popped, list):
+                    received.append(int(popped[1]))
+
+    lines = ["BLPOP a b c 0.001", "BRPOP c a 0.001", "BLPOP b 0.002", "BLMOVE a c LEFT LEFT 0.001", "BLMOVE b a LEFT LEFT 0.001"]
+    with ThreadPoolExecutor(len(lines)) as pool, primary.connect() as client:
+        consumers = [pool.submit(consume, line) for line in lines]
+        try:
+            for number in range(total):
+                push = ("RPUSH", "ab"[number % 2], number)
+                client.pipeline([("MULTI",), push, ("LLEN", "a"), ("LLEN", "b"), ("EXEC",)] if number % 3 == 0 else [push])
+            wait_for(lambda: client.ask("EXISTS", "a", "b", "c") == 0, "elements stay in the lists", seconds=60)
+        finally:
+            client.ask("SET", "finished", 1)
+    for consumer in consumers:
+        consumer.result()
+    assert collections.Counter(received) == collections.Counter(range(total))
+    assert_copies(primary, replica)
+    assert primary.info("stats")["sync_full"] == "1"
+
+
+def test_served_pops_survive_a_crash(start, folder, block):
+    directives = {"appendonly": "yes", "appendfsync": "always", "dir": folder}
+    node = start(directives, cores=2)
+    waiters = [block(node, line) for line in ["BLPOP a b 0", "BLMOVE a b LEFT LEFT 0", "BZPOPMIN c 0"]]
+    ask(node, "RPUSH", "a", 1, 2, 3)
+    ask(node, "ZADD", "c", 1, "x", 2, "y")
+    assert all(reply(waiter) for waiter in waiters)
+    node.kill()
+    node = start(directives, cores=2)
+    assert [ask(node, "LRANGE", "a", 0, -1), ask(node, "LRANGE", "b", 0, -1), ask(node, "ZRANGE", "c", 0, -1)] == [[b"3"], [b"2"], [b"y"]]
+
+
+def test_a_served_pop_waits_for_synchronous_replicas(start, block):
+    primary = start({"repl-diskless-sync-delay": 0, "sync-replicas": 1}, cores=2)
+    replica = follow(start(), primary)
+    waiter = block(primary, "BLPOP a b 0")
+    ask(primary, "RPUSH", "a", 1, 2)
+    assert reply(waiter) == [b"a", b"1"]
+    assert ask(replica, "LRANGE", "a", 0, -1) == [b"2"]
+
+
+def test_waiters_are_released_when_the_node_becomes_a_replica_or_stops(start, block):
+    node, primary = start(cores=2), start({"repl-diskless-sync-delay": 0})
+    waiters = [block(node, "BLPOP a b 0") for _ in range(4)]
+    follow(node, primary)
+    assert all(reply(waiter).startswith("UNBLOCKED") for waiter in waiters)
+    waiter = block(primary, "BLPOP a 0")
+    assert primary.stop() == 0
+    assert waiter.read_to_close() == b""

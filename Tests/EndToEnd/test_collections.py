@@ -1,0 +1,81 @@
+"""Lists, sets and sorted sets: what the comparison with redis-server in test_family_replies.py cannot see."""
+
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from support import settings
+from support.replication import ask
+
+
+@pytest.mark.parametrize("size", [8, 600])
+def test_random_members_are_members_and_all_get_drawn(node1, size):
+    members = {b"m%d" % number for number in range(size)}
+    with node1.connect() as client:
+        client.ask("SADD", "s", *members)
+        client.ask("ZADD", "z", *(word for member in members for word in (member[1:], member)))
+        for name, key in [("SRANDMEMBER", "s"), ("ZRANDMEMBER", "z")]:
+            assert set(client.ask(name, key, -30 * size)) == members
+            some = client.ask(name, key, size - 2)
+            assert len(set(some)) == size - 2 and set(some) <= members
+            assert len({client.ask(name, key) for _ in range(50)}) > 3
+            assert "out of range" in client.ask(name, key, -(1 << 62))
+        pairs = client.ask("ZRANDMEMBER", "z", 5, "WITHSCORES")
+        assert [member[1:] for member in pairs[::2]] == pairs[1::2]
+        popped = [client.ask("SPOP", "s"), *client.ask("SPOP", "s", size // 2), *client.ask("SPOP", "s", size)]
+        assert sorted(popped) == sorted(members) and client.ask("EXISTS", "s") == 0
+
+
+@pytest.mark.parametrize("scan, add, step", [("SSCAN", ["SADD", "k"], 1), ("ZSCAN", ["ZADD", "k", 1], 2)])
+def test_a_scan_finds_what_stays_while_the_key_grows(node1, scan, add, step):
+    with node1.connect() as client:
+        client.pipeline([(*add, f"old{number}") for number in range(1000)])
+        cursor, found, added = b"0", set(), 0
+        while True:
+            cursor, items = client.ask(scan, "k", cursor, "MATCH", "old*", "COUNT", 50)
+            found.update(items[::step])
+            client.pipeline([(*add, f"new{added + number}") for number in range(10)])
+            added += 10
+            if cursor == b"0":
+                break
+    assert found == {b"old%d" % number for number in range(1000)}
+
+
+def test_sort_reads_hash_fields_of_every_core(node):
+    with node.connect() as client:
+        for number in range(20):
+            client.pipeline([("SADD", "users", number), ("HSET", f"user:{number}", "age", 90 - number, "name", f"n{number}")])
+        command = ("SORT", "users", "BY", "user:*->age", "LIMIT", 1, 2, "GET", "#", "GET", "user:*->name", "GET", "user:*->none")
+        assert client.ask(*command) == [b"18", b"n18", None, b"17", b"n17", None]
+        assert client.pipeline([("MULTI",), command, ("EXEC",)])[-1] == b"*1\r\n" + client.command(*command)
+
+
+def test_moves_between_cores_are_atomic(shared):
+    node = shared.get(cores=2)
+    with node.connect() as client:
+        client.pipeline([("FLUSHALL",), ("RPUSH", "{a}l", *range(10)), ("SADD", "{a}s", *range(10))])
+
+    def move(source, target):
+        with node.connect() as mover:
+            for number in range(settings.by_tier(200, 5000)):
+                mover.pipeline([("LMOVE", source + "l", target + "l", "LEFT", "RIGHT"), ("SMOVE", source + "s", target + "s", number % 10)])
+
+    with ThreadPoolExecutor() as pool, node.connect() as client:
+        movers = [pool.submit(move, "{a}", "{b}"), pool.submit(move, "{b}", "{a}")]
+        while not all(mover.done() for mover in movers):
+            counts = client.pipeline([("MULTI",), ("LLEN", "{a}l"), ("LLEN", "{b}l"), ("EXEC",)])[-1].split(b"\r\n")[1:3]
+            assert sum(int(count[1:]) for count in counts) == 10
+            assert len(client.ask("SUNION", "{a}s", "{b}s")) == 10 and client.ask("SINTERCARD", 2, "{a}s", "{b}s") == 0
+    for mover in movers:
+        mover.result()
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "ZUNIONSTORE d 2 a b WEIGHTS 1 2", "ZINTERCARD 2 a b", "LMPOP 2 a b LEFT", "BLMPOP 0 1 a LEFT", "BLPOP a b 0", "SMOVE a b x",
+        "SORT a BY store GET store STORE b", "SORT a STORE b STORE c", "SORT_RO a", "ZUNION 3 a b", "LMPOP 0 a LEFT",
+    ],
+)
+def test_getkeys(node1, redis, line):
+    assert ask(node1, "COMMAND", "GETKEYSANDFLAGS", *line.split()) == ask(redis, "COMMAND", "GETKEYSANDFLAGS", *line.split())
