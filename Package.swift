@@ -103,6 +103,8 @@ let package = Package(
             swiftSettings: house),
         .target(name: "Replication", dependencies: ["Wire"], swiftSettings: house),
         .target(name: "Cluster", dependencies: ["Wire"], swiftSettings: house),
+        .target(
+            name: "Regions", dependencies: ["Cluster", "Commands", "Keyspace", "Wire"], swiftSettings: house),
         .target(name: "PubSub", dependencies: ["Wire"], swiftSettings: house),
         .target(name: "Access", dependencies: ["COpenSSL", "Commands", "Wire"], swiftSettings: house),
         .target(name: "TLS", dependencies: ["COpenSSL", "Reactor", "Wire"], swiftSettings: house),
@@ -117,7 +119,7 @@ let package = Package(
             name: "Node",
             dependencies: [
                 "Access", "TLS", "Scripting", "Caching", "Monitoring",
-                "PubSub",
+                "PubSub", "Regions",
                 "Cluster",
                 "Replication",
                 "Journal",
@@ -240,6 +242,7 @@ let package = Package(
         .testTarget(name: "ScriptingTests", dependencies: ["Scripting"], swiftSettings: house),
         .testTarget(name: "CachingTests", dependencies: ["Caching"], swiftSettings: house),
         .testTarget(name: "MonitoringTests", dependencies: ["Monitoring"], swiftSettings: house),
+        .testTarget(name: "RegionsTests", dependencies: ["Reactor", "Regions"], swiftSettings: house),
         .testTarget(name: "TidyTests", swiftSettings: house),
     ]
 )

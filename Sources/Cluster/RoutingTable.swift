@@ -46,7 +46,7 @@ package struct RoutingTable: Sendable {
     package internal(set) var served = SlotSet.empty
     /// Slots in which this replica serves reads after READONLY.
     package internal(set) var readable = SlotSet.empty
-    var owned = SlotSet.empty
+    package internal(set) var owned = SlotSet.empty
     var owners: [Endpoint] = []
     var migrating: [Int: Endpoint] = [:]
     var importing = SlotSet.empty

@@ -25,6 +25,11 @@ public enum Executor {
     public static func execute(
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, effects: inout EffectLog
     ) {
+        if let writer = effects.regionWriter,
+            writer.execute(call, on: &shard, reply: &reply, effects: &effects)
+        {
+            return
+        }
         shard.observe(call)
         // Whoever repeats a write sees expired keys, so each one that it finds is removed, even during a pause.
         let keepsExpired = shard.keepsExpired

@@ -115,7 +115,8 @@ extension Directive {
 
     private func readSeveral(_ words: [String], current: String, adding: Bool) throws(Complaint) -> String {
         switch kind {
-        case .words: return words.joined(separator: " ")
+        case .words:
+            return ((accumulates && !current.isEmpty ? [current] : []) + words).joined(separator: " ")
         case .someOf(let choices):
             let lower = words.map { $0.lowercased() }
             guard !lower.isEmpty, lower.allSatisfy(choices.contains) else {

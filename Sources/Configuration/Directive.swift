@@ -91,6 +91,7 @@ public struct Directive: Sendable {
         case values = "Value encodings and scripts"
         case tls = "TLS"
         case caching = "Leases, tracking and hot keys"
+        case regions = "Regions"
         case monitoring = "Monitoring"
     }
 

@@ -7,6 +7,7 @@ extension Directive {
             clientDirectives,
             logDirectives, processDirectives, persistenceDirectives, replicationDirectives,
             clusterDirectives, valueDirectives, scriptDirectives, tlsDirectives, cachingDirectives,
+            regionDirectives,
             monitoringDirectives, laterDirectives,
         ].flatMap { $0 }
 

@@ -81,6 +81,7 @@ extension Settings {
         caching = CachingSettings(store)
         monitoring = MonitoringSettings(store)
         values = ValueSettings(store)
+        region = RegionSettings(store)
         keyEvents = KeyEventClasses(letters: store["notify-keyspace-events"])
         folder = store["dir"]
         let numbers = store["save"].split(separator: " ").compactMap { Int64($0) }

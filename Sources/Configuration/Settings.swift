@@ -182,6 +182,7 @@ public struct Settings: Sendable, Equatable {
     package var caching: CachingSettings
     package var monitoring: MonitoringSettings
     package var values: ValueSettings
+    package var region: RegionSettings
     package var keyEvents: KeyEventClasses
 
     // Process.

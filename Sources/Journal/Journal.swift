@@ -30,6 +30,8 @@ package final class Journal: Sendable {
         package static var all: Audience { [.aof, .replicas] }
         /// The source of a slot migration.
         package static var migration: Audience { Audience(rawValue: 4) }
+        /// The links to other regions.
+        package static var regions: Audience { Audience(rawValue: 8) }
     }
 
     /// One consumer's place. Valid until it is closed.

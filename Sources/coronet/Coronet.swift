@@ -10,7 +10,8 @@ struct Coronet: ParsableCommand {
         abstract: "A distributed in-memory cache that speaks Redis's protocol.",
         version: "coronet \(NodeProgram.version)",
         subcommands: [
-            NodeCommand.self, ClusterCommand.self, ProxyCommand.self, CheckCommand.self, DoctorCommand.self,
+            NodeCommand.self, ClusterCommand.self, RegionCommand.self, ProxyCommand.self, CheckCommand.self,
+            DoctorCommand.self,
             TopCommand.self, BenchCommand.self,
         ])
 }

@@ -20,6 +20,7 @@ enum Rules {
         "Journal": ["Wire", "BasicContainers", "Synchronization"],
         "Replication": ["Wire"],
         "Cluster": ["Wire"],
+        "Regions": ["Cluster", "Commands", "Keyspace", "Wire"],
         "PubSub": ["Wire", "Synchronization"],
         "Access": ["COpenSSL", "Commands", "Wire", "Glibc", "Synchronization"],
         "TLS": ["COpenSSL", "Reactor", "Wire", "Glibc", "Synchronization"],
@@ -30,7 +31,7 @@ enum Rules {
         ],
         "Node": [
             "Access", "TLS", "Scripting", "Caching", "Monitoring",
-            "PubSub",
+            "PubSub", "Regions",
             "Cluster",
             "Replication",
             "Journal",

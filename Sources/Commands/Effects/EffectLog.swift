@@ -36,6 +36,8 @@ public struct EffectLog: ~Copyable {
     private(set) var recordCount = 0
     /// What is written here goes into a block that has a MULTI and an EXEC of its own.
     private(set) var isPartOfBlock = false
+    /// Set on a node in a region.
+    package var regionWriter: RegionWriter?
     var spareRecords = Records()
 
     /// A stream that nobody reads yet.

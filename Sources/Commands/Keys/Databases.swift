@@ -4,7 +4,8 @@ import Wire
 extension Keys {
     /// DBSIZE
     static func dbsize(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter) {
-        reply.integer(shard.count(in: call.database) - shard.hiddenKeyCount)
+        let reserved = shard.reservesKeys ? StampTable.count(in: call.database, on: shard) : 0
+        reply.integer(shard.count(in: call.database) - shard.hiddenKeyCount - reserved)
     }
 
     /// FLUSHDB [ASYNC | SYNC]

@@ -61,6 +61,8 @@ public enum CommandID: UInt16, CaseIterable, BitwiseCopyable, Sendable {
         xrevrange, xsetid, xtrim
     // HyperLogLog
     case pfadd, pfcount, pfmerge
+    // Regions
+    case region, regionApply, regionMerge
     // Geospatial indexes
     case geoadd, geodist, geohash, geopos, georadius, georadiusRO, georadiusbymember, georadiusbymemberRO,
         geosearch, geosearchstore

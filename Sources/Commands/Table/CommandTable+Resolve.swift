@@ -101,7 +101,7 @@ extension CommandID {
     public var isContainer: Bool {
         switch self {
         case .client, .cluster, .command, .config, .function, .latency, .memory, .object, .pubsub, .slowlog,
-            .acl, .script, .xgroup, .xinfo:
+            .acl, .script, .xgroup, .region, .xinfo:
             true
         default: false
         }

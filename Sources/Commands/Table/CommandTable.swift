@@ -12,6 +12,7 @@ public enum CommandTable {
             introspection, server,
             diagnostics, persistence, cluster, replication, pubsub, memcached,
             leases, access, scripting, hashes, lists, sets, sortedSets, sorting, streams, hyperLogLog, geo,
+            regions,
         ]
         let declared = families.flatMap { $0 }
         let reserved = Set(CommandID.allCases).subtracting(declared.map(\.id)).map {

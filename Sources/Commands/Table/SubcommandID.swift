@@ -26,6 +26,7 @@ public enum SubcommandID: UInt16, CaseIterable, BitwiseCopyable, Sendable {
     case functionDelete, functionDump, functionKill, functionList, functionLoad, functionRestore,
         functionStats
     case xgroupCreate, xgroupCreateConsumer, xgroupDelConsumer, xgroupDestroy, xgroupSetID, xgroupHelp
+    case regionHello, regionActivate, regionHelp
     case xinfoConsumers, xinfoGroups, xinfoStream, xinfoHelp
 
     /// The command it belongs to.
@@ -73,6 +74,7 @@ public enum SubcommandID: UInt16, CaseIterable, BitwiseCopyable, Sendable {
         case .xgroupCreate, .xgroupCreateConsumer, .xgroupDelConsumer, .xgroupDestroy, .xgroupSetID,
             .xgroupHelp:
             .xgroup
+        case .regionHello, .regionActivate, .regionHelp: .region
         case .xinfoConsumers, .xinfoGroups, .xinfoStream, .xinfoHelp: .xinfo
         }
     }

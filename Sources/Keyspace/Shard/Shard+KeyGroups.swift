@@ -5,6 +5,7 @@ struct KeyGroupCounts {
     /// By group; empty if none is hidden.
     var isHidden: [Bool] = []
     var flushCount = 0
+    var reservesKeys = false
 
     mutating func reset() { counts = Array(repeating: 0, count: counts.count) }
 }
@@ -34,10 +35,10 @@ extension Shard {
 
     /// Whether an entry is neither expired nor hidden.
     package func isListed(_ id: EntryID, at now: UnixMillis) -> Bool {
-        !isExpired(id, at: now) && !isHidden(key(of: id))
+        !isExpired(id, at: now) && !isHidden(key(of: id)) && !(reservesKeys && Self.isReserved(key(of: id)))
     }
 
-    func isHidden(_ key: RawSpan) -> Bool {
+    package func isHidden(_ key: RawSpan) -> Bool {
         guard !groups.isHidden.isEmpty, let classify = groups.classify else { return false }
         return groups.isHidden[classify(key)]
     }

@@ -6,6 +6,9 @@ enum MetricList {
 
     static let rows = [
         RowFamily(prefix: "core", label: "core", limit: 1024),
+        RowFamily(prefix: "region_link", label: "region", limit: 16) { _, parts in
+            parts["name"].map { String($0) }
+        },
         RowFamily(prefix: "db", label: "db", limit: 64),
         RowFamily(prefix: "cmdstat_", label: "command", limit: 1024) { name, _ in name },
         // A script can make an error code of any text, a key's name included.
@@ -113,6 +116,15 @@ enum MetricList {
         .gauge("replicas", "connected_slaves", "Connected replicas."),
         .flag("replica_online", "slave*.state", is: "online", "1 once a replica has its full sync."),
         .gauge("replica_lag_seconds", "slave*.lag_ms", per: 1e3, "Age of the oldest unacknowledged write."),
+        .gauge("region_link_up", "region_link*.up", "0 while the link to a region is down or stopped."),
+        .gauge(
+            "region_lag_seconds", "region_link*.lag_ms", per: 1e3,
+            "Age of the oldest write that a region has not acknowledged."),
+        .gauge("region_pending_writes", "region_link*.pending", "Writes that a region has not acknowledged."),
+        .counter(
+            "region_conflicts_total", "region_link*.conflicts", "Writes that lost to a later one in a region."
+        ),
+        .counter("region_full_syncs_total", "region_link*.full_syncs", "Full syncs to a region."),
         .gauge("replica_lag_bytes", "slave*.lag_bytes", "Bytes that a replica has not acknowledged."),
         .flag("primary_link_up", "master_link_status", is: "up", "1 while this replica is in sync."),
         .gauge("replication_offset_bytes", "master_repl_offset", "The replication offset."),

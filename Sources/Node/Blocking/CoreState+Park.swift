@@ -178,6 +178,7 @@ extension CoreState {
             request.isAsking = true
             if case .refuse(let error) = cluster.routes.table.verdict(on: request) { return error }
         }
+        if waiter.isWrite, let refusal = regions.writeRefusal { return refusal }
         let isDemoted =
             replication.isReplica
             && (!blocking.wasReplica || waiter.isWrite && tuning.replication.isReadOnly)

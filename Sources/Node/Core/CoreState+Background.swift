@@ -51,6 +51,7 @@ extension CoreState {
         if !logWaits.isEmpty { endLogWaits() }
         if !diskWaits.isEmpty { endDiskWaits() }
         if cluster.isOn { runCluster() }
+        if conditions.contains(.region) { runRegion() }
         if keyTransfers.isInUse { continueKeyTransfers() }
         if feedsAOF || logRefusal != 0 { lookAtLogs() }
         if log.awaitsFullSync { restartAOFIfSynced() }
@@ -216,6 +217,7 @@ extension CoreState {
         var deadline = min(background.nextRound, caching.deadline)
         if replication.isInUse { deadline = min(deadline, replicationDeadline()) }
         if blocking.isInUse, let due = waitersDeadline { deadline = min(deadline, due) }
+        if conditions.contains(.region), let due = regionDeadline { deadline = min(deadline, due) }
         if cluster.isOn { deadline = min(deadline, clusterDeadline) }
         // Whoever holds keys here wakes this core when he lets them go.
         if expiresActively, !isExpirySuspended, ordering.heldSince.isEmpty, let due = shard.nextExpiryDue {

@@ -32,6 +32,7 @@ struct CoreState: ~Copyable {
     var caching = CachingState()
     var monitoring = MonitoringState()
     var blocking = BlockingState()
+    var regions = RegionState()
     var cluster: ClusterState
     var keyTransfers = KeyTransfers()
 
@@ -143,6 +144,7 @@ struct CoreState: ~Copyable {
         self.shard.eventClasses = tuning.keyEvents
         takeConfiguredRole()
         if cluster.isOn { prepareCluster() }
+        if let region = node.region { prepareRegion(region) }
     }
 
     /// The core that owns `slot`.

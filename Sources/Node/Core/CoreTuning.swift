@@ -59,6 +59,7 @@ struct CoreTuning: Sendable {
     var scripts = ScriptSettings()
     var caching = CachingSettings()
     var values = ValueSettings()
+    var region = RegionSettings()
     var keyEvents: KeyEventClasses = []
     /// False only in debug builds, for the test that shows what the ordering is for.
     var ordersMultiShardCalls = true

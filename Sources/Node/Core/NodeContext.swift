@@ -53,6 +53,7 @@ final class NodeContext: Sendable {
     let corePorts: [UInt16]
     /// Nil outside cluster mode.
     let cluster: ClusterContext?
+    let region: RegionContext?
     /// The listening TCP sockets of all cores.
     let listeners: [Int32]
     /// What each core shows the others.
@@ -75,7 +76,8 @@ final class NodeContext: Sendable {
 
     init(
         coreCount: Int, identity: NodeIdentity, store: SettingsStore, sink: LogSink, corePorts: [UInt16],
-        listeners: [Int32] = [], disk: any Disk = SystemDisk(), cluster: ClusterContext? = nil
+        listeners: [Int32] = [], disk: any Disk = SystemDisk(), cluster: ClusterContext? = nil,
+        region: RegionContext? = nil
     ) {
         precondition(coreCount > 0 && coreCount <= Self.coresMax, "a node has 1 to 1024 cores")
         self.coreCount = coreCount
@@ -84,6 +86,7 @@ final class NodeContext: Sendable {
         self.sink = sink
         self.corePorts = corePorts
         self.cluster = cluster
+        self.region = region
         self.listeners = listeners
         self.disk = disk
         let log = Settings(store).log

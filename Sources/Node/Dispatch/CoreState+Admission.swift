@@ -23,7 +23,7 @@ extension CoreState {
         guard !isPrimaryLink(slot), let flags = flags(of: command, profile, arguments) else { return false }
         if standing != .authenticated, mustRefuse(flags, to: standing) { return true }
         return !conditions.isEmpty && !connections[slot].flags.contains(.executing)
-            && mustRefuse(flags, command)
+            && (mustRefuse(flags, command) || regionRefusal(slot, command, flags, arguments) != nil)
     }
 
     /// What a request may do: of a container its subcommand says so. Nil where it names none that there is, or has the wrong number
@@ -95,6 +95,12 @@ extension CoreState {
     mutating func refuse(
         _ slot: Int, _ command: CommandID, _ profile: CommandProfile, _ arguments: Arguments
     ) -> Progress {
+        if let flags = flags(of: command, profile, arguments),
+            connections[slot].flags.contains(.authenticated),
+            !mustRefuse(flags, command), let refusal = regionRefusal(slot, command, flags, arguments)
+        {
+            return reject(slot, StatIndex(command)) { $0.error(refusal) }
+        }
         guard command.isContainer, let subcommand = CommandTable.namedSubcommand(of: command, arguments)
         else {
             return refuse(slot, command, profile)

@@ -94,8 +94,10 @@ extension CoreState {
         case .commandCount, .commandDocs, .commandGetKeys, .commandGetKeysAndFlags, .commandHelp,
             .commandInfo, .commandList:
             CommandReply.write(command, call.arguments, node.renames, reply: &connections[slot].reply)
-        case .configHelp, .memoryHelp, .latencyHelp, .slowlogHelp, .functionHelp, .scriptHelp, .aclHelp:
+        case .configHelp, .memoryHelp, .latencyHelp, .slowlogHelp, .functionHelp, .scriptHelp, .regionHelp,
+            .aclHelp:
             CommandReply.help(of: command.container, reply: &connections[slot].reply)
+        case .regionHello, .regionActivate: return performRegion(slot, command, call)
         case .configGet: configGet(slot, call)
         case .configSet: return configSet(slot, call)
         case .configResetStat: return resetStatistics(slot)

@@ -92,6 +92,7 @@ extension CoreState {
         part.hasFailed = replaced == nil
         part.replaced = replaced ?? []
         if replaced != nil { reportPairs(of: mine) }
+        if replaced != nil { regions.writer?.stampPart(mine, on: &shard, effects: &effects) }
         part.needsVerbatimRecord = true
     }
 
@@ -129,6 +130,7 @@ extension CoreState {
         } else {
             Executor.execute(mine, on: &shard, reply: &reply)
             part.needsVerbatimRecord = call.isWrite && shard.changes != changes
+            regions.writer?.stampPart(mine, on: &shard, effects: &effects)
         }
         // One exchange, however many shards take part.
         if call.command == .swapdb, id != call.origin, shard.changes != changes { shard.joinChanges() }

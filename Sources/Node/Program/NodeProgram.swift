@@ -74,9 +74,18 @@ public enum NodeProgram {
             doors.close()
             return 1
         }
+        let region: RegionContext?
+        do {
+            region = try RegionContext.open(settings)
+        } catch {
+            logger.critical("\(error.message)")
+            doors.close()
+            return 1
+        }
         let node = NodeContext(
             coreCount: cpus.count, identity: .new(coreCount: cpus.count), store: store,
-            sink: sink, corePorts: doors.corePorts, listeners: doors.tcpListeners, cluster: cluster)
+            sink: sink, corePorts: doors.corePorts, listeners: doors.tcpListeners, cluster: cluster,
+            region: region)
         node.tls.start(
             certificates, cpus: workerCPUs(beside: cpus), logger: logger,
             listenerCount: doors.tlsListenerCount,

@@ -122,6 +122,7 @@ extension CoreTuning {
         scripts = settings.scripts
         caching = settings.caching
         values = settings.values
+        region = settings.region
         keyEvents = settings.keyEvents
     }
 }

@@ -196,6 +196,7 @@ extension CoreState {
 
     /// Why this node takes no writes now; nil if it does.
     var writeRefusal: String? {
+        if let refusal = regions.writeRefusal { return refusal }
         if let refusal = replicationRefusal(of: [.write, .stale]) { return "\(refusal)" }
         if conditions.contains(.cannotLog) {
             return "MISCONF Errors writing to the AOF file: \(errorName(logRefusal))"

@@ -134,6 +134,9 @@ extension CoreState {
             throw ScriptError(denial.scriptError)
         }
         let (writes, publishes) = (flags.contains(.write), command == .publish || command == .spublish)
+        if writes, shard.reservesKeys, let refusal = regions.writer?.prefixes.refusal(of: command, words) {
+            throw ScriptError(refusal)
+        }
         if writes || publishes, run.request.isReadOnly {
             throw ScriptError("ERR Write commands are not allowed from read-only scripts.")
         }

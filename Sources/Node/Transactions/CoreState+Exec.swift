@@ -1,6 +1,7 @@
 import Commands
 import Keyspace
 import Reactor
+import Statistics
 import Wire
 
 // EXEC: takes the keys, has the commands executed, lets the keys go.
@@ -29,6 +30,10 @@ extension CoreState {
         let profile = commands.profile(of: transaction.writes ? .set : .get)
         if pause.isActive, mustPause(slot, .exec, transaction.mayWrite ? .write : .readonly) {
             return .stopBefore
+        }
+        if transaction.writes, let refusal = regions.writeRefusal, !isPrimaryLink(slot) {
+            forgetTransaction(slot)
+            return reject(slot, StatIndex(.exec)) { $0.error(Refusal.discarded(refusal)) }
         }
         let isRefused =
             transaction.writes && !conditions.isDisjoint(with: [.cannotLog, .cannotPersist])

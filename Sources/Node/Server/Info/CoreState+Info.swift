@@ -58,7 +58,10 @@ extension CoreState {
         if feedsAOF { facts.log.bytes = node.logBytes }
         facts.clusterLinks = node.cluster?.linkCount.load(ordering: .relaxed) ?? 0
         facts.clusterLinkBytes = node.cluster?.linkBytes.load(ordering: .relaxed) ?? 0
-        return NodeReport(cores: cores, settings: Settings(store), facts: facts)
+        var report = NodeReport(cores: cores, settings: Settings(store), facts: facts)
+        report.regionFields =
+            node.region?.infoFields(journalEnd: node.journal.end, nowMillis: now.rawValue) ?? []
+        return report
     }
 
     /// CONFIG RESETSTAT

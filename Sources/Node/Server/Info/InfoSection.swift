@@ -1,7 +1,7 @@
 /// The sections of INFO, in the order in which they appear: Redis's, then ours, because tools take the first match.
 enum InfoSection: CaseIterable, Sendable {
     case server, clients, memory, persistence, stats, replication, cpu, modules, commandstats, errorstats,
-        latencystats, cluster, keyspace, coronet, cores
+        latencystats, cluster, keyspace, coronet, cores, regions
 
     /// What its first line says.
     var title: String {
@@ -21,6 +21,7 @@ enum InfoSection: CaseIterable, Sendable {
         case .keyspace: "Keyspace"
         case .coronet: "Coronet"
         case .cores: "Cores"
+        case .regions: "Regions"
         }
     }
 

@@ -11,7 +11,9 @@ struct InfoText {
 
     static func write(_ sections: [InfoSection], of report: NodeReport) -> String {
         var info = InfoText(report)
-        for section in sections { info.write(section) }
+        for section in sections where section != .regions || !report.regionFields.isEmpty {
+            info.write(section)
+        }
         return info.text
     }
 
@@ -35,6 +37,7 @@ struct InfoText {
         case .keyspace: writeKeyspace()
         case .coronet: writeCoronet()
         case .cores: writeCores()
+        case .regions: for (name, value) in report.regionFields { field(name, value) }
         }
     }
 

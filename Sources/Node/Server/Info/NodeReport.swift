@@ -40,6 +40,7 @@ struct NodeReport: Sendable {
     var endpoint: CoreID?
     var settings: Settings
     var facts: Facts
+    var regionFields: [(name: String, value: String)] = []
 
     /// The sum over all cores.
     func sum<Number: AdditiveArithmetic>(_ path: KeyPath<CoreReport, Number>) -> Number {

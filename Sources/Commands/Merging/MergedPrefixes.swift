@@ -1,0 +1,52 @@
+import Keyspace
+import Wire
+
+/// The keys that active regions merge (`region-prefix`).
+package struct MergedPrefixes: Equatable, Sendable {
+    private let prefixes: [[UInt8]]
+
+    package init(_ prefixes: [String]) { self.prefixes = prefixes.map { Array($0.utf8) } }
+
+    package var isEmpty: Bool { prefixes.isEmpty }
+
+    package func contains(_ key: RawSpan) -> Bool {
+        for prefix in prefixes where prefix.count <= key.byteCount {
+            if key.extracting(0..<prefix.count).isEqual(to: prefix.span.raw) { return !Shard.isReserved(key) }
+        }
+        return false
+    }
+
+    /// The error for a client's write that cannot be merged.
+    package func refusal(of command: CommandID, _ arguments: borrowing Arguments) -> String? {
+        let write = MergedWrite(command)
+        for index in command.keyIndices(in: arguments) {
+            if Shard.isReserved(arguments[index]) {
+                return "ERR this key is reserved for the stamps of merged keys"
+            }
+            guard write == nil, contains(arguments[index]) else { continue }
+            return
+                "ERR \(CommandTable.spec(of: command).name.uppercased()) cannot be used on a key under a region-prefix: "
+                + "regions merge only strings and counters"
+        }
+        return nil
+    }
+}
+
+/// How a write to a merged key is recorded.
+enum MergedWrite {
+    case value, removal, increment, expiry
+
+    /// Nil for a command that is refused on merged keys.
+    init?(_ command: CommandID) {
+        switch command {
+        case .incr, .incrby, .decr, .decrby: self = .increment
+        case .expire, .expireat, .pexpire, .pexpireat, .persist, .getex: self = .expiry
+        case .del, .unlink, .getdel: self = .removal
+        case .set, .setex, .psetex, .setnx, .getset, .mset, .append, .setrange, .setbit, .bitfield,
+            .incrbyfloat, .cas,
+            .mcstore, .mcalter, .leaseGet, .leaseSet, .leaseRelease:
+            self = .value
+        default: return nil
+        }
+    }
+}

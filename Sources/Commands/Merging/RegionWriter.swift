@@ -1,0 +1,222 @@
+import Durability
+import Keyspace
+import Wire
+
+/// Runs writes on a node that belongs to a region: it stamps those to merged keys, and applies what other regions send. Lives on
+/// one core.
+///
+/// A merged key is an ordinary string, so commands run on it as they do on any other; its stamps are written afterwards.
+package final class RegionWriter {
+    package let prefixes: MergedPrefixes
+    /// Names this core in stamps. It changes whenever the core's earlier increments may have been lost, since peers may know more
+    /// of them than it does.
+    package var writer: UInt32
+    package private(set) var stampCount = 0
+    private let skewMillisMax: Int64
+    private var lastTime: UInt64 = 0
+    private var isExecuting = false
+
+    package init(prefixes: MergedPrefixes, writer: UInt32, skewMillisMax: Int64) {
+        self.prefixes = prefixes
+        self.writer = writer
+        self.skewMillisMax = skewMillisMax
+    }
+
+    /// False if the call is none of its business, and has not been run.
+    func execute(
+        _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, effects: inout EffectLog
+    ) -> Bool {
+        if isExecuting { return false }
+        let place = reply.place()
+        do throws(CommandError) {
+            switch call.command {
+            case .regionApply: try apply(call, on: &shard, reply: &reply, effects: &effects)
+            case .regionMerge: try merge(call, on: &shard, reply: &reply, effects: &effects)
+            default:
+                guard !prefixes.isEmpty, let write = MergedWrite(call.command),
+                    writesMergedKey(call, on: shard)
+                else {
+                    return false
+                }
+                try run(call, as: write, on: &shard, reply: &reply, effects: &effects)
+            }
+        } catch {
+            reply.discard(from: place)
+            error.write(for: call, reply: &reply)
+        }
+        return true
+    }
+
+    /// Stamps this shard's keys of an MSET or DEL that has run on several cores.
+    package func stampPart(_ call: borrowing Call, on shard: inout Shard, effects: inout EffectLog) {
+        guard !prefixes.isEmpty, MergedWrite(call.command) != nil else { return }
+        for index in call.keyIndices where isWrittenHere(call, key: index, on: shard) {
+            // Without room the value is sent under its former stamp, and merges by its bytes.
+            _ = stamp(call, key: index, from: nil, as: .value, on: &shard, effects: &effects)
+        }
+    }
+
+    private func writesMergedKey(_ call: borrowing Call, on shard: borrowing Shard) -> Bool {
+        for index in call.keyIndices where isWrittenHere(call, key: index, on: shard) { return true }
+        return false
+    }
+
+    /// Replication and slot migration bring their keys' stamps along.
+    private func isWrittenHere(_ call: borrowing Call, key index: Int, on shard: borrowing Shard) -> Bool {
+        prefixes.contains(call.arguments[index]) && !call.flags.contains(.replays)
+            && !shard.isHidden(call.arguments[index])
+    }
+
+    private func run(
+        _ call: borrowing Call, as write: MergedWrite, on shard: inout Shard, reply: inout ReplyWriter,
+        effects: inout EffectLog
+    ) throws(CommandError) {
+        let table = StampTable(of: call.key, in: call.database, at: call.now)
+        guard
+            write == .removal
+                || table.hasRoom(
+                    forBytes: call.arguments[call.arguments.count - 1].byteCount + call.key.byteCount,
+                    on: &shard)
+        else { throw .outOfMemory }
+        var before: MergeState?
+        if write == .increment || write == .expiry {
+            before = table.state(of: call.key, on: &shard) ?? MergeState()
+        }
+        let (changes, start) = (shard.changes, reply.buffer.count)
+        let isWhole = !effects.isInTransaction && !effects.isPartOfBlock
+        if isWhole { effects.beginTransaction() }
+        defer { if isWhole { effects.endTransaction() } }
+        isExecuting = true
+        Executor.execute(call, on: &shard, reply: &reply, effects: &effects)
+        isExecuting = false
+        // A DEL of a key that is missing here invalidates it elsewhere.
+        let hasFailed = reply.buffer.count > start && reply.buffer.bytes.byte(at: start) == UInt8(ascii: "-")
+        guard shard.changes != changes || (write == .removal && !hasFailed) else { return }
+        for index in call.keyIndices where isWrittenHere(call, key: index, on: shard) {
+            guard stamp(call, key: index, from: before, as: write, on: &shard, effects: &effects) else {
+                throw .outOfMemory
+            }
+        }
+    }
+
+    /// Records what a command has made of a key.
+    private func stamp(
+        _ call: borrowing Call, key index: Int, from before: MergeState?, as write: MergedWrite,
+        on shard: inout Shard,
+        effects: inout EffectLog
+    ) -> Bool {
+        let (key, now) = (call.arguments[index], call.now.rawValue)
+        let table = StampTable(of: key, in: call.database, at: call.now)
+        var state = before ?? table.stamps(of: key, on: &shard) ?? MergeState()
+        state.settleExpiry(at: now)
+        lastTime = max(lastTime + 1, Stamp.time(atMillis: now), state.latest + 1)
+        let stamp = Stamp(time: lastTime, writer: writer)
+        if let id = shard.find(call, key: index, .peek) {
+            let deadline = shard.expiry(of: id)?.rawValue
+            var isRecorded = false
+            if write == .expiry {
+                state.expire(at: deadline, stamp: stamp)
+                isRecorded = true
+            } else if write == .increment, let sum = Decimal.parse(shard.value(of: id)) {
+                let old = state.visible(at: now) ?? []
+                // An evicted key's deadline went with it.
+                if state.deadline != deadline { state.expire(at: deadline, stamp: stamp) }
+                isRecorded = state.add(sum &- (Decimal.parse(old.span.raw) ?? 0), at: stamp)
+            }
+            if !isRecorded { state.set([], tag: shard.tag(of: id).rawValue, deadline: deadline, at: stamp) }
+        } else {
+            state.set(nil, at: stamp)
+        }
+        stampCount += 1
+        effects.noteRemovals(of: &shard, at: call.now)
+        let bytes = state.encoded(withValue: false, isLocal: true)
+        return table.put(key, bytes.bytes, on: &shard, effects: &effects)
+    }
+
+    /// REGION.MERGE key state. Replies 1 if the write lost to a later one that its region had not seen, else 0.
+    private func merge(
+        _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, effects: inout EffectLog
+    )
+        throws(CommandError)
+    {
+        guard prefixes.contains(call.key), var incoming = MergeState(call.arguments[2]) else {
+            throw .message("ERR not the state of a merged key")
+        }
+        let now = call.now.rawValue
+        guard incoming.latest <= Stamp.time(atMillis: now + skewMillisMax) else {
+            throw .message("ERR the write's stamp is too far ahead of the receiving node's clock")
+        }
+        let table = StampTable(of: call.key, in: call.database, at: call.now)
+        let known = table.state(of: call.key, on: &shard)
+        if known == nil, case let floor = table.floors(on: &shard).all, floor > 0,
+            incoming.stamp.time <= floor
+        {
+            incoming.contributions.removeAll { $0.created.time <= floor }
+            guard incoming.value == nil, !incoming.contributions.isEmpty else { return reply.integer(0) }
+        }
+        var state = known ?? incoming
+        state.merge(incoming)
+        reply.integer(state.stamp > incoming.stamp ? 1 : 0)
+        guard state != known else { return }
+        guard
+            table.hasRoom(
+                forBytes: call.arguments[call.arguments.count - 1].byteCount + call.key.byteCount, on: &shard)
+        else { throw .outOfMemory }
+
+        let isWhole = !effects.isInTransaction && !effects.isPartOfBlock
+        if isWhole { effects.beginTransaction() }
+        defer { if isWhole { effects.endTransaction() } }
+        if let value = state.visible(at: now) {
+            let expiry = state.deadline.map { ExpiryChange.at(UnixMillis(rawValue: $0)) } ?? .clear
+            try shard.store(
+                value.span.raw, .natural(for: value.span.raw), expiry, tag: ItemTag(rawValue: state.tag),
+                for: call)
+            shard.notify("set", .string, call)
+        } else if let id = shard.write(call) {
+            shard.remove(id, in: call.database)
+            shard.notify("del", .generic, call)
+        }
+        effects.noteRemovals(of: &shard, at: call.now)
+        effects.note(KeyWrite.remove(1, in: call.database), of: call, on: &shard)
+        stampCount += 1
+        let bytes = state.encoded(withValue: false)
+        guard table.put(call.key, bytes.bytes, on: &shard, effects: &effects) else { throw .outOfMemory }
+    }
+
+    /// REGION.APPLY key command ...: repeats a change of the active region, if the key is here to be changed. It may have been
+    /// evicted or have expired, and a fragment of a hash would be a wrong answer.
+    private func apply(
+        _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, effects: inout EffectLog
+    )
+        throws(CommandError)
+    {
+        let arguments = Arguments(
+            bytes: call.arguments.bytes, ranges: call.arguments.ranges.extracting(2..<call.arguments.count))
+        guard let command = CommandTable.find(arguments[0]), command != .regionApply, command != .regionMerge,
+            case let profile = CommandTable.profile(of: command),
+            profile.accepts(argumentCount: arguments.count),
+            profile.flags.contains(.write), profile.route != .connection,
+            case let keys = command.keyIndices(in: arguments), keys.count == 1,
+            arguments[keys[0]].isEqual(to: call.key)
+        else { throw .message("ERR not a write to that key alone") }
+        guard shard.write(call) != nil else { throw .message("NOKEY the whole value is needed") }
+        let inner = Call(
+            command, arguments, hash: call.hash, database: call.database, now: call.now,
+            flags: call.flags.intersection([.noTouch, .holdsKeys, .tracksFrequency]).union(.replays),
+            stringLengthMax: call.stringLengthMax, databaseCount: call.databaseCount)
+        var answer = ReplyWriter()
+        Executor.execute(inner, on: &shard, reply: &answer, effects: &effects)
+        if answer.buffer.bytes.byte(at: 0) == UInt8(ascii: "-") {
+            reply.raw(answer.buffer.bytes)
+        } else {
+            reply.ok()
+        }
+    }
+
+    /// What the two commands do on a node outside any region.
+    static func refuse(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter)
+        throws(CommandError)
+    {
+        throw .message("ERR only a region link may send this command")
+    }
+}

@@ -1,0 +1,134 @@
+import Cluster
+import Commands
+import Journal
+import Keyspace
+import Reactor
+import Regions
+import Synchronization
+import Wire
+
+/// One core's part in a region.
+struct RegionState {
+    /// How often the first core looks at the journal, and every core at its stamp tables.
+    static let tickMillis: UInt64 = 10
+
+    var writer: RegionWriter?
+    var writeRefusal: String?
+    /// On the first core.
+    var driver: RegionDriver?
+    var nextTick = Instant.past
+    /// The slots that this node writes, as of the last turn.
+    var slots = SlotSet.empty
+    var seenRoutes = -1
+    /// Where the purge of tombstones stands.
+    var purge: (database: Int, slot: Int, cursor: UInt64, stampCount: Int) = (0, 0, 0, 0)
+}
+
+extension Conditions {
+    static var region: Conditions { Conditions(rawValue: 1 << 9) }
+}
+
+extension Connection.Flags {
+    /// Has passed REGION HELLO.
+    static var regionLink: Connection.Flags { Connection.Flags(rawValue: 1 << 52) }
+}
+
+extension CoreState {
+    mutating func prepareRegion(_ context: RegionContext) {
+        let identity = context.identity
+        regions.writer = RegionWriter(
+            prefixes: MergedPrefixes(identity.prefixes), writer: .random(in: 1 ... .max),
+            skewMillisMax: identity.skewMillisMax)
+        effects.regionWriter = regions.writer
+        journaling.spare.regionWriter = regions.writer
+        shard.reservesKeys = identity.merges
+        regions.writeRefusal = context.writeRefusal
+        conditions.insert(.region)
+        setJournals(true, for: .regions)
+        if id == Self.director { regions.driver = RegionDriver(context, node: node) }
+    }
+
+    /// Once a turn.
+    @inline(never)
+    mutating func runRegion() {
+        let isDue = instant >= regions.nextTick
+        if isDue { regions.nextTick = instant.advanced(byMillis: RegionState.tickMillis) }
+        followOwnSlots()
+        if let driver = regions.driver { driveLinks(driver, isDue: isDue) }
+        if isDue, shard.reservesKeys { purgeTombstones() }
+    }
+
+    var regionDeadline: Instant? { regions.driver != nil || shard.reservesKeys ? regions.nextTick : nil }
+
+    mutating func followOwnSlots() {
+        let isIdle = replication.isReplica || awaitsStart || conditions.contains(.loading)
+        let version = isIdle ? -1 : cluster.routes.version
+        guard version != regions.seenRoutes else { return }
+        if isIdle { node.region?.history.add(1, ordering: .relaxed) }
+        regions.seenRoutes = version
+        let slots = isIdle ? .empty : cluster.isOn ? cluster.routes.table.owned : SlotSet.all
+        if slots != regions.slots { regions.writer?.writer = .random(in: 1 ... .max) }
+        regions.slots = slots
+    }
+
+    /// Why a connection's write is refused: the region is passive, the key cannot be merged, or the link has been replaced.
+    func regionRefusal(_ slot: Int, _ command: CommandID, _ flags: CommandFlags, _ arguments: Arguments)
+        -> String?
+    {
+        guard flags.contains(.write), let context = node.region, let prefixes = regions.writer?.prefixes
+        else { return nil }
+        if connections[slot].flags.contains(.regionLink) {
+            if !prefixes.isEmpty {
+                return command == .regionMerge ? nil : "ERR a merging link sends only REGION.MERGE"
+            }
+            let (keySlot, client) = (
+                arguments.count > 1 ? Int(Slot.of(key: arguments[1]).rawValue) : 0, connections[slot].id
+            )
+            return context.state.withLock { $0.inbox.mayWrite(slot: keySlot, client: client) }
+                ? nil : "FENCED another link has taken over this slot"
+        }
+        if command == .regionApply || command == .regionMerge {
+            return "ERR only a region link may send this command"
+        }
+        // Each region has its own functions.
+        if command == .function { return nil }
+        // Resharding moves keys inside a passive region too.
+        let isResharding =
+            command == .migrate || command == .restoreAsking
+            || connections[slot].id == cluster.routes.importClient
+        if cluster.isOn, isResharding { return nil }
+        return regions.writeRefusal ?? (prefixes.isEmpty ? nil : prefixes.refusal(of: command, arguments))
+    }
+
+    /// A slice of the walk over this core's stamp tables, sized to keep ahead of the writes.
+    private mutating func purgeTombstones() {
+        guard let writer = regions.writer, let context = node.region, !regions.slots.isEmpty,
+            ordering.locks.isIdle,
+            !pause.isActive
+        else { return }
+        var (number, slot, cursor, stampCount) = regions.purge
+        var budget = min(2048, 64 + 2 * (writer.stampCount - stampCount))
+        stampCount = writer.stampCount
+        // Tombstones cannot be evicted, so near the limit they go early.
+        let isTight = tuning.maxMemory > 0 && pressure.used > tuning.maxMemory / 10 * 9
+        let age = isTight ? min(10_000, tuning.region.tombstoneMillis) : tuning.region.tombstoneMillis
+        let peersAreCurrent = age >= 10_000 && context.peersAreCurrent.load(ordering: .relaxed)
+        while budget > 0 {
+            let database = DatabaseIndex(number: number)
+            budget -= 1
+            if shard.count(in: database) == 0 {
+                (slot, cursor) = (Slot.count, 0)
+            } else if regions.slots.contains(slot), owner(of: Slot(UInt16(slot))) == id {
+                let step = StampTable.purge(
+                    slot: slot, in: database, from: cursor, count: 64, horizon: now.rawValue - age,
+                    peersAreCurrent: peersAreCurrent, at: now, on: &shard, effects: &effects)
+                (cursor, budget) = (step.cursor, budget - step.seen)
+            } else {
+                cursor = 0
+            }
+            if cursor == 0 { slot += 1 }
+            if slot >= Slot.count { (number, slot) = ((number + 1) % tuning.databases, 0) }
+        }
+        regions.purge = (number, slot, cursor, stampCount)
+    }
+}

@@ -1,0 +1,166 @@
+import Cluster
+import Commands
+import Keyspace
+import Wire
+
+// What a link does with the node's journal and with the replies to its writes.
+extension RegionLink {
+    /// The journal record of an export: `region.export peer target key [command]`. Without a command the key was locked; with an
+    /// empty one there is nothing to send.
+    package static let exportRecord: StaticString = "region.export"
+
+    /// One command of the journal, other than SELECT.
+    package func journaled(_ arguments: Arguments, in database: Int) {
+        guard !targets.isEmpty else { return }
+        if arguments[0].spells(Self.exportRecord) { return exported(arguments, in: database) }
+        guard let command = CommandTable.find(arguments[0]) else { return }
+        func key(_ index: Int, in number: Int = database) -> RegionKey {
+            RegionKey(database: number, name: arguments[index].copied())
+        }
+        if identity.merges {
+            if command == .hset, arguments.count == 4, Shard.isReserved(arguments[1]),
+                !Shard.isReserved(arguments[2]),
+                MergeState.isLocal(arguments[3])
+            {
+                markStale(key(2))
+            }
+            return
+        }
+        let keys = command.keyIndices(in: arguments)
+        switch command {
+        case .flushall, .flushdb, .swapdb: resync()
+        case .del, .unlink, .mset:
+            for index in keys {
+                send(key(index), isWhole: true) {
+                    $0.array(command == .mset ? 3 : 2)
+                    $0.bulk(command == .mset ? "SET" as StaticString : "DEL")
+                    $0.bulk(arguments[index])
+                    if command == .mset { $0.bulk(arguments[index + 1]) }
+                }
+            }
+        case .move, .copy:
+            // The only number after the keys names the other database.
+            let written = command == .move ? 1 : 2
+            markStale(key(written))
+            for index in written + 1..<arguments.count {
+                if let number = Decimal.parse(arguments[index]) { markStale(key(written, in: Int(number))) }
+            }
+        case _ where keys.count == 1:
+            let isWhole = Self.replacesKey(command, arguments)
+            send(key(keys[0]), isWhole: isWhole) {
+                $0.array(arguments.count + (isWhole ? 0 : 2))
+                if !isWhole {
+                    $0.bulk("REGION.APPLY" as StaticString)
+                    $0.bulk(arguments[keys[0]])
+                }
+                for index in 0..<arguments.count { $0.bulk(arguments[index]) }
+            }
+        default:
+            // The keys may lie on different nodes over there.
+            for index in keys { markStale(key(index)) }
+        }
+    }
+
+    /// Whether a journaled command leaves its key in one state, whatever was there before.
+    private static func replacesKey(_ command: CommandID, _ arguments: Arguments) -> Bool {
+        switch command {
+        case .set: arguments.count == 3 || (arguments.count == 5 && arguments[3].spells("pxat"))
+        case .restore:
+            arguments.count == 6 && (arguments[4].spells("replace") || arguments[5].spells("replace"))
+        default: false
+        }
+    }
+
+    private func markStale(_ key: RegionKey) {
+        guard !targets.isEmpty else { return }
+        targetOfSlot[key.slot]?.markStale(key, since: context.now, now: context.now)
+    }
+
+    private func send(_ key: RegionKey, isWhole: Bool, _ command: (inout ReplyWriter) -> Void) {
+        let slot = key.slot
+        guard let target = targetOfSlot[slot] else { return }
+        guard target.hasRoom, let channel = target.open,
+            isWhole || (target.stale[key] == nil && !target.unsynced.contains(slot))
+        else { return markStale(key) }
+        channel.write(key, since: target.markFresh(key) ?? context.now, command)
+    }
+
+    private func exported(_ arguments: Arguments, in database: Int) {
+        let key = RegionKey(database: database, name: arguments[3].copied())
+        guard arguments[1].isEqual(to: peer.utf8.span.raw), let target = targetOfSlot[key.slot],
+            Decimal.parse(arguments[2]) == Int64(target.id)
+        else { return }
+        guard arguments.count == 5, let channel = target.open else { return markStale(key) }
+        let since = target.markFresh(key) ?? context.now
+        if !arguments[4].isEmpty { channel.write(key, since: since) { $0.raw(arguments[4]) } }
+    }
+
+    /// What the node is to export now.
+    package func takeExports() -> [RegionExport] {
+        targets.compactMap { $0.retryAt <= context.now ? $0.nextExport() : nil }
+    }
+
+    /// The journal has been read past the records of a target's export.
+    package func finishExport(for id: Int, positions: [RegionExporter.Position?]) {
+        targets.first { $0.id == id }?.finishExport(positions: positions)
+    }
+
+    func acknowledged(_ key: RegionKey, since: Int64, _ reply: Reply, by target: RegionTarget) {
+        guard let failure = reply.failure else {
+            writesSent += 1
+            if identity.merges, reply == .integer(1) { conflicts += 1 }
+            if target.pendingCount == 0 { target.problem = nil }
+            return
+        }
+        target.markStale(key, since: since, now: context.now)
+        if failure.hasPrefix("NOKEY") { return }
+        if failure.hasPrefix("FENCED"), let channel = target.channel {
+            // Another node has written these slots meanwhile.
+            target.resync(target.slots, now: context.now)
+            return failed(channel, reason: failure)
+        }
+        if ["MOVED", "ASK", "CLUSTERDOWN", "READONLY"].contains(where: { failure.hasPrefix($0) }) {
+            askForMap()
+        }
+        (target.problem, target.retryAt) = ("\(target.address): \(failure)", context.now + Self.retryMillis)
+    }
+
+    // MARK: Finding the peer's strays
+
+    func continueListing(_ target: RegionTarget) {
+        guard let channel = target.open, !target.isListing, target.strays.isEmpty else { return }
+        switch target.sync {
+        case .none, .sending: return
+        case .listingDatabases: channel.send(["INFO", "keyspace"], as: .databases)
+        case .listing(let databases, let cursor):
+            guard let database = databases.last else { return target.isExporting ? () : target.finishSync() }
+            channel.select(database)
+            channel.send(["SCAN", cursor, "COUNT", "5000"], as: .scan)
+        }
+        target.isListing = true
+    }
+
+    /// A sync that has begun anew since the request ignores the reply.
+    func listed(
+        _ reply: Reply, _ request: RegionChannel.Request, by target: RegionTarget, on channel: RegionChannel
+    ) {
+        target.isListing = false
+        switch (request, target.sync) {
+        case (.databases, .listingDatabases):
+            guard let text = reply.string else { return failed(channel, reason: "malformed INFO reply") }
+            let lines = text.split(whereSeparator: \.isNewline).filter { $0.hasPrefix("db") }
+            let databases = lines.compactMap { UInt16($0.dropFirst(2).prefix { $0 != ":" }) }.map { Int($0) }
+            target.sync = .listing(databases: databases, cursor: "0")
+        case (.scan, .listing(let databases, _)):
+            guard let fields = reply.items, fields.count == 2, let cursor = fields[0].string,
+                let names = fields[1].items,
+                let database = databases.last
+            else { return failed(channel, reason: "malformed SCAN reply") }
+            let keys = names.compactMap(\.bytes).map { RegionKey(database: database, name: $0) }
+            target.strays = keys.filter { target.unsynced.contains($0.slot) }
+            target.sync = .listing(
+                databases: cursor == "0" ? databases.dropLast() : databases, cursor: cursor)
+        default: break
+        }
+    }
+}
