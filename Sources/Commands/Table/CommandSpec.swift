@@ -151,7 +151,11 @@ extension CommandSpec {
 
     /// Instead of the group's category.
     func categories(_ categories: CommandCategories) -> CommandSpec {
-        with { $0.categories = CommandCategories.implied(by: $0.flags).union(categories) }
+        with {
+            $0.categories = CommandCategories.implied(by: $0.flags).union(categories)
+            // `+@read` must not grant EVAL_RO.
+            if categories.contains(.scripting) { $0.categories.remove(.read) }
+        }
     }
 
     func deprecated(since version: String, use replacement: String) -> CommandSpec {

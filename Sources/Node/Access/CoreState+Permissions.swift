@@ -132,10 +132,22 @@ extension CoreState {
         }
         assign(user, to: index)
         if users.anonymousUser != nil { connections[index].flags.insert(.authenticated) }
+        let socket = connections[index].socket
+        if let waiter = blocking.waiters[socket], let error = revocation(of: waiter) {
+            endWait(of: socket, .error(error))
+        }
         if connections[index].flags.contains(.subscribed), !maySubscribe(user, index) {
             endSubscriptions(of: index)
             closeForAccess(index, afterReply: awaitsReply)
         }
+    }
+
+    /// The error that ends a blocking command which its user may no longer run.
+    func revocation(of waiter: Waiter) -> String? {
+        let index = Int(waiter.socket.slot)
+        guard connections[index].flags.contains(.restricted) else { return nil }
+        let request = waiter.request
+        return user(of: index).check(waiter.command, request.arguments)?.error
     }
 
     private mutating func closeForAccess(_ index: Int, afterReply: Bool) {

@@ -39,6 +39,9 @@ extension Router {
             return true
         }
         if let error = obstacle(to: spec, for: client) { return refuse(client, error) }
+        if awaitsVerdict(arguments, spec, of: client) { return false }
+        defer { client.verdict = nil }
+        if case .refused(let error) = client.verdict { return refuse(client, error) }
         if spec.id.readsUndeclaredKeys(arguments) {
             return refuse(client, unroutable(spec, "BY and GET patterns may name keys of other nodes"))
         }
