@@ -17,6 +17,7 @@ import Testing
         bitop -4 write,denyoom 2 -1 1 write,bitmap,slow -
         bitpos -3 readonly 1 1 1 read,bitmap,slow -
         client -2 - 0 0 0 slow -
+        client|caching 3 noscript,loading,stale 0 0 0 slow,connection -
         client|getname 2 noscript,loading,stale 0 0 0 slow,connection -
         client|getredir 2 noscript,loading,stale 0 0 0 slow,connection -
         client|help 2 loading,stale 0 0 0 slow,connection -
@@ -28,6 +29,7 @@ import Testing
         client|pause -3 admin,noscript,loading,stale 0 0 0 admin,slow,dangerous,connection -
         client|reply 3 noscript,loading,stale 0 0 0 slow,connection -
         client|setname 3 noscript,loading,stale 0 0 0 slow,connection -
+        client|tracking -3 noscript,loading,stale 0 0 0 slow,connection -
         client|trackinginfo 2 noscript,loading,stale 0 0 0 slow,connection -
         client|unpause 2 admin,noscript,loading,stale 0 0 0 admin,slow,dangerous,connection -
         cluster -2 - 0 0 0 slow -
@@ -203,7 +205,7 @@ import Testing
         "cas", "gets", "client|setinfo", "client|no-touch", "waitaof", "cluster|migrateslots",
         "cluster|getslotmigrations", "cluster|cancelslotmigrations", "cluster|syncslots",
         "mcread", "mcalter", "mcstore",
-        "mcflush", "mcstats",
+        "mcflush", "mcstats", "lease.get", "lease.set", "lease.release", "hotkeys",
     ]
 
     @Test func tableAgreesWithTheServer() {

@@ -19,7 +19,9 @@ def skewed(client, numbers):
 def test_a_hot_key_is_listed_and_announced_until_it_cools(start, cores):
     server = start({"hotkeys-min-rate": 50}, cores=cores)
     numbers = itertools.count()
-    with server.connect() as client, server.connect() as listener, server.connect() as pattern:
+    with server.connect() as client, server.connect() as listener, server.connect() as pattern, server.connect() as narrow:
+        client.ask("ACL", "SETUSER", "narrow", "on", "nopass", "+@all", "&*", "~cold*")
+        assert narrow.pipeline([("AUTH", "narrow", "any"), ("SUBSCRIBE", CHANNEL)])[0] == b"+OK\r\n"
         assert client.ask("HOTKEYS") == []
         listener.ask("SUBSCRIBE", CHANNEL)
         pattern.ask("PSUBSCRIBE", "*")
@@ -38,6 +40,9 @@ def test_a_hot_key_is_listed_and_announced_until_it_cools(start, cores):
         database, rate, _, key = payload.split(b" ", 3)
         assert (channel, database, key) == (CHANNEL, b"3", b"hot key") and int(rate) >= 50
         assert pattern.ask("PING") == [b"pong", b""]
+        assert narrow.ask("PING") == [b"pong", b""]
+        narrow.ask("UNSUBSCRIBE")
+        assert b"hot key" not in narrow.command("HOTKEYS")
         wait_for(lambda: client.ask("HOTKEYS") == [], "the key stays hot")
 
 

@@ -204,6 +204,17 @@ def test_the_table_is_bounded_and_counted(start):
         wait_for(lambda: server.info("coronet")["mem_caching"] == "0", "the table is not freed")
 
 
+def test_a_waiter_counts_as_blocked_and_can_be_unblocked(node):
+    with node.connect() as client, node.connect() as waiter:
+        take(client, "a")
+        number = waiter.ask("CLIENT", "ID")
+        waiter.send(encode("LEASE.GET", "a", LONG, "WAIT", LONG))
+        wait_for_waiters(node, 1)
+        assert node.info("clients")["blocked_clients"] == "1"
+        assert client.ask("CLIENT", "UNBLOCK", number) == 1
+        assert parse(waiter.read()) == BUSY
+
+
 def test_shutdown_answers_waiters(start):
     server = start(cores=2)
     with server.connect() as client:

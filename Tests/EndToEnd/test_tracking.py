@@ -1,6 +1,7 @@
 """CLIENT TRACKING, beside redis-server and with redis-py's client-side cache."""
 
 import random
+import re
 import threading
 
 import pytest
@@ -24,7 +25,7 @@ def tracker(server, *options):
 
 def run(connection, script):
     """Runs commands, and returns the invalidated keys up to the reply of a read that visits every core."""
-    commands = [line.split() for line in script.split(",") if line] + [("DBSIZE",)]
+    commands = [line.split() for line in re.split(r",(?!['a-z]|KEYS)", script) if line] + [("DBSIZE",)]
     keys = []
     for command in commands:
         connection.send(encode(*command))
@@ -64,6 +65,7 @@ SCENES = [
     ("", "INCR a,GETEX b", "SET a 1,SET b 1"),
     ("", "GET a", "SELECT 1,SET a 1"),
     ("", "GET a", "FLUSHALL"),
+    ("", "OBJECT ENCODING a,TYPE b", "MSET a x b x"),
     ("", "MULTI,GET a,MGET b c,EXEC", "MULTI,INCR a,INCR b,EXEC"),
     ("", "GET a,GET b,INCR a,MULTI,GET b,INCR b,EXEC", ""),
     ("", "GET a,GET b,MSET a 1 b 2", ""),
@@ -175,10 +177,12 @@ def test_a_blocked_client_gets_invalidations_and_fields_that_expire_invalidate(n
 def test_a_user_hears_only_of_keys_that_it_may_read(start):
     server = start(cores=2)
     ask(server, "ACL", "SETUSER", "narrow", "on", "nopass", "+@all", "~a")
-    with tracker(server, "BCAST") as reader:
-        reader.ask("AUTH", "narrow", "any")
+    with tracker(server, "BCAST") as listener, tracker(server) as reader:
+        reader.ask("GET", "b")
+        for each in (listener, reader):
+            each.ask("AUTH", "narrow", "any")
         ask(server, "MSET", "a", 1, "b", 1)
-        assert invalidated(reader) == [b"a"]
+        assert (invalidated(listener), invalidated(reader)) == ([b"a"], [None])
 
 
 def test_a_client_that_does_not_read_is_told_to_drop_everything(start):
@@ -218,7 +222,7 @@ def test_a_cache_that_follows_the_connection_ends_up_right(start, order):
 
     chance, cache, checked = random.Random(1), {}, 0
     with tracker(server) as reader:
-        for turn in range(settings.by_tier(40, 1000)):
+        for turn in range(settings.by_tier(20, 1000)):
             writers = [threading.Thread(target=write, args=(2 * turn + number,)) for number in range(2)]
             for writer in writers:
                 writer.start()

@@ -81,6 +81,8 @@ extension CoreState {
         var visible = changed
         visible.isBatched = tracker.options.mode == .broadcast
         visible.removeKeys { !mayReveal($0, to: Int(socket.slot)) }
+        // It has read a key that it may not see any more, and must still drop it.
+        if !visible.isBatched, visible.keys.count < changed.keys.count { visible = .everything }
         guard !visible.isEmpty else { return }
         guard let target = tracker.target else {
             // RESP2 has no pushes.
@@ -93,9 +95,7 @@ extension CoreState {
             guard state.isCurrent(target.socket) else {
                 return state.tell(origin) { $0.reportBrokenRedirect(of: socket, to: target) }
             }
-            var shown = invalidation
-            shown.removeKeys { !state.mayReveal($0, to: Int(target.socket.slot)) }
-            state.deliver(shown, to: target.socket)
+            state.deliver(invalidation, to: target.socket)
         }
     }
 
@@ -129,7 +129,9 @@ extension CoreState {
             connections[index].reply.version == .v3 || connections[index].flags.contains(.subscribed)
         else { return caching.held[socket] = nil }
         let flags = connections[index].flags
-        let isWaiting = flags.contains(.openEnded) && connections[index].order.count <= 1
+        // A paused connection may still await the reply to a read; otherwise the one awaited reply is that of the wait.
+        let isWaiting =
+            flags.contains(.openEnded) && connections[index].order.count <= (flags.contains(.paused) ? 0 : 1)
         guard flags.isDisjoint(with: [.executing, .awaitsReplicas]), isWaiting || !flags.contains(.blocked),
             !isCongested(index), var invalidation = caching.held.removeValue(forKey: socket)
         else { return }

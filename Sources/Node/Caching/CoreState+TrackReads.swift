@@ -49,7 +49,9 @@ extension CoreState {
         let client = ClientAddress(socket, on: id)
         shard.observation.author = client
         // A read that follows a write must not be entered ahead of that write.
-        guard profile.flags.contains(.readonly) else { return caching.openReads = [:] }
+        guard flags(of: call.command, profile, call.arguments)?.contains(.readonly) == true else {
+            return caching.openReads = [:]
+        }
         // A script's reads are entered when it makes them.
         guard tracker.tracksReads, profile.route != .connection else { return }
         track(call, profile, for: client)

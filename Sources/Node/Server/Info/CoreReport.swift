@@ -107,7 +107,7 @@ extension CoreState {
     private func addClients(to report: inout CoreReport) {
         report.clients = connectionCount
         (report.clientBytes, report.spareBufferBytes) = (eviction.clientBytes, eviction.spareBufferBytes)
-        report.clientsBlocked = logWaits.count + blocking.waiters.count
+        report.clientsBlocked = logWaits.count + blocking.waiters.count + caching.leaseWaits.count
         for slot in 0..<connections.count where connections[slot].flags.contains(.open) {
             report.inputBufferMax = max(report.inputBufferMax, connections[slot].inputCapacity)
             report.outputBufferMax = max(report.outputBufferMax, connections[slot].outputCapacity)

@@ -57,7 +57,7 @@ struct NodeReport: Sendable {
     var usedBytes: Int { sum(\.usedBytes) + sum(\.clientBytes) }
 
     /// What the clients take that are there.
-    var bytesOfClients: Int { sum(\.clientBytes) - sum(\.spareBufferBytes) }
+    var bytesOfClients: Int { sum(\.clientBytes) - sum(\.spareBufferBytes) - sum(\.caching.bytes) }
 
     /// Pages with something in them: `used_memory` and the waste between blocks.
     var activeBytes: Int { sum(\.heldBytes) + sum(\.clientBytes) }
