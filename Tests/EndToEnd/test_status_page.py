@@ -1,0 +1,94 @@
+"""The page at / of the metrics port, in headless Chromium."""
+
+import itertools
+import re
+
+import pytest
+from support.browser import Browser
+from support.metrics import Port, traffic
+from support.proxy import Proxy
+from support.waiting import wait_for
+
+pytestmark = pytest.mark.long
+ENTER = "\ue007"
+
+
+@pytest.fixture(scope="module")
+def chromium():
+    with Browser() as browser:
+        yield browser
+
+
+@pytest.fixture
+def browser(chromium):
+    chromium.errors()
+    yield chromium
+    chromium.open("about:blank")
+
+
+def shows(browser, selector, pattern):
+    def text():
+        return "\n".join(browser.texts(selector))
+
+    try:
+        wait_for(lambda: re.search(pattern, text()), seconds=60, every=0.3)
+    except AssertionError:
+        raise AssertionError(f"no {pattern!r} in {selector}: {text()!r}; {browser.errors()}") from None
+
+
+def test_a_cluster_with_a_migration_and_a_failover(cluster, browser):
+    ports = [Port() for _ in range(4)]
+    first, second, third, replica = [cluster.add({"metrics-port": port.number}) for port in ports]
+    cluster.form(primaries=3)
+    keys = list(itertools.islice(third.keys(), 50))
+    for key in keys:
+        third.run("SET", key, "x" * 100_000)
+    browser.open(ports[1].url)
+    shows(browser, "#state", "^Healthy$")
+    assert set(browser.texts("#ring .owned")) == {f"{first}: 5,461 slots", f"{second}: 5,461 slots", f"{third}: 5,462 slots"}
+    shows(browser, "#nodes tr", rf"{first.endpoint}\tprimary\tok\t5,461.*\n{replica.endpoint}\treplica\tok")
+    with traffic(third, ("STRLEN", keys[0])):
+        shows(browser, "#nodes tr", rf"{third.endpoint}\tprimary\tok\t5,462\t50\t[\d.]+k?\t100%\t[\d.]+ [µm]s")
+        shows(browser, "#charts output", r"^[\d.]+k?\n100%\n")
+    assert len(browser.texts("#charts .trace")) >= 6
+
+    third.run("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 10922, 16383, "NODE", first.id, "MAXRATE", 1000)
+    shows(browser, "#migrations", f"{third.endpoint} → {first.endpoint}\n5,462 slots, copying")
+    assert len(browser.texts("#ring .moving")) == 1
+    third.run("CLUSTER", "CANCELSLOTMIGRATIONS")
+    shows(browser, "#migrations", "^$")
+    assert browser.errors() == []
+
+    first.kill()
+    shows(browser, "#ring .owned", f"{replica.endpoint}: 5,461 slots")
+    shows(browser, "#state", "1 of 4 nodes failing")
+    third.kill()
+    shows(browser, "#state", "5,462 slots uncovered")
+    second.kill()
+    shows(browser, "#state", "No answer")
+
+
+def test_key_names_need_the_password_and_stay_text(start, browser):
+    port, name = Port(), "</code><img src=x onerror=alert(1)><script>alert(2)</script>"
+    node = start({"metrics-port": port.number, "requirepass": "sécret", "hotkeys-min-rate": 10}, cores=2)
+    browser.open(port.url)
+    shows(browser, "#ring .owned", "^core 0: 8,192 slots\ncore 1: 8,192 slots$")
+    with traffic(node, ("GET", name), password="sécret"):
+        shows(browser, "#keys", "name hidden")
+        browser.type("[name=password]", "wrong" + ENTER)
+        shows(browser, "#keys-note", "Wrong user or password")
+        browser.type("[name=password]", "sécret" + ENTER)
+        shows(browser, "#keys code", f"^{re.escape(name)}$")
+    assert browser.texts("img, main script") == [] and browser.errors() == []
+    assert browser.run("return performance.getEntriesByType('resource').every(each => each.name.startsWith(arguments[0]))", port.url)
+
+
+def test_a_proxy(cluster, browser):
+    port, [node] = Port(), cluster.start(1)
+    cluster.form(primaries=1)
+    with Proxy("--cluster", node.endpoint, "--metrics-port", port.number) as proxy, traffic(proxy, ("GET", "key")):
+        browser.open(port.url)
+        shows(browser, "#state", "^Healthy$")
+        shows(browser, "#ring .owned", f"^{node.endpoint}: 16,384 slots$")
+        shows(browser, "#charts output", r"^[1-9][\d.]*k?\n1\n")
+        assert browser.errors() == []
