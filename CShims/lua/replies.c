@@ -81,7 +81,7 @@ static void write_pairs(lua_State *L, coronet_lua *lua, bool is_map, int depth) 
     for (lua_pushnil(L); lua_next(L, table); lua_pop(L, 1)) count++;
     bool is_flat = lua->job.version == 2;
     output_header(L, lua, is_flat ? '*' : is_map ? '%' : '~', is_flat && is_map ? 2 * count : count);
-    for (lua_pushnil(L); lua_next(L, table);) {
+    for (lua_pushnil(L); lua_next(L, table); count--) {
         lua_pushvalue(L, -2);
         reply_write(L, lua, depth + 1);
         if (is_map) {
@@ -90,6 +90,16 @@ static void write_pairs(lua_State *L, coronet_lua *lua, bool is_map, int depth) 
             lua_pop(L, 1);
         }
     }
+    // The collector has taken entries of a weak table since they were counted.
+    for (count *= is_map ? 2 : 1; count > 0; count--) {
+        lua_pushnil(L);
+        reply_write(L, lua, depth + 1);
+    }
+}
+
+static bool is_integer(const char *text, size_t length) {
+    size_t sign = *text == '-' || *text == '+';
+    return length > sign && strspn(text + sign, "0123456789") == length - sign;
 }
 
 // A table with one of the fields that name a RESP type. False if it has none.
@@ -107,7 +117,9 @@ static bool write_tagged(lua_State *L, coronet_lua *lua, int table, int depth) {
         snprintf(text, sizeof text, "%.17g", isnan(number) ? fabs(number) : number);
         write_line(L, lua, is_flat ? '$' : ',', text, strlen(text));
     } else if (push_field(L, table, "big_number", LUA_TSTRING)) {
-        write_line(L, lua, is_flat ? '$' : '(', lua_tostring(L, -1), lua_objlen(L, -1));
+        // Anything else would break the connection of a client that checks, and a proxy's is shared.
+        bool is_number = !is_flat && is_integer(lua_tostring(L, -1), lua_objlen(L, -1));
+        write_line(L, lua, is_number ? '(' : '$', lua_tostring(L, -1), lua_objlen(L, -1));
     } else if (push_field(L, table, "verbatim_string", LUA_TTABLE) && write_verbatim(L, lua, lua_gettop(L))) {
         return true;
     } else if (push_field(L, table, "map", LUA_TTABLE)) {

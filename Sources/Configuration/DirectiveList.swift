@@ -60,7 +60,6 @@ enum Reason {
     static let replication = "a full sync starts at once, without a file, on the replica's one TCP connection"
     static let cluster = "this cluster feature is not implemented"
     static let types = "Coronet stores its values in structures of its own"
-    static let scripts = "scripts are not built yet"
     static let noFork = "Coronet never forks"
     static let cores = "every core does its own I/O; see cpus"
     static let table = "tables grow in small steps on every write"

@@ -93,6 +93,25 @@ import Testing
         function -2 - 0 0 0 slow -
         function|flush -2 write,noscript 0 0 0 write,slow,scripting request_policy:all_shards,response_policy:all_succeeded
         function|help 2 loading,stale 0 0 0 slow,scripting -
+        eval -3 noscript,stale,skip_monitor,no_mandatory_keys,movablekeys 0 0 0 slow,scripting -
+        eval_ro -3 readonly,noscript,stale,skip_monitor,no_mandatory_keys,movablekeys 0 0 0 slow,scripting -
+        evalsha -3 noscript,stale,skip_monitor,no_mandatory_keys,movablekeys 0 0 0 slow,scripting -
+        evalsha_ro -3 readonly,noscript,stale,skip_monitor,no_mandatory_keys,movablekeys 0 0 0 slow,scripting -
+        fcall -3 noscript,stale,skip_monitor,no_mandatory_keys,movablekeys 0 0 0 slow,scripting -
+        fcall_ro -3 readonly,noscript,stale,skip_monitor,no_mandatory_keys,movablekeys 0 0 0 slow,scripting -
+        function|delete 3 write,noscript 0 0 0 write,slow,scripting request_policy:all_shards,response_policy:all_succeeded
+        function|dump 2 noscript 0 0 0 slow,scripting -
+        function|kill 2 noscript,allow_busy 0 0 0 slow,scripting request_policy:all_shards,response_policy:one_succeeded
+        function|list -2 noscript 0 0 0 slow,scripting nondeterministic_output_order
+        function|load -3 write,denyoom,noscript 0 0 0 write,slow,scripting request_policy:all_shards,response_policy:all_succeeded
+        function|restore -3 write,denyoom,noscript 0 0 0 write,slow,scripting request_policy:all_shards,response_policy:all_succeeded
+        function|stats 2 noscript,allow_busy 0 0 0 slow,scripting nondeterministic_output,request_policy:all_shards,response_policy:special
+        script -2 - 0 0 0 slow -
+        script|exists -3 noscript 0 0 0 slow,scripting request_policy:all_shards,response_policy:agg_logical_and
+        script|flush -2 noscript 0 0 0 slow,scripting request_policy:all_nodes,response_policy:all_succeeded
+        script|help 2 loading,stale 0 0 0 slow,scripting -
+        script|kill 2 noscript,allow_busy 0 0 0 slow,scripting request_policy:all_shards,response_policy:one_succeeded
+        script|load 3 noscript,stale 0 0 0 slow,scripting request_policy:all_nodes,response_policy:all_succeeded
         get 2 readonly,fast 1 1 1 read,string,fast -
         getbit 3 readonly,fast 1 1 1 read,bitmap,fast -
         getdel 2 write,fast 1 1 1 write,string,fast -

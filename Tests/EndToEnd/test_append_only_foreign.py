@@ -111,26 +111,17 @@ def test_what_was_restored_with_an_expiry_may_have_been_prolonged(folder):
     ours.stop()
 
 
-def _write_foreign(connection, kind: str) -> str:
-    """Data that no node holds, under a command that it knows. Gives what a node calls it."""
-    if kind == "function":
-        connection.function_load("#!lua name=mine\nredis.register_function('f', function() return 7 end)")
-        return "'FUNCTION': it contains libraries of functions"
-    connection.restore("module", 0, with_footer(b"\x00\x01a"))
-    return "'RESTORE': a value has type 7, module"
-
-
-@pytest.mark.parametrize("kind", ["module", "function"])
-def test_what_would_be_lost_is_not_passed_over(folder, kind):
+def test_what_would_be_lost_is_not_passed_over(folder):
     """The next rewrite would leave it out."""
     theirs = start_redis_in(folder)
     client(theirs).set("before", 1)
-    name = _write_foreign(client(theirs), kind)
+    client(theirs).restore("module", 0, with_footer(b"\x00\x01a"))
+    name = "'RESTORE': a value has type 7, module"
     client(theirs).set("after", 1)
     kill(theirs)
     path = last_increment(folder)
     path.write_bytes(path.read_bytes().replace(with_footer(b"\x00\x01a"), with_footer(b"\x07\x01\x00")))
-    offset = path.read_bytes().index(b"*4" if kind == "module" else b"*3\r\n$8\r\nFUNCTION")
+    offset = path.read_bytes().index(b"*4")
     assert f"incr.aof: offset {offset}: {name}" in refuses_to_start(folder)
     found = run_check(folder / "appendonlydir")
     assert found.returncode == 1 and f"offset {offset}: {name}" in found.stdout
@@ -141,6 +132,7 @@ def test_what_would_be_lost_is_not_passed_over(folder, kind):
     (("MSETEX", 1, "k", "w"), "unknown command 'MSETEX'"),
     (("SET", "k", "w", "IFDNE", "0123456789abcdef"), "'SET' with options that this version does not know"),
     (("BITOP", "DIFF", "k", "a", "b"), "'BITOP' with options that this version does not know"),
+    (("EVAL", "redis.call('del', 'k')", 0), "'EVAL' is a script instead of its effects"),
     (("INCRBY", "k", 1, "NEW"), "'INCRBY' with options that this version does not know"),
 ])
 def test_what_a_later_server_can_do_is_not_passed_over(folder, record, name):

@@ -234,7 +234,6 @@ def test_a_long_log_is_not_read_into_memory_because_it_is_damaged(folder):
 
 
 def test_functions_are_named_and_survive_a_repair(folder):
-    """No node of this version starts with them; redis-server does, also when the file has been repaired."""
     library = "#!lua name=mine\nredis.register_function('f', function() return 7 end)"
     server = start_redis_in(folder, appendonly="no")
     client(server).function_load(library)
@@ -242,11 +241,9 @@ def test_functions_are_named_and_survive_a_repair(folder):
     kill(server)
     path = folder / "dump.rdb"
     checked = subprocess.run([settings.CORONET, "check", "rdb", str(path)], capture_output=True, text=True)
-    assert checked.returncode == 1
-    assert "this version of Coronet cannot load it: it holds libraries of functions" in checked.stdout
-    assert f"coronet check rdb {path}" in refuses_to_start(folder, appendonly="no")
+    assert checked.returncode == 0 and "libraries of functions: 1" in checked.stdout
     spoil(path)
-    assert _check("rdb", path, "--fix") == 1, "repaired, and still nothing for a node"
+    assert _check("rdb", path, "--fix") == 0
     server = start_redis_in(folder, appendonly="no")
     assert client(server).fcall("f", 0) == 7
     server.stop()

@@ -48,6 +48,7 @@ extension ChangePlan {
             say(title(of: step) + "...")
             switch step {
             case .join(let new):
+                try copyFunctions(to: new)
                 try client.persist(for: "\(new.address) to join", seconds: timeoutSeconds) {
                     try introduce(new)
                 }
@@ -91,6 +92,23 @@ extension ChangePlan {
         }
         try waitForAgreement(among: members, seconds: timeoutSeconds)
         say("Done.")
+    }
+
+    /// Function libraries belong to no slot, so no migration brings them.
+    private func copyFunctions(to new: Candidate) throws {
+        guard let source = nodes.first(where: { $0.id != new.id && $0.member.slotCount > 0 }) else { return }
+        let dump = try client.request(["FUNCTION", "DUMP"], on: source.address)
+        if case .error(let text) = dump, !text.starts(with: "ERR unknown".utf8) {
+            throw AdminError(
+                "\(source.address): FUNCTION DUMP failed: \(String(decoding: text, as: UTF8.self))")
+        }
+        // Without libraries the payload is only its version and checksum.
+        guard case .bulk(let payload) = dump, payload.count > 10 else { return }
+        let restore = [Array("FUNCTION".utf8), Array("RESTORE".utf8), payload, Array("REPLACE".utf8)]
+        if case .error(let text)? = try client.pipeline([restore], on: new.address).first {
+            throw AdminError(
+                "\(new.address): FUNCTION RESTORE failed: \(String(decoding: text, as: UTF8.self))")
+        }
     }
 
     private func introduce(_ new: Candidate) throws -> String? {

@@ -158,6 +158,11 @@ extension CommandSpec {
         }
     }
 
+    /// Without categories that follow from its flags.
+    func except(_ categories: CommandCategories) -> CommandSpec {
+        with { $0.categories.subtract(categories) }
+    }
+
     func deprecated(since version: String, use replacement: String) -> CommandSpec {
         with { $0.deprecation = (version, replacement) }
     }

@@ -19,7 +19,9 @@ extension CoreState {
         scripting.client = index
     }
 
-    private static var scriptClientFlags: Connection.Flags { [.scriptClient, .authenticated, .executing] }
+    private static var scriptClientFlags: Connection.Flags {
+        [.scriptClient, .authenticated, .executing, .noEvict]
+    }
 
     var scriptClient: Int {
         guard let index = scripting.client else {
@@ -147,6 +149,7 @@ extension CoreState {
         if connections[scriptClient].order.isEmpty {
             if run.isLong, node.scripting.running.isKilled(on: id.index) {
                 run.interpreter.abandon()
+                clearScriptClient()
                 let command = run.request.script.isFunction ? "FUNCTION" : "SCRIPT"
                 scripting.reply.error("ERR Script killed by user with \(command) KILL...")
                 hasEnded = true

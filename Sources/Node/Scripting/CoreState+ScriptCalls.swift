@@ -41,11 +41,17 @@ extension CoreState {
             connections[client].reply.buffer.removeAll(keepingCapacity: false)
             connections[client].reply.error("ERR the reply is larger than lua-memory-limit" as StaticString)
         }
-        connections[client].reply.limit = .max
         let event = run.interpreter.resume(connections[client].reply.buffer.bytes)
-        connections[client].reply.buffer.removeAll(
-            keepingCapacity: connections[client].reply.buffer.capacity <= 64 << 10)
+        clearScriptClient()
         return event
+    }
+
+    /// Makes the script client ready for another command.
+    mutating func clearScriptClient() {
+        let client = scriptClient
+        let isSmall = connections[client].reply.buffer.capacity <= 64 << 10
+        connections[client].reply.buffer.removeAll(keepingCapacity: isSmall)
+        connections[client].reply.limit = .max
     }
 
     private mutating func checkPermission(for words: Arguments, of user: User?) {

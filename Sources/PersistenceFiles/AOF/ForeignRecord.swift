@@ -18,6 +18,9 @@ package struct ForeignRecord: Error {
             throw ForeignRecord(
                 reason: "'\(record[0].text)' with options that this version does not know; \(remedy)")
         }
+        guard !command.runsScript else {
+            throw ForeignRecord(reason: "'\(record[0].text)' is a script instead of its effects; \(remedy)")
+        }
         if let obstacle = obstacle(to: command, record) {
             throw ForeignRecord(reason: "'\(record[0].text)': \(obstacle.sentence)")
         }

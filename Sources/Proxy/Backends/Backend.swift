@@ -35,7 +35,8 @@ final class Backend: Connection {
     var owner: Client?
     var login: Login?
     var nodeID: String?
-    var parser = ReplyParser()
+    /// A script may nest its reply 1,000 levels deep, and must not break the connection for others.
+    var parser = ReplyParser(limits: ReplyParser.Limits(maxDepth: 1024))
     /// Unanswered requests. None is written before the handshake has succeeded.
     var requests = RequestQueue()
     var requestBytes = 0

@@ -118,7 +118,7 @@ extension CommandTable {
 extension CommandSpec {
     /// The node decides from the script where it runs.
     fileprivate func running(_ what: String, keys flags: KeyFlags) -> CommandSpec {
-        keys(.counted(at: 2, flags)).route(.connection).categories(.scripting)
+        keys(.counted(at: 2, flags)).route(.connection).except(.read)
             .arguments(
                 .string(what), .integer("numkeys"), .key().optional.multiple, .string("arg").optional.multiple
             )
