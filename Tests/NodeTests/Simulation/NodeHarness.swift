@@ -39,7 +39,8 @@ final class NodeHarness {
         node = NodeContext(
             coreCount: count, identity: .new(coreCount: count), store: store ?? SettingsStore(),
             sink: try Self.sink.get(),
-            corePorts: corePorts ? (0..<count).map { UInt16(7001 + $0) } : [], disk: disk, cluster: cluster)
+            corePorts: corePorts ? (0..<count).map { UInt16(7001 + $0) } : [], disk: disk, cluster: cluster,
+            region: try settings.flatMap { try RegionContext.open($0, disk: disk) })
         var tuning = settings.map { CoreTuning($0) } ?? CoreTuning()
         (tuning.sliceCycles, tuning.milliCycles, tuning.evictionCycles) = (.max, .max, .max)
         (tuning.noteworthyCycles, tuning.realtime) = (.max, .no)
