@@ -27,7 +27,9 @@ extension Cache {
     ///
     /// - Throws: The error of `save`; or ``CacheError/notInvalidated(_:)`` if only the cache failed.
     @discardableResult
-    public func writeAround<Output>(_ key: some CacheKey, save: () async throws -> Output) async throws
+    public nonisolated(nonsending) func writeAround<Output>(
+        _ key: some CacheKey, save: nonisolated(nonsending) () async throws -> Output
+    ) async throws
         -> Output
     {
         let key = serverKey(key)
@@ -48,7 +50,9 @@ extension Cache {
     ///
     /// - Throws: The error of `save`; or ``CacheError/notInvalidated(_:)`` if only the cache failed.
     @discardableResult
-    public func writeThrough(_ key: some CacheKey, save: () async throws -> Value) async throws -> Value {
+    public nonisolated(nonsending) func writeThrough(
+        _ key: some CacheKey, save: nonisolated(nonsending) () async throws -> Value
+    ) async throws -> Value {
         let key = serverKey(key)
         let lease = await store.takeOver(key)
         let value: Value

@@ -28,8 +28,9 @@ extension CacheClient {
     /// Runs `body` while holding the lock that is stored under the key `name`.
     ///
     /// - Throws: ``CacheError/lockBusy`` if it is not free within `wait`; `ClientError`; or the error of `body`.
-    public func withLock<Output>(
-        _ name: String, ttl: Duration, wait: Duration = .zero, body: (FencedLock) async throws -> Output
+    public nonisolated(nonsending) func withLock<Output>(
+        _ name: String, ttl: Duration, wait: Duration = .zero,
+        body: nonisolated(nonsending) (FencedLock) async throws -> Output
     ) async throws -> Output {
         let lock = try await acquire(name, ttl: ttl, deadline: .now + wait)
         let outcome: Result<Output, any Error>

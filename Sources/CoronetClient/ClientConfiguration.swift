@@ -70,7 +70,7 @@ public struct ClientConfiguration: Sendable {
     #if ClientTLS
         /// Turns TLS on, also towards sentinels. `.makeClientConfiguration()` verifies against the system's roots.
         public var tls: TLSConfiguration?
-        /// The name that certificates must have. By default, the host that is connected to.
+        /// The name that a certificate must have, unless it has the node's IP address. By default, the host that is connected to.
         public var tlsServerName: String?
     #endif
     /// The time for one command, with connecting, redirects and retries. A connection that owes a reply and is silent

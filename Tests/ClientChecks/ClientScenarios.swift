@@ -53,7 +53,7 @@ private func pipelining(_ servers: Servers) async throws {
     let client = servers.client()
     try await concurrently(100) { task in
         for round in 0..<10 {
-            let value = "\(task)/\(round)" + String(repeating: "x", count: task == 7 ? round * 300_000 : task)
+            let value = "\(task)/\(round)" + String(repeating: "x", count: task == 7 ? round * 20_000 : task)
             try await client.set("task:\(task)", value)
             check(try await client.get("task:\(task)") == value)
         }

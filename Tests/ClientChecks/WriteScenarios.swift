@@ -1,8 +1,23 @@
 import CoronetCache
 import CoronetClient
 
+/// The closures may use an actor's state.
+private actor Clerk {
+    private var steps = 0
+
+    func work(_ cache: Cache<String>, _ client: CacheClient) async throws -> Int {
+        try await client.withLock("clerk", ttl: .seconds(600)) { _ in
+            try await cache.writeAround("clerk") { steps += 1 }
+            try await cache.writeThrough("clerk") { "step \(steps)" }
+            try await client.watch("clerk") { _ in steps += 1 }
+        }
+        return steps
+    }
+}
+
 func writes(_ servers: Servers) async throws {
     let (cache, other) = (servers.cache(), servers.cache())
+    check(try await Clerk().work(cache, servers.client()), is: 2)
     try await cache.writeThrough("k") { "one" }
     check(try await other.getOrFetch("k") { notCalled() }, is: "one")
     check(try await cache.writeAround("k") { 7 }, is: 7)

@@ -40,8 +40,9 @@ extension CacheClient {
     ///
     /// After a conflict `body` runs again, at most `attempts` times in all; then `conflict` is thrown.
     @discardableResult
-    public func watch<Output>(
-        _ key: String, _ moreKeys: String..., attempts: Int = 16, body: (WatchSession) async throws -> Output
+    public nonisolated(nonsending) func watch<Output>(
+        _ key: String, _ moreKeys: String..., attempts: Int = 16,
+        body: nonisolated(nonsending) (WatchSession) async throws -> Output
     ) async throws -> Output {
         var watch = Request("WATCH", key: key, moreKeys, effect: .repeatable)
         watch.lane = .exclusive
@@ -50,6 +51,11 @@ extension CacheClient {
             let session = try await router.route(watch) { node, isAsking, deadline throws(ClientError) in
                 let session = WatchSession(node, try node.borrow(), isAsking: isAsking)
                 do throws(ClientError) {
+                    if failures > 0, router.isCluster {
+                        // A migrating slot may accept WATCH for keys that have left. A read draws the ASK.
+                        let probe = Request("EXISTS", key: key, moreKeys)
+                        try await session.exchange(probe, deadline: deadline).throwIfError()
+                    }
                     try await session.exchange(watch, deadline: deadline).throwIfError()
                 } catch {
                     session.end()

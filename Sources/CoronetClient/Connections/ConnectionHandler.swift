@@ -23,6 +23,8 @@ final class ConnectionHandler: ChannelInboundHandler {
     private var sent = CircularBuffer<Exchange>()
     /// The replies so far to the handshake, or to a request of several commands.
     private var partial: [Reply] = []
+    /// Answered by the bytes that are being read.
+    private var answered: [(Exchange, Reply)] = []
     /// When the server last sent something, or began to owe a reply.
     private var lastHeard = NIODeadline.now()
     private var timer: (task: Scheduled<Void>, time: NIODeadline)?
@@ -78,6 +80,7 @@ final class ConnectionHandler: ChannelInboundHandler {
         guard phase != .closed else { return }
         lastHeard = .now()
         parser.append(Self.unwrapInboundIn(data))
+        defer { resumeCallers() }
         do {
             while phase != .closed, let frame = try parser.next() {
                 switch frame {
@@ -110,7 +113,18 @@ final class ConnectionHandler: ChannelInboundHandler {
         }
         sent.removeFirst()
         connection.pendingCount.subtract(1, ordering: .relaxed)
-        exchange.succeed(reply)
+        answered.append((exchange, reply))
+    }
+
+    /// Resuming a task from the event loop can wake another thread, so a batch crosses over once and is resumed there.
+    private func resumeCallers() {
+        let batch = answered
+        answered = []
+        if batch.count < 4 {
+            for (exchange, reply) in batch { exchange.succeed(reply) }
+        } else {
+            Task.detached { for (exchange, reply) in batch { exchange.succeed(reply) } }
+        }
     }
 
     private func receiveHandshake(_ reply: Reply) throws(ClientError) {

@@ -1,0 +1,180 @@
+"""CoronetClient against Coronet, redis-server, Sentinel and servers that misbehave. The Swift side is Tests/ClientChecks."""
+
+import contextlib
+import signal
+import socket
+import threading
+
+import pytest
+
+from support import settings
+from support.cluster import Cluster, eventually
+from support.replication import follow
+from support.server import Server
+from support.slots import slot
+from support.swift_checks import Scenario, ask, calls, freeze, run
+
+
+@pytest.fixture(scope="module")
+def three():
+    with Cluster() as cluster:
+        cluster.start(3, {"cluster-node-timeout": 60_000})
+        yield cluster.form(primaries=3)
+
+
+@pytest.fixture(params=["coronet", "redis", "cluster"])
+def servers(request):
+    """Empty servers. The client is told of the first only."""
+    if request.param != "cluster":
+        return [request.getfixturevalue("node1" if request.param == "coronet" else "redis")]
+    nodes = request.getfixturevalue("three").nodes
+    for node in nodes:
+        node.run("FLUSHALL")
+    return nodes
+
+
+@pytest.mark.parametrize("name", ["commands", "pipelining", "transactions"])
+def test_scenario(servers, name):
+    run(name, servers[0])
+
+
+def test_compare_and_set(node1):
+    run("versions", node1)
+
+
+def test_subscriptions_come_back_and_report_the_gap(servers):
+    with Scenario("pubsub", servers[0]) as scenario, scenario.asks("kill subscribers"):
+        assert sum(ask(server, "CLIENT", "KILL", "TYPE", "pubsub") for server in servers) == 3
+
+
+@pytest.mark.parametrize("binary", [settings.CORONET, settings.REDIS], ids=["coronet", "redis"])
+def test_authentication(start, binary):
+    run("authentication", start({"requirepass": "secret"}, binary=binary))
+
+
+def test_deadlines_and_cancellation(start):
+    server = start(binary=settings.REDIS)
+    with Scenario("deadlines", server) as scenario:
+        with scenario.asks("freeze"):
+            freeze(server)
+        with scenario.asks("thaw"):
+            server.process.send_signal(signal.SIGCONT)
+
+
+def test_a_silent_server_is_left_and_its_successor_found(start):
+    server = start()
+    with Scenario("silence", server) as scenario:
+        with scenario.asks("freeze"):
+            freeze(server)
+        with scenario.asks("restart"):
+            server.kill()
+            server.start()
+
+
+@contextlib.contextmanager
+def scripted_server(answer):
+    """Gives its port. `answer(request)` returns the reply to anything but HELLO, or None to close the connection."""
+    def serve():
+        with contextlib.suppress(OSError):  # the listener was shut down
+            while True:
+                with listener.accept()[0] as connection:
+                    while request := connection.recv(4096):
+                        reply = b"%0\r\n" if b"HELLO" in request else answer(request)
+                        if reply is None:
+                            break
+                        connection.sendall(reply)
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        threading.Thread(target=serve, daemon=True).start()
+        yield listener.getsockname()[1]
+        listener.shutdown(socket.SHUT_RDWR)
+
+
+def test_a_read_is_repeated_and_a_write_is_not():
+    seen = []
+
+    def answer(request):
+        seen.append(request.split(b"\r\n")[2])
+        return b"$5\r\nagain\r\n" if seen.count(seen[-1]) > 1 else None
+
+    with scripted_server(answer) as port:
+        run("lost-reply", port, kind="single")
+    assert seen == [b"INCRBY", b"GET", b"GET"]
+
+
+@pytest.mark.parametrize("reply", [b"HTTP/1.1 400 Bad Request\r\n", b"$99999999999\r\n"])
+def test_a_malformed_reply_is_a_typed_error(reply):
+    with scripted_server(lambda _: reply) as port:
+        run("malformed", port, kind="single")
+
+
+def test_ask_and_moved_are_followed(cluster):
+    cluster.start(2, {"cluster-node-timeout": 60_000})
+    cluster.form(primaries=2)
+    number = slot(b"m")
+    source, target = sorted(cluster.nodes, key=lambda node: number not in node.myself().slots)
+    with Scenario("redirects", target) as scenario:
+        with scenario.asks("begin the migration"):
+            target.run("CLUSTER", "SETSLOT", number, "IMPORTING", source.id)
+            source.run("CLUSTER", "SETSLOT", number, "MIGRATING", target.id)
+            source.run("MIGRATE", *target.address, "{m}moved", 0, 30_000)
+        with scenario.asks("end the migration"):
+            source.run("MIGRATE", *target.address, "{m}stays", 0, 30_000)
+            for node in (target, source):
+                node.run("CLUSTER", "SETSLOT", number, "NODE", target.id)
+        with scenario.asks("forget the redirects"):
+            source.run("CONFIG", "RESETSTAT")
+    assert "errorstat_MOVED" not in source.info("errorstats")
+
+
+def test_a_core_port_as_seed_reaches_every_core(cluster):
+    [node] = cluster.start(1, {"core-ports": "yes"}, cores=2)
+    cluster.form(primaries=1)
+    with Scenario("spread", node.port + 1, kind="cluster") as scenario, scenario.asks("look"):
+        lines = [line for line in node.run("CLIENT", "LIST").decode().splitlines() if " name=spread " in line]
+        assert sorted(line.split("laddr=")[1].split()[0] for line in lines) == [f"127.0.0.1:{node.port + core}" for core in (1, 2)]
+
+
+def test_reads_prefer_replicas_and_zones(cluster):
+    nodes = [cluster.add({"availability-zone": zone, "cluster-node-timeout": 60_000}) for zone in "abc"]
+    cluster.form(primaries=1)
+    nodes[0].run("SET", "offset", 1)
+    eventually(lambda: all(str(node.run("CLUSTER", "SHARDS")).count("online") == 3 for node in nodes), "a replica is not online")
+    expected = {"primary": [True, False, False], "replica": [False, True, True], "b": [False, True, False]}
+    with Scenario("replica-reads", nodes[0]) as scenario:
+        for name, readers in expected.items():
+            with scenario.asks(f"read from {name}"):
+                assert [calls(node, "get") > 0 for node in nodes] == readers
+                for node in nodes:
+                    node.run("CONFIG", "RESETSTAT")
+        with scenario.asks("kill b"):
+            nodes[1].kill()
+
+
+def test_cluster_failover_repeats_no_write(cluster):
+    cluster.start(4, cores=1)
+    cluster.form(primaries=3)
+    assert slot(b"kept") in cluster.nodes[0].myself().slots
+    with Scenario("failover", cluster.nodes[0]) as scenario, scenario.asks("kill the primary"):
+        cluster.nodes[0].kill()
+
+
+class Sentinel(Server):
+    def __init__(self, primary):
+        super().__init__(binary=settings.REDIS)
+        (self.directory / "sentinel.conf").write_text(
+            f"bind 127.0.0.1\nport {self.port}\nsentinel monitor coronet 127.0.0.1 {primary.port} 1\n"
+            "sentinel down-after-milliseconds coronet 2000\nsentinel failover-timeout coronet 5000\n")
+
+    def arguments(self):
+        return ["redis-sentinel", str(self.directory / "sentinel.conf")]
+
+
+def test_sentinel_failover_repeats_no_write(start):
+    primary = start()
+    follow(start(), primary)
+    with Sentinel(primary) as sentinel:
+        eventually(lambda: b"ok" in sum(ask(sentinel, "SENTINEL", "REPLICAS", "coronet"), []), "the sentinel sees no replica")
+        with Scenario("failover", sentinel, kind="sentinel") as scenario, scenario.asks("kill the primary"):
+            primary.kill()
+        primary.start()

@@ -1,0 +1,77 @@
+"""A separate package depends on this one by git URL and version, and uses both client libraries, with and without TLS."""
+
+import shutil
+import subprocess
+
+import pytest
+
+from support import settings
+from support.ports import free_port
+
+pytestmark = pytest.mark.long
+
+MANIFEST = """// swift-tools-version: 6.2
+import PackageDescription
+
+let package = Package(
+    name: "application",
+    dependencies: [.package(url: "file://%s", from: "1.0.0"%s)],
+    targets: [
+        .executableTarget(
+            name: "application",
+            dependencies: [.product(name: "CoronetClient", package: "coronet"), .product(name: "CoronetCache", package: "coronet")])
+    ]
+)
+"""
+
+
+def run(*command, cwd=None):
+    result = subprocess.run(list(map(str, command)), cwd=cwd, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    assert result.returncode == 0, result.stdout[-5000:]
+    return result.stdout
+
+
+@pytest.fixture(scope="module")
+def build(tmp_path_factory):
+    """Tags a copy of the working tree. Gives a function that builds the application with some traits."""
+    top = tmp_path_factory.mktemp("package")
+    library, application = top / "coronet", top / "application"
+    for name in run("git", "ls-files", "--cached", "--others", "--exclude-standard", cwd=settings.ROOT).splitlines():
+        if (settings.ROOT / name).is_file():
+            (library / name).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(settings.ROOT / name, library / name)
+    for step in (["init"], ["add", "."], ["commit", "-m", "Release"], ["tag", "1.0.0"]):
+        run("git", "-c", "user.name=test", "-c", "user.email=test@localhost", *step, cwd=library)
+    shutil.copytree(settings.ROOT / "Tests/ClientPackage", application / "Sources/application")
+
+    def build_with(traits):
+        (application / "Package.swift").write_text(MANIFEST % (library, traits))
+        run("swift", "build", "--product", "application", "-debug-info-format", "none", cwd=application)
+        return application / ".build/debug/application"
+
+    return build_with
+
+
+def test_it_needs_none_of_the_servers_libraries(build, node1):
+    program = build("")
+    assert run(program, node1.port) == "[2,3,5]\n"
+    libraries = run("ldd", program)
+    assert "libswiftCore" in libraries
+    assert [name for name in ("liburing", "libnuma", "liblzf", "libssl") if name in libraries] == []
+    assert not any(program.parent.glob("CShims.build/**/*.o")) and not any(program.parent.glob("CNIOBoringSSL.build/**/*.o"))
+
+
+@pytest.mark.parametrize("binary", [settings.REDIS, settings.CORONET], ids=["redis", "coronet"])
+def test_tls_verifies_the_server(build, start, tmp_path, binary):
+    program = build(', traits: ["ClientTLS"]')
+    ports = {}
+    for name, subject in {"address": "IP:127.0.0.1", "name": "DNS:cache.test"}.items():
+        key, certificate, ports[name] = tmp_path / f"{name}.key", tmp_path / name, free_port()
+        run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", 2, "-subj", f"/CN={name}", "-keyout", key,
+            "-out", certificate, "-addext", f"subjectAltName={subject}")
+        start({"tls-port": ports[name], "tls-cert-file": certificate, "tls-key-file": key, "tls-auth-clients": "no"}, binary=binary)
+    assert run(program, ports["address"], tmp_path / "address") == "[2,3,5]\n"
+    assert run(program, ports["name"], tmp_path / "name", "cache.test") == "[2,3,5]\n"
+    assert "handshake: TLS" in run(program, ports["name"], tmp_path / "name", "wrong.test")
+    assert "handshake: TLS" in run(program, ports["name"], tmp_path / "name")
+    assert "handshake: TLS" in run(program, ports["address"], tmp_path / "name")
