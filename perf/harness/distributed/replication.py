@@ -52,13 +52,19 @@ def set_cost(rig: Rig, binary: str) -> Metrics:
 def lag(rig: Rig, binary: str) -> Metrics:
     """The time from sending a write to the primary until it is read on the replica, under a fixed rate of SETs."""
     load = Load(mix="set=100", keys=rig.keys, pipeline=16, connections=4)
-    sent: list[float] = []
-    millis: list[float] = []
-    with _pair(binary) as (primary, replica), ThreadPoolExecutor() as pool:
+    with _pair(binary) as (primary, replica):
         follow(replica, primary)
         rig.generator.populate(primary, load)
         caught_up(replica, primary)
-        running = pool.submit(rig.generator.run, primary, load, 3 * rig.seconds, rig.rate)
+        return probe_lag(rig, primary, replica, load, rig.rate)
+
+
+def probe_lag(rig: Rig, primary: Contender, replica: Contender, load: Load, rate: int) -> Metrics:
+    """Writes the key `probe` beside the load, and times until each value can be read on `replica`."""
+    sent: list[float] = []
+    millis: list[float] = []
+    with ThreadPoolExecutor() as pool:
+        running = pool.submit(rig.generator.run, primary, load, 3 * rig.seconds, rate)
 
         def probe() -> None:
             # Independent of the reader, so that a stalled replica shows in every sample that it delays.
@@ -85,7 +91,7 @@ def lag(rig: Rig, binary: str) -> Metrics:
     return {
         "p50 ms": millis[len(millis) // 2],
         "p99 ms": millis[math.ceil(len(millis) * 0.99) - 1],
-        "% of the rate reached": 100 * report["operationsPerSecond"] / rig.rate,
+        "% of the rate reached": 100 * report["operationsPerSecond"] / rate,
     }
 
 
