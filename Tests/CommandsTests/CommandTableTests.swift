@@ -57,8 +57,9 @@ import Wire
         for spec in CommandTable.specs + CommandTable.subcommandSpecs where spec.group != .pubsub {
             for keys in spec.keySpecs where spec.id != .migrate || keys.first > 0 {
                 #expect(
-                    keys.first >= 1 && keys.first < abs(spec.arity), "\(spec.name)'s first key always exists")
-                #expect(keys.step >= 1 && keys.last >= -1)
+                    keys.first >= 1 && (keys.first < abs(spec.arity) || spec.flags.contains(.movableKeys)),
+                    "\(spec.name)'s first key always exists")
+                #expect(keys.step >= 1 && keys.last >= -2)
                 #expect(!keys.flags.isDisjoint(with: [.readOnly, .readWrite, .overwrite, .remove]))
             }
             let keyArguments = spec.arguments.contains {
@@ -71,9 +72,11 @@ import Wire
             case .firstKey:
                 let holdsKeys = !spec.keySpecs.isEmpty || spec.subcommands.contains { !$0.keySpecs.isEmpty }
                 #expect(holdsKeys, "\(spec.name)")
-            // WATCH only notes what its keys are.
+            // WATCH only notes what its keys are; MIGRATE and scripts lock theirs themselves.
             case .connection:
-                #expect(spec.keySpecs.isEmpty || spec.id == .watch || spec.id == .migrate, "\(spec.name)")
+                #expect(
+                    spec.keySpecs.isEmpty || spec.id == .watch || spec.flags.contains(.movableKeys),
+                    "\(spec.name)")
             }
         }
     }

@@ -169,6 +169,7 @@ def test_a_served_pop_waits_for_synchronous_replicas(start, block):
     ask(primary, "RPUSH", "a", 1, 2)
     assert reply(waiter) == [b"a", b"1"]
     assert ask(replica, "LRANGE", "a", 0, -1) == [b"2"]
+    assert reply(block(primary, "SET c 1;BLPOP b 0")) == b"OK"
 
 
 def test_waiters_are_released_when_the_node_becomes_a_replica_or_stops(start, block):

@@ -145,13 +145,11 @@ extension CoreState {
     /// Once a turn while anybody waits: time-outs, and waits that this node can no longer serve.
     @inline(never)
     mutating func lookAfterWaiters() {
-        if !blocking.queues.isEmpty {
-            if instant >= blocking.nextSweep {
-                blocking.nextSweep = instant.advanced(byMillis: 1000)
-                shard.awaited.noteWriteToAll()
-            }
-            serveDeferredWaiters()
+        if instant >= blocking.nextSweep {
+            blocking.nextSweep = instant.advanced(byMillis: 1000)
+            shard.awaited.noteWriteToAll()
         }
+        serveDeferredWaiters()
         while let waiter = blocking.timed.last, let deadline = waiter.deadline, deadline <= instant {
             blocking.timed.removeLast()
             endWait(of: waiter.socket, .timeout)

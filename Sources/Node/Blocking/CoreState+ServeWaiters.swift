@@ -58,7 +58,7 @@ extension CoreState {
 
     /// The same, also for the keys that were in the way before.
     mutating func serveDeferredWaiters(after holder: MultiCall? = nil) {
-        guard isBetweenCommands else { return }
+        guard isBetweenCommands, !blocking.deferred.isEmpty else { return serveWaiters(after: holder) }
         let deferred = blocking.deferred.sorted { $0.rawValue < $1.rawValue }
         blocking.deferred = []
         for hash in deferred { serveOrDefer(hash, isWritten: false, after: holder) }

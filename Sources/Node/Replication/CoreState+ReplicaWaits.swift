@@ -80,7 +80,9 @@ extension CoreState {
         guard !connections[index].flags.contains(.executing), let held = replication.heldWrites[socket] else {
             return false
         }
-        if !held.isSealed, let command, commands.profile(of: command).flags.contains(.write) { return false }
+        // A command that may block would hold back the replies before it for as long as it waits.
+        let flags = command.map { commands.profile(of: $0).flags } ?? []
+        if !held.isSealed, flags.contains(.write), !flags.contains(.blocking) { return false }
         replication.heldWrites[socket]?.blocksConnection = true
         block(slot: index)
         return true

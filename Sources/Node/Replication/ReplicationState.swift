@@ -136,7 +136,9 @@ extension CoreState {
         }
         var due = replication.nextTick
         for wait in replication.waits { due = min(due, wait.deadline) }
-        for held in replication.heldWrites.values { due = min(due, held.deadline ?? replicationClock + 1) }
+        for (socket, held) in replication.heldWrites where blocking.waiters[socket] == nil {
+            due = min(due, held.deadline ?? replicationClock + 1)
+        }
         if let session = replication.coordinator.session {
             due = min(due, session.deadline(at: replicationClock, offset: node.journal.offset))
         }

@@ -104,6 +104,12 @@ extension CommandTable {
                     .integer("timeout"),
                     .oneOf("mode", .word("WRITE"), .word("ALL")).since("6.2.0").optional)
                 subcommand(
+                    .clientUnblock, "client|unblock", -3, [.admin, .noScript, .loading, .stale], .connection,
+                    since: "5.0.0"
+                )
+                .summary("Ends the wait of a blocked client.", "O(N) in the number of clients")
+                .arguments(.integer("client-id"), .oneOf("reason", .word("TIMEOUT"), .word("ERROR")).optional)
+                subcommand(
                     .clientUnpause, "client|unpause", 2, [.admin, .noScript, .loading, .stale], .connection,
                     since: "6.2.0"
                 )
