@@ -23,7 +23,8 @@ package final class TLSSource: ChannelSource {
     private let window = Mutex(LogWindow())
 
     package init(
-        _ context: TLSContext, workers: HandshakeWorkers, log: @escaping @Sendable (String) -> Void = { _ in }
+        _ context: TLSContext, workers: HandshakeWorkers = HandshakeWorkers(),
+        log: @escaping @Sendable (String) -> Void = { _ in }
     ) {
         current = Mutex(context)
         self.workers = workers

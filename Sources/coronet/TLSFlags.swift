@@ -1,5 +1,4 @@
 import ArgumentParser
-import Reactor
 import Service
 import TLS
 
@@ -56,7 +55,7 @@ struct TLSFlags: ParsableArguments {
     /// Loads the certificates, or ends the program with the reason.
     var source: TLSSource? {
         do {
-            return try options.map { TLSSource(try TLSContext(.client, $0), workers: HandshakeWorkers()) }
+            return try options.map { TLSSource(try TLSContext(.client, $0)) }
         } catch {
             Terminal.fail("\(error)")
         }

@@ -92,6 +92,8 @@ import Testing
             .logs: ["logfile": "x", "latency-tracking-info-percentiles": "7"],
         ]
         for (index, directive) in Directive.all.enumerated() where directive.standing == .honoured {
+            // Certificates and ciphers go from the store to OpenSSL; test_tls.py checks their effect.
+            if directive.group == .tls { continue }
             var store = SettingsStore()
             let word = try others[directive.group]?[directive.name] ?? #require(otherValue(of: directive))
             store.take(

@@ -127,6 +127,7 @@ def test_the_admin_commands_create_and_grow_a_cluster(cluster):
     admin("add", third.endpoint, first.endpoint, "--yes", *flags)
     assert third.run("DBSIZE") > 0
     assert third.endpoint in admin("status", first.endpoint, *flags)
+    assert third.endpoint in subprocess.check_output([OURS, "top", first.endpoint, "--once", *flags], text=True, timeout=60)
     with cluster_client(third) as client:
         assert [int(client.get(f"key{index}")) for index in range(200)] == list(range(200))
 
@@ -194,6 +195,7 @@ def test_the_proxy_on_both_sides(cluster, tmp_path):
         assert client.ask("PING") == b"PONG"
 
 
+@pytest.mark.long
 def test_etcd_and_the_nodes_with_tls(cluster):
     [node] = join(cluster, TLSNode({"core-ports": "yes"}, cores=2))
     cluster.form(primaries=1)
@@ -217,6 +219,7 @@ class Local(Server):
         eventually(lambda: not self.is_alive() or "Ctrl-C" in self.log.read_text(), "the cluster did not start")
 
 
+@pytest.mark.long
 def test_a_local_cluster():
     with Local(port=free_port(run=20)) as local:
         command = local.wait_for_log(re.compile("Connect: +(.*)"))[1]
