@@ -57,7 +57,7 @@ def test_the_readme_lists_every_page():
     assert {f"docs/{page.name}" for page in MANUAL} - set(links(ROOT / "README.md")) == set()
 
 
-@pytest.mark.parametrize("page", ["commands", "configuration", "limits", "memory", "persistence", "streams"])
+@pytest.mark.parametrize("page", ["acl", "commands", "configuration", "limits", "memory", "persistence", "streams"])
 def test_examples_give_the_output_shown(start, page):
     text = (ROOT / f"docs/{page}.md").read_text()
     examples = re.findall(r"^\$ redis-cli (.+)\n((?:[^$`].*\n)*)", text, flags=re.MULTILINE)

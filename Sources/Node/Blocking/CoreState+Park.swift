@@ -166,9 +166,10 @@ extension CoreState {
         }
     }
 
-    /// The error that ends a wait because the node has become a replica, or has lost the slot.
+    /// The error that ends a wait because the user has lost a permission, or the node its slot or its role.
     private mutating func obstacle(to waiter: Waiter) -> String? {
         guard isCurrent(waiter.socket) else { return nil }
+        if let error = revocation(of: waiter) { return error }
         if cluster.isOn {
             let copy = waiter.request
             let slot = Slot.of(key: copy.arguments[waiter.wait.keys.lowerBound])

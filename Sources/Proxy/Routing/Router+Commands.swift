@@ -60,7 +60,7 @@ extension Router {
         case .pubsub where spec.subcommand == .pubsubShardNumSub:
             return broadcast(arguments, spec, .sumByName, of: client)
         case .script, .function: return routeScriptControl(arguments, spec, of: client)
-        case _ where spec.id.runsScript && slots(arguments, spec).isEmpty, .publish, .pubsub, .time:
+        case _ where spec.id.runsScript && slots(arguments, spec).isEmpty, .acl, .publish, .pubsub, .time:
             return forward(arguments, spec.id, to: Slot(0), .everything, of: client)
         case .reset where !client.pending.isEmpty: return false
         default: return answerLocally(arguments, spec, of: client) || routeByKeys(arguments, spec, of: client)
