@@ -12,6 +12,8 @@ enum Page {
             headers: ["Content-Security-Policy": policy.joined(separator: "; ")], body: markup(nonce: nonce))
     }
 
+    private static let script = drawingScript + "\n" + dataScript
+
     private static func markup(nonce: String) -> String {
         """
         <!doctype html>
@@ -57,8 +59,7 @@ enum Page {
         </main>
         <script nonce="\(nonce)">
         "use strict";
-        \(drawingScript)
-        \(dataScript)
+        \(script)
         </script>
         </html>
 
