@@ -8,7 +8,7 @@ package struct JournalReader: ~Copyable {
     private var database = 0
 
     /// The node has accepted these commands already, whatever their size.
-    private static let limits = RequestParser.Limits(maxBulkLength: 1 << 32, maxRequestLength: 1 << 32)
+    private static let limits = RequestParser.Limits(maxBulkLength: 1 << 31, maxRequestLength: 1 << 32 - 1)
 
     package init() {}
 

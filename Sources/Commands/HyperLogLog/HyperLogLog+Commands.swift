@@ -80,7 +80,10 @@ struct HyperLogLogUnion: SpanningCommand {
         reply.ok()
         let write = KeyWrite.replacing(1, of: call) { [union] call, shard throws(CommandError) in
             let string = union.string
-            try shard.store(string.bytes, .raw, .keep, for: call, isUsed: true)
+            let stored = shard.store(
+                call.key, shard.hash(call.key), in: call.database, value: string.bytes, encoding: .raw,
+                expiry: .keep, at: call.now)
+            guard stored != nil else { throw .outOfMemory }
             shard.notify("pfadd", .string, call)
         }
         return .write([write])
