@@ -71,6 +71,9 @@ def test_a_hot_key_is_served_from_a_copy_that_follows_writes(proxy, nodes):
         nodes[1].run("SET", "a", "direct")
         wait_for(lambda: client.ask("GET", "a") == b"direct", "the copy is not invalidated")
         wait_for(lambda: int(proxy.info()["proxy_hot_key_hits"]) > 1000)
+        heat(client, nodes[1], "a")
+        client.pipeline([("DEL", "a"), ("HSET", "a", "f", 1)])
+        wait_for(lambda: str(client.ask("GET", "a")).startswith("WRONGTYPE"), "the error does not get through")
 
 
 def test_copies_come_back_after_their_connection_is_lost(proxy, nodes):

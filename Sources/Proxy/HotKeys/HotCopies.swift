@@ -37,7 +37,7 @@ final class CopiedKey {
     var hotUntil: Instant
     var reads = 0
     var copy: Copy?
-    /// The fetch under way. An invalidation ends it, and its replies are then ignored.
+    /// The fetch under way. After an invalidation no more reads join it, and it makes no copy.
     var fetch: HotKeyFeed.Fetch?
     var nextFetch = Instant.past
 
@@ -52,6 +52,8 @@ final class HotKeyFeed {
         let version: UInt64
         let sentAt: Instant
         var millisLeft: Int64?
+        /// Reads that share its reply. Bounded by the clients' pipelines.
+        var readers: [Request] = []
 
         init(checksum: UInt16, version: UInt64, sentAt: Instant) {
             (self.checksum, self.version, self.sentAt) = (checksum, version, sentAt)

@@ -7,7 +7,7 @@ import Wire
 
 // `--hot-keys`: GET of a key that its node has announced is answered from a copy, which the node invalidates by tracking.
 extension Router {
-    /// Looks at every command. Returns true if it has been answered.
+    /// Looks at every command. Returns true if it has been taken over.
     func answerFromCopy(_ arguments: Arguments, of client: Client, _ hot: HotCopies) -> Bool {
         guard let versions = context.writeVersions, let id = commands.find(arguments[0]) else { return false }
         guard id == .get else {
@@ -27,11 +27,20 @@ extension Router {
         if let copy = entry.copy, copy.version != version || now >= copy.end || copy.feed.backend.isClosed {
             (entry.copy, entry.nextFetch) = (nil, .past)
         }
+        if entry.fetch?.version != version { entry.fetch = nil }
         if now >= entry.nextFetch, entry.fetch == nil { fetch(entry, checksum, version: version, hot) }
-        let endpoint = Int32(map.owner(of: Slot.of(key: arguments[1])) ?? -1)
-        guard let copy = entry.copy, client.admits(Access(key: checksum, isWrite: false, endpoint: endpoint))
-        else {
-            return false
+        let slot = Slot.of(key: arguments[1])
+        let access = Access(key: checksum, isWrite: false, endpoint: Int32(map.owner(of: slot) ?? -1))
+        guard client.admits(access) else { return false }
+        guard let copy = entry.copy else {
+            guard let fetch = entry.fetch else { return false }
+            // A complete request, so that it can go to the node if the fetch fails.
+            let request = makeRequest(for: client)
+            request.command.append(command: arguments)
+            (request.state.slot, request.state.isRepeatable) = (slot, true)
+            client.enqueue(request, access, bytes: request.command.count)
+            fetch.readers.append(request)
+            return true
         }
         hot.hits += 1
         if let reply = copy.reply {
@@ -74,9 +83,10 @@ extension Router {
 
     // MARK: Feeds
 
-    /// Once a second: connects to new primaries, and forgets keys that have cooled.
+    /// Every tick. Once a second, connects to new primaries, and forgets keys that have cooled.
     func reviewHotKeys(_ hot: HotCopies) {
         context.hotKeyHits.add(exchange(&hot.hits, with: 0), ordering: .relaxed)
+        for feed in hot.feeds.values where feed.backend.isClosed { abandonFetches(of: feed, hot) }
         guard now >= hot.nextReview else { return }
         hot.nextReview = now.advanced(byMillis: hot.feeds.isEmpty && map.primaries.isEmpty ? 50 : 1000)
         for (node, feed) in hot.feeds {
@@ -87,9 +97,7 @@ extension Router {
                 close(feed.backend, because: "not a primary")
             }
             guard feed.backend.isClosed else { continue }
-            for fetch in feed.fetches where hot.keys[fetch.checksum]?.fetch === fetch {
-                hot.keys[fetch.checksum]?.fetch = nil
-            }
+            abandonFetches(of: feed, hot)
             hot.feeds[node] = nil
         }
         for node in map.primaries where hot.feeds[node.id] == nil {
@@ -111,6 +119,13 @@ extension Router {
         hot.reportedKeyCount = hot.keys.count
     }
 
+    private func abandonFetches(of feed: HotKeyFeed, _ hot: HotCopies) {
+        for fetch in exchange(&feed.fetches, with: []) {
+            if hot.keys[fetch.checksum]?.fetch === fetch { hot.keys[fetch.checksum]?.fetch = nil }
+            for request in exchange(&fetch.readers, with: []) { dispatch(request) }
+        }
+    }
+
     /// A reply or a push on a feed.
     func receiveHotKeyFrame(_ frame: RawSpan, error: String?, from backend: Backend) {
         guard let hot = hotCopies, let feed = hot.feeds.values.first(where: { $0.backend === backend }) else {
@@ -129,6 +144,17 @@ extension Router {
             return
         }
         feed.fetches.removeFirst()
+        let isMissing = frame.byte(at: 0) == UInt8(ascii: "_")
+        if error == nil { hot.hits += fetch.readers.count }
+        for request in exchange(&fetch.readers, with: []) {
+            if error != nil {
+                dispatch(request)
+            } else if isMissing {
+                complete(request) { $0.null() }
+            } else {
+                complete(request, bytes: frame)
+            }
+        }
         guard let entry = hot.keys[fetch.checksum], entry.fetch === fetch else { return }
         (entry.fetch, entry.copy) = (nil, nil)
         guard error == nil, frame.byteCount <= HotCopies.valueBytesMax,
@@ -136,7 +162,7 @@ extension Router {
         else { return entry.nextFetch = now.advanced(byMillis: 1000) }
         let millis = millisLeft < 0 ? HotCopies.ageMillisMax : min(UInt64(millisLeft), HotCopies.ageMillisMax)
         entry.copy = CopiedKey.Copy(
-            reply: frame.byte(at: 0) == UInt8(ascii: "_") ? nil : frame.copied(), feed: feed,
+            reply: isMissing ? nil : frame.copied(), feed: feed,
             version: fetch.version, end: fetch.sentAt.advanced(byMillis: millis))
         // The next copy arrives before this one is too old.
         entry.nextFetch = fetch.sentAt.advanced(byMillis: HotCopies.ageMillisMax * 3 / 4)
