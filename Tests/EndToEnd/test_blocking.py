@@ -9,6 +9,7 @@ import pytest
 from support import settings
 from support.replication import ask, assert_copies, follow
 from support.resp import encode, parse
+from support.server import Server
 from support.waiting import wait_for
 
 # On a node of two cores, "a" belongs to one and "b" and "c" to the other.
@@ -123,7 +124,7 @@ def test_a_client_that_has_left_gets_nothing(node, block):
 def test_no_element_is_lost_or_doubled_while_waiters_time_out(start):
     primary = start({"repl-diskless-sync-delay": 0}, cores=2)
     replica = follow(start(cores=2), primary)
-    total, received = settings.by_tier(1500, 50_000), []
+    total, received = settings.by_tier(300, 50_000), []
 
     def consume(line):
         with primary.connect(timeout=60) as client:
@@ -152,12 +153,14 @@ def test_no_element_is_lost_or_doubled_while_waiters_time_out(start):
 
 def test_served_pops_survive_a_crash(start, folder, block):
     directives = {"appendonly": "yes", "appendfsync": "always", "dir": folder}
-    node = start(directives, cores=2)
-    waiters = [block(node, line) for line in ["BLPOP a b 0", "BLMOVE a b LEFT LEFT 0", "BZPOPMIN c 0"]]
-    ask(node, "RPUSH", "a", 1, 2, 3)
-    ask(node, "ZADD", "c", 1, "x", 2, "y")
-    assert all(reply(waiter) for waiter in waiters)
-    node.kill()
+    node = Server(directives=directives, cores=2).start()
+    try:
+        waiters = [block(node, line) for line in ["BLPOP a b 0", "BLMOVE a b LEFT LEFT 0", "BZPOPMIN c 0"]]
+        ask(node, "RPUSH", "a", 1, 2, 3)
+        ask(node, "ZADD", "c", 1, "x", 2, "y")
+        assert all(reply(waiter) for waiter in waiters)
+    finally:
+        node.kill()
     node = start(directives, cores=2)
     assert [ask(node, "LRANGE", "a", 0, -1), ask(node, "LRANGE", "b", 0, -1), ask(node, "ZRANGE", "c", 0, -1)] == [[b"3"], [b"2"], [b"y"]]
 

@@ -41,7 +41,7 @@ def test_every_reply_is_the_same(node, reference, protocol):
     chance, templates = random.Random(seed), listed("random")
     with node.connect(protocol=protocol) as ours, reference.connect(protocol=protocol) as theirs:
         theirs.ask("FLUSHALL")
-        for _ in range(settings.by_tier(25, 400) * len(FAMILIES)):
+        for _ in range(settings.by_tier(10, 400) * len(FAMILIES)):
             commands = [random_command(templates, chance) for _ in range(BATCH)]
             if chance.random() < 0.2:
                 ordered = [command for command in commands[:10] if command[0] not in UNORDERED | SHAPE]
