@@ -1,6 +1,15 @@
 import Wire
 
 enum Score {
+    /// An end of a range may also be empty, begin with blanks, or be too large or too small for a double, as for strtod.
+    static func parseBound(_ text: RawSpan) -> Double? {
+        if let score = parse(text) { return score }
+        let bytes = text.cString(atMost: text.byteCount).copied()
+        guard !bytes.isEmpty else { return 0 }
+        let number = String(decoding: bytes.drop { $0 == 0x20 || 0x09...0x0D ~= $0 }, as: UTF8.self)
+        return Double(number).flatMap { $0.isNaN ? nil : $0 }
+    }
+
     /// `FloatText.parse`, without an allocation for plain decimals of up to 15 digits. Those digits and a power of ten are
     /// both exact in a double, so their quotient is rounded correctly.
     static func parse(_ text: RawSpan) -> Double? {

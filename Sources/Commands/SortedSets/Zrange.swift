@@ -27,7 +27,7 @@ enum Bounds: Sendable {
     private static func score(_ text: RawSpan) throws(CommandError) -> (Double, isExcluded: Bool) {
         let isExcluded = !text.isEmpty && text.byte(at: 0) == UInt8(ascii: "(")
         let number = text.from(isExcluded ? 1 : 0)
-        guard let score = number.isEmpty ? 0 : Score.parse(number) else {
+        guard let score = Score.parseBound(number) else {
             throw .message("ERR min or max is not a float")
         }
         return (score, isExcluded)
