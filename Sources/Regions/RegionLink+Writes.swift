@@ -137,14 +137,14 @@ extension RegionLink {
             channel.select(database)
             channel.send(["SCAN", cursor, "COUNT", "5000"], as: .scan)
         }
-        target.isListing = true
+        (target.isListing, target.ignoresListing) = (true, false)
     }
 
-    /// A sync that has begun anew since the request ignores the reply.
     func listed(
         _ reply: Reply, _ request: RegionChannel.Request, by target: RegionTarget, on channel: RegionChannel
     ) {
         target.isListing = false
+        guard !target.ignoresListing else { return }
         switch (request, target.sync) {
         case (.databases, .listingDatabases):
             guard let text = reply.string else { return failed(channel, reason: "malformed INFO reply") }

@@ -54,6 +54,8 @@ final class RegionTarget {
     private(set) var unsynced = SlotSet.empty
     var sync = Sync.none
     var isListing = false
+    /// The sync has begun anew since the listing was asked for.
+    var ignoresListing = false
     var strays: [RegionKey] = []
     /// With the time since which each has waited.
     private(set) var stale: [RegionKey: Int64] = [:]
@@ -112,6 +114,7 @@ final class RegionTarget {
         unsynced = unsynced.union(more)
         (sync, strays) = (.sending([]), [])
         exporting?.scans = false
+        ignoresListing = true
     }
 
     func finishSync() { (sync, unsynced) = (.none, .empty) }

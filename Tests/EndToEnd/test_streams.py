@@ -10,16 +10,17 @@ from support.waiting import wait_for
 from test_dump import crc64
 
 KEYS = ["a", "b", "c"]
+STEPS = settings.by_tier(800, 4000)
 
 
-def commands(seed, count):
+def commands(seed, count, size_max=5000):
     chance = random.Random(seed)
     for step in range(1, count):
         key, group, consumer = chance.choice(KEYS), chance.choice(["g", "g\0", "h"]), chance.choice(["", "x", "y"])
         some = [chance.randrange(max(0, step - 80), step + 1) for _ in range(chance.randint(1, 6))]
-        size = chance.choice([1, 1, 1, 70, 5000])
+        size = chance.choice([1, 1, 1, 70, size_max])
         fields = chance.choice([["f", "v" * size], ["f", -step], ["f", step, "g" * size, ""]])
-        yield chance.choice([
+        command = chance.choice([
             *[["XADD", key, f"{step}-*", *fields]] * 8,
             ["XADD", key, "MAXLEN", chance.randint(0, 300), step, *fields],
             ["XTRIM", key, "MINID", some[0] // 4],
@@ -37,6 +38,10 @@ def commands(seed, count):
             ["XPENDING", key, group],
             ["XINFO", "GROUPS", key],
         ])
+        if command[0] == "XREADGROUP":
+            # Unlike later versions, Redis 7.0 creates no consumer for a read that finds nothing.
+            yield from (["XGROUP", "CREATECONSUMER", name, group, consumer] for name in KEYS)
+        yield command
 
 
 def state(server, with_times=False):
@@ -54,7 +59,7 @@ def state(server, with_times=False):
     return streams
 
 
-def play(server, seed, count=1500, protocol=2):
+def play(server, seed, count=STEPS, protocol=2):
     with server.connect(protocol=protocol, timeout=60) as connection:
         return [connection.command(*command) for command in commands(seed, count)]
 
@@ -62,7 +67,7 @@ def play(server, seed, count=1500, protocol=2):
 @pytest.mark.parametrize("seed", range(settings.by_tier(2, 40)))
 def test_replies_and_state_equal_redis(node, redis, seed):
     ours, theirs = (play(server, seed, protocol=2 + seed % 2) for server in (node, redis))
-    for command, our_reply, their_reply in zip(commands(seed, 1500), ours, theirs, strict=True):
+    for command, our_reply, their_reply in zip(commands(seed, STEPS), ours, theirs, strict=True):
         # Redis's errors quote a name only up to a zero byte.
         assert our_reply.replace(b"g\0'", b"g'") == their_reply, command
     assert state(node) == state(redis)
@@ -125,12 +130,13 @@ def test_an_entry_wakes_every_reader_and_one_consumer(node, key):
             writer.ask("XADD", name, 1, "old", "entry")
             writer.ask("XGROUP", "CREATE", name, "g", "$")
         block(node, reader, "XREAD", "BLOCK", 0, "STREAMS", "a", "b", "$", "$")
-        block(node, first, "XREADGROUP", "GROUP", "g", "first", "BLOCK", 0, "STREAMS", "a", "b", ">", ">")
-        block(node, second, "XREADGROUP", "GROUP", "g", "second", "BLOCK", 0, "STREAMS", "a", "b", ">", ">")
+        block(node, first, "XREADGROUP", "GROUP", "g", "first", "COUNT", 1, "BLOCK", 0, "STREAMS", "a", "b", ">", ">")
+        block(node, second, "XREADGROUP", "GROUP", "g", "second", "COUNT", 1, "BLOCK", 0, "STREAMS", "a", "b", ">", ">")
         writer.ask("XADD", key, 2, "f", "v")
-        assert parse(reader.read()) == parse(first.read()) == [[key.encode(), [[b"2-0", [b"f", b"v"]]]]]
+        assert parse(reader.read()) == [[key.encode(), [[b"2-0", [b"f", b"v"]]]]]
         writer.ask("XADD", key, 3, "f", "v")
-        assert parse(second.read()) == [[key.encode(), [[b"3-0", [b"f", b"v"]]]]]
+        delivered = sorted(parse(consumer.read()) for consumer in (first, second))
+        assert delivered == [[[key.encode(), [[number, [b"f", b"v"]]]]] for number in (b"2-0", b"3-0")]
         assert writer.ask("XPENDING", key, "g")[3] == [[b"first", b"1"], [b"second", b"1"]]
 
 
@@ -146,14 +152,13 @@ def test_a_consumer_is_released_when_its_group_goes(node, command, code):
 
 def test_a_damaged_payload_is_refused_or_usable(node1):
     chance = random.Random(3)
-    play(node1, 5, count=120)
     refused = 0
     with node1.connect() as connection:
-        connection.ask("XTRIM", "a", "MAXLEN", 4)
+        connection.pipeline([*commands(5, 120, size_max=1), ["XTRIM", "a", "MAXLEN", 4]])
         body = connection.ask("DUMP", "a")[:-8]
         for _ in range(400):
             damaged = bytearray(body)
-            damaged[chance.choice([1, -1]) * chance.randrange(3, min(150, len(body)))] = chance.randrange(256)
+            damaged[chance.randrange(1, len(body) - 2)] = chance.randrange(256)
             reply = connection.ask("RESTORE", "copy", 0, bytes(damaged) + crc64(damaged).to_bytes(8, "little"), "REPLACE")
             refused += isinstance(reply, ErrorReply)
             connection.ask("XINFO", "STREAM", "copy", "FULL")

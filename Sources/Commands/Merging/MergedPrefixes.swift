@@ -18,7 +18,7 @@ package struct MergedPrefixes: Equatable, Sendable {
 
     /// The error for a client's write that cannot be merged.
     package func refusal(of command: CommandID, _ arguments: borrowing Arguments) -> String? {
-        let write = MergedWrite(command)
+        let write = MergedWrite(command, arguments)
         for index in command.keyIndices(in: arguments) {
             if Shard.isReserved(arguments[index]) {
                 return "ERR this key is reserved for the stamps of merged keys"
@@ -34,18 +34,21 @@ package struct MergedPrefixes: Equatable, Sendable {
 
 /// How a write to a merged key is recorded.
 enum MergedWrite {
-    case value, removal, increment, expiry
+    case value, removal, increment, expiry, regional
 
     /// Nil for a command that is refused on merged keys.
-    init?(_ command: CommandID) {
+    init?(_ command: CommandID, _ arguments: borrowing Arguments) {
         switch command {
         case .incr, .incrby, .decr, .decrby: self = .increment
         case .expire, .expireat, .pexpire, .pexpireat, .persist, .getex: self = .expiry
         case .del, .unlink, .getdel: self = .removal
         case .set, .setex, .psetex, .setnx, .getset, .mset, .append, .setrange, .setbit, .bitfield,
             .incrbyfloat, .cas,
-            .mcstore, .mcalter, .leaseGet, .leaseSet, .leaseRelease:
+            .mcstore, .leaseSet:
             self = .value
+        // Touching a value must not make it newer than another region's DEL.
+        case .mcalter: self = arguments[2].spells("delete") || arguments[2].spells("md") ? .removal : .expiry
+        case .leaseRelease: self = .regional
         default: return nil
         }
     }

@@ -33,7 +33,7 @@ package final class RegionWriter {
             case .regionApply: try apply(call, on: &shard, reply: &reply, effects: &effects)
             case .regionMerge: try merge(call, on: &shard, reply: &reply, effects: &effects)
             default:
-                guard !prefixes.isEmpty, let write = MergedWrite(call.command),
+                guard !prefixes.isEmpty, let write = MergedWrite(call.command, call.arguments), write != .regional,
                     writesMergedKey(call, on: shard)
                 else {
                     return false
@@ -49,7 +49,7 @@ package final class RegionWriter {
 
     /// Stamps this shard's keys of an MSET or DEL that has run on several cores.
     package func stampPart(_ call: borrowing Call, on shard: inout Shard, effects: inout EffectLog) {
-        guard !prefixes.isEmpty, MergedWrite(call.command) != nil else { return }
+        guard !prefixes.isEmpty, MergedWrite(call.command, call.arguments) != nil else { return }
         for index in call.keyIndices where isWrittenHere(call, key: index, on: shard) {
             // Without room the value is sent under its former stamp, and merges by its bytes.
             _ = stamp(call, key: index, from: nil, as: .value, on: &shard, effects: &effects)
