@@ -33,7 +33,8 @@ package final class RegionWriter {
             case .regionApply: try apply(call, on: &shard, reply: &reply, effects: &effects)
             case .regionMerge: try merge(call, on: &shard, reply: &reply, effects: &effects)
             default:
-                guard !prefixes.isEmpty, let write = MergedWrite(call.command, call.arguments), write != .regional,
+                guard !prefixes.isEmpty, let write = MergedWrite(call.command, call.arguments),
+                    write != .regional,
                     writesMergedKey(call, on: shard)
                 else {
                     return false

@@ -34,7 +34,7 @@ public enum CommandID: UInt16, CaseIterable, BitwiseCopyable, Sendable {
     // Memcached
     case mcread, mcalter, mcstore, mcflush, mcstats
     // Leases and hot keys
-    case leaseGet, leaseSet, leaseRelease, leaseRestore, hotkeys
+    case leaseGet, leaseSet, leaseRelease, hotkeys
     // Access control
     case acl
     // Scripts

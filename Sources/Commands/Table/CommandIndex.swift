@@ -22,7 +22,7 @@ public struct CommandIndex: ~Copyable, Sendable {
         precondition(MemoryLayout<CommandProfile>.size <= 16, "A profile is one sixteen-byte read.")
         let names = specs.map { PackedName(folding: $0.name.utf8) }
         var slots = [CommandID?](repeating: nil, count: mask + 1)
-        for (name, spec) in zip(names, specs) where !hidden.contains(spec.id) && !spec.isReserved {
+        for (name, spec) in zip(names, specs) where !hidden.contains(spec.id) {
             var slot = Int(truncatingIfNeeded: name.hash >> (64 - Self.slotBits))
             while slots[slot] != nil { slot = (slot + 1) & mask }
             slots[slot] = spec.id

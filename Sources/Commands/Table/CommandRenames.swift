@@ -39,9 +39,7 @@ package struct CommandRenames: Sendable {
 
     /// The commands that clients can call by some name.
     var enabledSpecs: [CommandSpec] {
-        CommandTable.specs.filter { !$0.isReserved }.filter {
-            !hidden.contains($0.id) || aliases.values.contains($0.id)
-        }
+        CommandTable.specs.filter { !hidden.contains($0.id) || aliases.values.contains($0.id) }
     }
 
     private static func lowercased(_ name: [UInt8]) -> [UInt8] {

@@ -54,9 +54,6 @@ public struct CommandSpec: Sendable {
     /// What it does to a shard, unless `Executor` calls it directly.
     private(set) var body: CommandBody?
 
-    /// An ID that has no command.
-    package var isReserved: Bool { since.isEmpty }
-
     /// A command that does not write.
     init(_ id: CommandID, _ name: String, _ arity: Int, _ flags: CommandFlags, _ group: Group, since: String)
     {

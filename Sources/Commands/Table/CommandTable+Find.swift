@@ -18,7 +18,7 @@ extension CommandTable {
     private static let subcommandNames: [SubcommandID: PackedName] = {
         var names: [SubcommandID: PackedName] = [:]
         for spec in subcommandSpecs {
-            guard let id = spec.subcommand, !spec.isReserved else { continue }
+            guard let id = spec.subcommand else { continue }
             names[id] = PackedName(folding: spec.name.utf8.drop { $0 != UInt8(ascii: "|") }.dropFirst())
         }
         return names

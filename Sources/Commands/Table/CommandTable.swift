@@ -14,11 +14,7 @@ public enum CommandTable {
             leases, access, scripting, hashes, lists, sets, sortedSets, sorting, streams, hyperLogLog, geo,
             regions,
         ]
-        let declared = families.flatMap { $0 }
-        let reserved = Set(CommandID.allCases).subtracting(declared.map(\.id)).map {
-            CommandSpec($0, "\($0)".lowercased(), -1, [], .server, since: "")
-        }
-        let specs = (declared + reserved).sorted { $0.id.rawValue < $1.id.rawValue }
+        let specs = families.flatMap { $0 }.sorted { $0.id.rawValue < $1.id.rawValue }
         precondition(
             specs.map(\.id) == CommandID.allCases, "Every command id is declared exactly once in Families/.")
         return specs
@@ -26,10 +22,7 @@ public enum CommandTable {
 
     /// Every subcommand, indexed by `SubcommandID.rawValue`.
     public static let subcommandSpecs: [CommandSpec] = {
-        var declared = specs.flatMap(\.subcommands)
-        declared += Set(SubcommandID.allCases).subtracting(declared.compactMap(\.subcommand)).map {
-            subcommand($0, "\($0.container)|\($0)".lowercased(), -2, [], .server, since: "")
-        }
+        let declared = specs.flatMap(\.subcommands)
         let inOrder = SubcommandID.allCases.compactMap { id in declared.first { $0.subcommand == id } }
         precondition(
             inOrder.count == declared.count && inOrder.count == SubcommandID.allCases.count,

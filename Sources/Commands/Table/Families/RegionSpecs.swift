@@ -6,7 +6,8 @@ extension CommandTable {
             .categories([])
             .subcommands {
                 subcommand(
-                    .regionHello, "region|hello", -10, [.admin, .noScript, .noMulti, .loading, .stale], .server,
+                    .regionHello, "region|hello", -10, [.admin, .noScript, .noMulti, .loading, .stale],
+                    .server,
                     since: "1.0.0"
                 )
                 .summary("Opens a link from another region, or keeps it alive.", "O(1)")
