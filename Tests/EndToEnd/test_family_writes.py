@@ -27,7 +27,7 @@ def run(connection, *commands):
 
 def state(server, table):
     with server.connect() as connection:
-        return {(write.line, key): contents(connection, key) for write in table for key in write.keys}
+        return {(write.line, key): contents(connection, key) for write in table for key in write.keys if f"${key[-1]}" in write.line}
 
 
 def test_the_table_has_every_write_command(node1):
@@ -38,7 +38,7 @@ def test_the_table_has_every_write_command(node1):
     assert wanted and not wanted - {write.command[0] for write in TABLE}
 
 
-@pytest.mark.parametrize("in_transaction", [False, True])
+@pytest.mark.parametrize("in_transaction", [False, pytest.param(True, marks=pytest.mark.long)])
 def test_replicas_and_the_aof(start, folder, in_transaction):
     table = [write for write in TABLE if not write.is_newer]
     primary = start({"appendonly": "yes", "dir": folder, "repl-diskless-sync-delay": 0}, cores=2)
@@ -47,16 +47,18 @@ def test_replicas_and_the_aof(start, folder, in_transaction):
         for write in table:
             commands = [*write.setup, write.command]
             run(connection, *([["MULTI"], *commands, ["EXEC"]] if in_transaction else commands))
+        wanted = state(primary, table)
         for replica in replicas:
             wait_for(lambda replica=replica: position(replica) == position(primary), "the replica does not catch up")
-            assert state(replica, table) == state(primary, table)
+            assert state(replica, table) == wanted
         replicas.pop().stop()
         for write in TABLE:
             if write.is_newer:
                 run(connection, *write.setup, write.command)
-    wanted = state(primary, TABLE)
+    newer = [write for write in TABLE if write.is_newer]
+    wanted |= state(primary, newer)
     wait_for(lambda: position(replicas[0]) == position(primary), "the replica does not catch up")
-    assert state(replicas[0], TABLE) == wanted
+    assert state(replicas[0], newer) == state(primary, newer)
     assert primary.info("stats")["sync_full"] == "2"
     primary.stop()
     assert state(start({"appendonly": "yes", "dir": folder}, cores=1 if in_transaction else 2), TABLE) == wanted

@@ -39,8 +39,8 @@ def _words(part: str, chance: random.Random) -> list[str]:
 
 def random_command(templates: list[str], chance: random.Random) -> list[str]:
     name, *arguments = expand(chance.choice(templates), chance)
-    # A blocking command keeps its arguments, so that it keeps its time-out; SORT BY does, so that it keeps an order.
-    if {"0.001", "BLOCK", "BY"} & set(arguments) or len(arguments) > 20:
+    # A bad argument must not remove a time-out, SORT's order, or the equal scores that ranges of names need.
+    if {"0.001", "BLOCK", "BY"} & set(arguments) or [name, *arguments[:1]] == ["ZADD", "names"] or len(arguments) > 20:
         return [name, *arguments]
     return [name, *(chance.choice(BAD) if place > 0 and chance.random() < 0.01 else word for place, word in enumerate(arguments))]
 
