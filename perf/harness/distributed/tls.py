@@ -18,12 +18,6 @@ class TLSGenerator(Generator):
     def arguments(self, server: Contender, load: Load, amount: list[str], rate: float = 0) -> list[str]:
         return [*super().arguments(server, load, amount, rate), *identity().flags]
 
-    def _connecting(self, server: Contender, load: Load) -> float:
-        """Even a few handshakes weigh. One round trip on each connection makes the server finish them all."""
-        before = server.cpu_seconds()
-        self._run(server, self.arguments(server, load, ["--requests", str(load.connections * load.pipeline)]), 0)
-        return float(server.cpu_seconds() - before)
-
 
 class TLSRig(Rig):
     @property
@@ -32,7 +26,7 @@ class TLSRig(Rig):
 
 
 def get_cost(rig: Rig, programs: dict[str, str]) -> dict[str, Metrics]:
-    """CPU time of the whole process per GET, with TLS 1.3 and client certificates. Handshakes are subtracted."""
+    """CPU time of the whole process per GET, with TLS 1.3 and client certificates. The handshakes of each load count too."""
     metrics: dict[str, Metrics] = {name: {} for name in programs}
     with contextlib.ExitStack() as stack:
         targets: dict[str, Contender] = {}
@@ -45,7 +39,7 @@ def get_cost(rig: Rig, programs: dict[str, str]) -> dict[str, Metrics]:
             targets[name].port = port
         for pipeline in (1, 16):
             load = Load(mix="get=100", keys=rig.keys, pipeline=pipeline)
-            # Longer than the other loads, so that the scatter of the handshakes weighs little.
+            # Longer than the other loads, so that the handshakes weigh little.
             for name, micros in cpu_micros(TLSRig(**{**vars(rig), "seconds": 8 * rig.seconds}), targets, load).items():
                 metrics[name][f"CPU us, pipeline {pipeline}"] = micros
     return metrics
