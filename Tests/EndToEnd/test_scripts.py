@@ -11,6 +11,7 @@ from support.proxy import Proxy
 from support.replication import ask, assert_copies, follow
 from support.resp import ConnectionClosed, ErrorReply, encode
 from support.slots import slot
+from support.tables import scenarios
 from support.waiting import wait_for
 
 # On a node of two cores, "a" and "b" belong to different ones.
@@ -53,6 +54,26 @@ def mix_scripts_and_commands(server, rounds):
 
     together(server, count, count, count, move, move, move_in_a_transaction, look, look)
     assert ask(server, "MGET", "{a}n", "{b}n", "b") == [b"%d" % (factor * rounds) for factor in (6, 3, 2)]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("protocol", [2, 3])
+def test_data_commands_give_a_script_what_redis_gives_it(node, redis, protocol):
+    script = f"redis.setresp({protocol}) return redis.pcall(unpack(ARGV))"
+    different = []
+    for scenario in scenarios():
+        # Redis 7.0 refuses BLOCK in a script; later versions return at once, as Coronet does.
+        lines = [line for line in scenario.lines if line.mark != "@" and " BLOCK " not in line.text]
+        if scenario.name.startswith(("connection", "distributed", "scripts", "server")):
+            continue
+        with node.connect(protocol=protocol) as ours, redis.connect(protocol=protocol) as theirs:
+            commands = [("FLUSHALL",), *(("EVAL", script, 0, *line.arguments) for line in lines)]
+            for line, *replies in zip(lines, ours.pipeline(commands)[1:], theirs.pipeline(commands)[1:]):
+                # A Lua table does not keep the order of a map.
+                is_map = b"%" in replies[1] and sorted(replies[0].split()) == sorted(replies[1].split())
+                if not is_map and not line.agrees(*replies):
+                    different.append((line.text, *replies))
+    assert not different, "\n".join(map(repr, different))
 
 
 def test_scripts_are_atomic_among_other_commands(node):
@@ -105,7 +126,7 @@ def test_a_script_breaks_a_watch_and_publishes(node):
 
 
 def test_a_script_never_blocks_and_waiters_see_only_its_end(node):
-    assert ask(node, "EVAL", "return redis.pcall('blpop', KEYS[1], 0) ~= 'anything'", 1, "a") == 1
+    assert ask(node, "EVAL", "return redis.call('blmpop', 0, 1, KEYS[1], 'left')", 1, "a") is None
     for key in ("KEYS[1]", "'a'"):
         with node.connect() as waiter:
             waiter.send(encode("BLPOP", "a", 0))
@@ -228,7 +249,7 @@ SANDBOX = {
 
 
 def test_the_sandbox_refuses_and_stays_usable(start):
-    with start({"lua-memory-limit": "16mb"}).connect(timeout=60) as connection:
+    with start({"lua-memory-limit": "8mb"}).connect(timeout=60) as connection:
         for script, reason in SANDBOX.items():
             reply = connection.ask("EVAL", script, 0)
             assert isinstance(reply, ErrorReply) and reason in reply, (script, reply)
