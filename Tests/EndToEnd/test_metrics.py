@@ -11,7 +11,6 @@ import pytest
 from support import settings
 from support.metrics import Port
 from support.ports import free_port
-from support.ports import free_port
 from support.proxy import Proxy
 from support.server import Server
 from support.tls import identity
@@ -138,8 +137,8 @@ def test_cluster_state_migrations_and_failovers(cluster):
 def test_every_listed_metric_is_exported(cluster, start):
     """A misspelt or renamed INFO field would otherwise drop its metric in silence."""
     ports = [Port() for _ in range(4)]
-    start({"metrics-port": ports[3].number, "region": "east", "region-peer": ["west", "127.0.0.1", free_port()]})
-    wait_for(lambda: ports[3].metrics().get('region_link_up{region="west"}') == 0)
+    start({"metrics-port": ports[3].number, "region": "east", "region-peer": ["west", *start().address]})
+    wait_for(lambda: 'region_link_up{region="west"}' in ports[3].metrics())
     shared = {"appendonly": "yes", **identity().directives}
     primary, _ = [cluster.add({"metrics-port": port.number, "tls-port": free_port(), **shared}) for port in ports[:2]]
     cluster.form(primaries=1)
