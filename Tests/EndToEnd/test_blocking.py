@@ -7,9 +7,11 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from support import settings
+from support.proxy import Proxy
 from support.replication import ask, assert_copies, follow
 from support.resp import encode, parse
 from support.server import Server
+from support.slots import slot
 from support.waiting import wait_for
 
 # On a node of two cores, "a" belongs to one and "b" and "c" to the other.
@@ -183,3 +185,45 @@ def test_waiters_are_released_when_the_node_becomes_a_replica_or_stops(start, bl
     waiter = block(primary, "BLPOP a 0")
     assert primary.stop() == 0
     assert waiter.read_to_close() == b""
+
+
+def test_scripts_do_not_block_and_wake_waiters_when_they_end(node, block):
+    assert ask(node, "EVAL", "return redis.call('BLMPOP', 0, 2, 'a', 'b', 'LEFT')", 2, "a", "b") is None
+    for keys in (["a"], ["a", "b"], []):
+        waiter = block(node, "BLPOP a 0")
+        script = "redis.call('RPUSH', 'a', 'gone', 'x'); return redis.call('LPOP', 'a')"
+        assert ask(node, "EVAL", script, len(keys), *keys) == b"gone"
+        assert reply(waiter) == [b"a", b"x"]
+
+
+def test_waiters_in_a_slot_that_is_imported_and_then_fails_over(cluster, block):
+    source, target, replica = cluster.start(3, {"cluster-node-timeout": 15000, "repl-diskless-sync-delay": 0})
+    cluster.form(primaries=2)
+    other = slot(b"c")
+    target.run("CLUSTER", "SETSLOT", other, "IMPORTING", source.id)
+    source.run("CLUSTER", "SETSLOT", other, "MIGRATING", target.id)
+    assert source.ask("BLPOP", "c", 0) == f"ASK {other} {target.endpoint}"
+    waiter = block(target, "ASKING;BLPOP c 0")
+    with target.connect() as client:
+        client.pipeline([("ASKING",), ("RPUSH", "c", "x")])
+    assert [reply(waiter), reply(waiter)] == [b"OK", [b"c", b"x"]]
+
+    with Proxy("--cluster", source, "--cpus", "0") as proxy:
+        direct = block(source, "BLPOP b 0")
+        with proxy.connect() as client:
+            client.send(encode("BLPOP", "b", 0))
+            wait_for(lambda: blocked(source) == 2)
+            replica.run("CLUSTER", "FAILOVER")
+            assert reply(direct).split()[0] in ("MOVED", "UNBLOCKED")
+            assert proxy.ask("RPUSH", "b", "y") == 1
+            assert reply(client) == [b"b", b"y"]
+
+
+def test_a_move_into_a_full_shard_leaves_the_element(start):
+    node = start({"shard-reserve": "64mb"}, cores=2)
+    element = b"x" * (1 << 20)
+    with node.connect(timeout=60) as client:
+        client.ask("RPUSH", "a", element * 4)
+        assert any(isinstance(client.ask("SET", f"{{b}}{number}", element), str) for number in range(100))
+        assert client.ask("BLMOVE", "a", "b", "LEFT", "LEFT", 0).startswith("OOM")
+        assert [client.ask("LLEN", "a"), client.ask("EXISTS", "b")] == [1, 0]
