@@ -68,7 +68,7 @@ def test_data_commands_give_a_script_what_redis_gives_it(node, redis, protocol):
             continue
         with node.connect(protocol=protocol) as ours, redis.connect(protocol=protocol) as theirs:
             commands = [("FLUSHALL",), *(("EVAL", script, 0, *line.arguments) for line in lines)]
-            for line, *replies in zip(lines, ours.pipeline(commands)[1:], theirs.pipeline(commands)[1:]):
+            for line, *replies in zip(lines, ours.pipeline(commands)[1:], theirs.pipeline(commands)[1:], strict=True):
                 # A Lua table does not keep the order of a map.
                 is_map = b"%" in replies[1] and sorted(replies[0].split()) == sorted(replies[1].split())
                 if not is_map and not line.agrees(*replies):
