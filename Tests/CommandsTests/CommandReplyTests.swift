@@ -58,7 +58,7 @@ import Wire
         #expect(
             command("COMMAND LIST FILTERBY PATTERN *d|getk*", .v3)
                 == "*2 $15 command|getkeys $23 command|getkeysandflags")
-        #expect(command("COMMAND LIST FILTERBY ACLCAT geo") == "*0")
+        #expect(command("COMMAND LIST FILTERBY ACLCAT hyperloglog").hasPrefix("*3 $5 pfadd"))
         #expect(command("COMMAND LIST FILTERBY MODULE x") == "*0")
         #expect(command("COMMAND LIST FILTERBY FOO x") == "-ERR syntax error")
         #expect(command("COMMAND LIST FILTERBY") == "-ERR syntax error")

@@ -10,7 +10,7 @@ import Wire
             ] {
                 #expect(CommandTable.find(name.utf8.span.raw) == spec.id, "\(name)")
             }
-            #expect(CommandTable.find((spec.name + "x").utf8.span.raw) == nil)
+            #expect(CommandTable.find((spec.name + "q").utf8.span.raw) == nil)
             #expect(CommandTable.find((spec.name + "\0").utf8.span.raw) == nil)
         }
         for name in ["", "g", "ge", "gets2", "\0", "GET ", "g\u{e9}t", String(repeating: "a", count: 100)] {
@@ -57,7 +57,7 @@ import Wire
         for spec in CommandTable.specs + CommandTable.subcommandSpecs where spec.group != .pubsub {
             for keys in spec.keySpecs where spec.id != .migrate || keys.first > 0 {
                 #expect(
-                    keys.first >= 1 && (keys.first < abs(spec.arity) || spec.flags.contains(.movableKeys)),
+                    keys.first >= 1 && (keys.first < abs(spec.arity) || keys != spec.keySpecs[0]),
                     "\(spec.name)'s first key always exists")
                 #expect(keys.step >= 1 && keys.last >= -2)
                 #expect(!keys.flags.isDisjoint(with: [.readOnly, .readWrite, .overwrite, .remove]))

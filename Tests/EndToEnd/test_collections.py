@@ -1,10 +1,12 @@
 """Lists, sets and sorted sets: what the comparison with redis-server in test_family_replies.py cannot see."""
 
+import random
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from support import settings
+from support.commands import BLOCKING, COLLECTIONS
 from support.replication import ask
 
 
@@ -79,3 +81,19 @@ def test_moves_between_cores_are_atomic(shared):
 )
 def test_getkeys(node1, redis, line):
     assert ask(node1, "COMMAND", "GETKEYSANDFLAGS", *line.split()) == ask(redis, "COMMAND", "GETKEYSANDFLAGS", *line.split())
+
+
+def test_extreme_arguments_are_accepted_or_refused_as_by_redis(node, redis):
+    chance = random.Random(settings.SEED or 1)
+    numbers = [0, 1, 2, -1, 2**63 - 1, -(2**63), 2**63, 1 - 2**63, "1e5000", "1e-400", "(", "", " 1", "inf", "nan", "-", "+"]
+    words = [*numbers, "a", "b", "c", "LIMIT", "COUNT", "RANK", "REV", "BYSCORE", "WEIGHTS", "LEFT", "MIN"]
+    reset = [("DEL", "a", "b", "c"), ("RPUSH", "a", 1, 2), ("SADD", "b", 1, 2), ("ZADD", "c", 1, 1, 1, 2)]
+    # Redis tries to build a reply of any size for a negative count.
+    names = sorted(set(COLLECTIONS) - BLOCKING - {"SRANDMEMBER", "ZRANDMEMBER", "SPOP"})
+    with node.connect() as ours, redis.connect() as theirs:
+        for name in names:
+            arity = theirs.ask("COMMAND", "INFO", name)[0][1]
+            counts = [abs(arity) - 2 + (chance.randrange(4) if arity < 0 else 0) for _ in range(settings.by_tier(25, 1000))]
+            commands = [*reset, *((name, chance.choice(["a", "b", "c", 1]), *chance.choices(words, k=count)) for count in counts)]
+            for command, got, wanted in zip(commands, ours.pipeline(commands), theirs.pipeline(commands), strict=True):
+                assert got == wanted or got[:1] == wanted[:1] == b"*", command
