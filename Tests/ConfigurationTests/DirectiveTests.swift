@@ -94,6 +94,8 @@ import Testing
         for (index, directive) in Directive.all.enumerated() where directive.standing == .honoured {
             // Certificates and ciphers go from the store to OpenSSL; test_tls.py checks their effect.
             if directive.group == .tls { continue }
+            // These are read from the store when users are made; test_acl.py checks their effect.
+            if ["aclfile", "acl-pubsub-default"].contains(directive.name) { continue }
             var store = SettingsStore()
             let word = try others[directive.group]?[directive.name] ?? #require(otherValue(of: directive))
             store.take(
