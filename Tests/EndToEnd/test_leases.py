@@ -87,7 +87,7 @@ def miss_together(server, count, results):
     for _ in range(count):
         connection = server.connect(timeout=60)
         selector.register(connection.socket, selectors.EVENT_READ, connection)
-        connection.send(encode("LEASE.GET", "viral", LONG, "WAIT", 60_000))
+        connection.send(encode("LEASE.GET", "viral", LONG, "WAIT", 60_000, "BETA", 0))
     while len(states) < count:
         for ready, _ in selector.select():
             state, value, token = parse(ready.data.read())

@@ -78,7 +78,7 @@ SCENES = [
     ("", "SADD c 1 2,SUNION c d,ZRANGE e 0 -1", "SMOVE c d 1,ZUNIONSTORE e 2 c d"),
     ("", "RPUSH c 1 2,LLEN c,LLEN d,SINTERCARD 1 e", "BLMOVE c d LEFT LEFT 0,SADD e 1"),
     ("", "XREAD STREAMS c 0,PFCOUNT d,GEOPOS e m", "XADD c 1 f v,PFADD d x,GEOADD e 1 1 m"),
-    ("", "EVAL return{redis.call('get','a'),redis.call('get',KEYS[1])} 1 b", "MSET a 1 b 1"),
+    ("", "EVAL return{redis.call('get','a'),redis.call('get',KEYS[1])} 2 b a", "MSET a 1 b 1"),
     ("", "GET a,GET b", "EVAL redis.call('incr','a')redis.call('del','b') 0"),
     ("BCAST", "", "MSET a 1 b 1,DEL c,SET d 1"),
     ("BCAST PREFIX a PREFIX c:", "GET b", "SET ab 1,SET b 1,SET c 1,SET c:1 1"),
@@ -98,6 +98,10 @@ def play(server, options, reads, writes):
 @pytest.mark.parametrize("scene", SCENES, ids=lambda scene: ";".join(scene))
 def test_invalidates_what_redis_does(node, redis, scene):
     assert play(node, *scene) == play(redis, *scene)
+
+
+def test_the_undeclared_reads_of_a_script_are_tracked_too(node):
+    assert play(node, "", "EVAL return{redis.call('get','a'),redis.call('get','b')} 0", "MSET a 1 b 1") == KEYS
 
 
 def test_expiry_eviction_and_a_full_table_invalidate(start, cores):
@@ -196,7 +200,7 @@ def test_a_client_that_does_not_read_is_told_to_drop_everything(start):
         assert None in keys and len(keys) < 60
 
 
-@pytest.mark.parametrize("order", ["parallel", "strict"])
+@pytest.mark.parametrize("order", ["parallel", pytest.param("strict", marks=pytest.mark.long)])
 def test_a_cache_that_follows_the_connection_ends_up_right(start, order):
     """An invalidation that overtook its reply, or got lost, would leave an old value in the cache."""
     server = start(with_cores(3, **{"pipeline-order": order}), cores=3)
