@@ -20,7 +20,7 @@ public enum DirectiveDescription {
         object([
             ("name", quoted(directive.name)), ("alias", directive.alias.map(quoted) ?? "null"),
             ("group", quoted(directive.group.rawValue)), ("help", quoted(directive.help)),
-            ("default", quoted(directive.shownDefault)), ("value", quoted(directive.kind.word)),
+            ("default", quoted(directive.shownDefault)), ("value", quoted(directive.valueWord)),
             ("values", JSONText.list(directive.kind.words)), ("change", quoted(directive.change.word)),
             ("standing", quoted(directive.standing.word)),
             ("reason", directive.standing.reason.map(quoted) ?? "null"),
@@ -35,6 +35,11 @@ public enum DirectiveDescription {
 }
 
 extension Directive {
+    /// What stands for its value in help and in the manual.
+    var valueWord: String {
+        name == "region-peer" ? "name host port" : accumulates ? "prefix ..." : kind.word
+    }
+
     /// The default as a person would write it: bytes with their unit.
     var shownDefault: String {
         guard case .memory = kind else { return defaultText }

@@ -237,13 +237,13 @@ def test_too_many_stale_keys_become_a_full_sync(pair):
     network.cut()
     wait_for_state(east, "down")
     with east.connect(timeout=60) as connection:
-        for number in range(40):
-            connection.ask("SET", str(number) * (1 << 20), 1)
+        for number in range(600):
+            connection.ask("SET", f"{number:04}" * (1 << 14), 1)
         connection.ask("DEL", "deleted")
     wait_for(lambda: link(east)["full_syncs"] == "2" and link(east)["pending"] == "0", "the names were kept")
     network.heal()
     drain(east)
-    assert (ask(west, "DBSIZE"), ask(west, "GET", "deleted")) == (40, None)
+    assert (ask(west, "DBSIZE"), ask(west, "GET", "deleted")) == (600, None)
 
 
 @pytest.mark.parametrize(("given", "message"), [
