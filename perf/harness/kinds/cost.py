@@ -21,10 +21,10 @@ def measure(scenario, cells, servers, run):
 
 def _measure_group(scenario, cell, servers, run):
     for server in servers:
-        run.generator.populate(server, cell.load)
         if "script" in cell.options:
             with server.connect() as connection:
                 connection.ask("SCRIPT", "LOAD", cell.options["script"])
+        run.generator.populate(server, cell.load)
         if "prepare" in cell.options:
             rounds = 4 * cell.load.keys // cell.load.pipeline
             run.generator.run(server, replace(cell.load, command=cell.options["prepare"], round_trips=rounds), 0)
