@@ -35,17 +35,19 @@ public enum DirectiveHelp {
     private static func entry(_ directive: Directive) -> [String] {
         let shown = directive.shownDefault.isEmpty ? "\"\"" : directive.shownDefault
         let mark = directive.change == .live ? " *" : ""
-        return wrapped("\(directive.name) \(values(directive.kind)) [\(shown)]\(mark)", indent: 2)
+        return wrapped(
+            "\(directive.name) \(values(directive.kind, placeholder: directive.valueWord)) [\(shown)]\(mark)",
+            indent: 2)
             + wrapped(directive.help, indent: 6)
     }
 
     /// The allowed values: every choice, a range that is narrow enough to matter, or a placeholder.
-    private static func values(_ kind: Directive.Kind) -> String {
+    private static func values(_ kind: Directive.Kind, placeholder: String) -> String {
         switch kind {
         case .integer(let range, _) where range.upperBound < Int64(Int32.max):
             "<\(range.lowerBound)..\(range.upperBound)>"
         case .powerOfTwo(let range): "<power of two, \(range.lowerBound)..\(range.upperBound)>"
-        default: kind.words.isEmpty ? "<\(kind.word)>" : kind.words.joined(separator: " | ")
+        default: kind.words.isEmpty ? "<\(placeholder)>" : kind.words.joined(separator: " | ")
         }
     }
 

@@ -86,6 +86,7 @@ import Testing
                 "repl-diskless-load": "swapdb",
             ],
             .security: ["requirepass": "x"],
+            .regions: ["region": "x", "region-peer": "x localhost 1", "region-prefix": "x"],
             .persistence: [
                 "save": "1 1", "dbfilename": "x.rdb", "appendfilename": "x", "appenddirname": "x",
             ],
