@@ -28,6 +28,8 @@ import Testing
         expectNone(
             Rules.commandsAreDocumentedAndTested(
                 tree.sources.filter { $0.path.contains("/Table/Families/") },
-                replies: tree.others.filter { $0.key.hasPrefix("Tests/EndToEnd/") }.map(\.value)))
+                replies: tree.others.filter {
+                    $0.key.hasPrefix("Tests/EndToEnd/") && !$0.key.hasSuffix("support/commands.py")
+                }.map(\.value)))
     }
 }

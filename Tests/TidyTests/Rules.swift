@@ -115,6 +115,7 @@ enum Rules {
         "Node/Ordering/MultiCall.swift": "handed from core to core, owned by one at a time",
         "Node/Transactions/Transaction.swift": "read by other cores while it does not change",
         "Node/Control/ControlCall.swift": "handed from core to core, owned by one at a time",
+        "Node/Caching/CoreState+TrackReads.swift": "handed from core to core, owned by one at a time",
         "Node/Clients/Monitor.swift": "handed from core to core, owned by one at a time",
         "ClusterAdmin/Nodes/NodeConnection.swift": "the resolver and socket calls take structs and buffers",
         "ClusterAdmin/Local/ChildProcess.swift": "posix_spawn(3) takes structs and C strings",
@@ -286,8 +287,9 @@ enum Rules {
     /// The specs are read as text, so that this rule needs no module of the house.
     static func commandsAreDocumentedAndTested(_ specs: [SourceFile], replies: [String]) -> [String] {
         let firstWords = Set(
-            replies.flatMap { $0.split(separator: "\n") }.flatMap { line in
-                words(String(line)).prefix(3).map { $0.lowercased() }
+            replies.flatMap { $0.utf8.split { $0 == UInt8(ascii: "\n") || $0 == UInt8(ascii: "\"") } }.flatMap
+            { line in
+                words(String(decoding: line, as: UTF8.self)).prefix(3).map { $0.lowercased() }
             })
         return specs.flatMap { file -> [String] in
             let declarations = file.text.ranges(of: /\bCommandSpec\(\s*\.\w+/)
@@ -295,12 +297,12 @@ enum Rules {
                 let end =
                     index + 1 < declarations.count ? declarations[index + 1].lowerBound : file.text.endIndex
                 let declaration = file.text[range.lowerBound..<end]
-                guard let name = declaration.firstMatch(of: /"([a-z_]+)"/)?.output.1 else { return [] }
+                guard let name = declaration.firstMatch(of: /"([a-z_.]+)"/)?.output.1 else { return [] }
                 var complaints: [String] = []
                 if !declaration.contains(".summary(") {
                     complaints.append("\(file.path): \(name) has no summary")
                 }
-                if !firstWords.contains(String(name)) {
+                if !words(String(name)).allSatisfy(firstWords.contains) {
                     complaints.append(
                         "\(file.path): \(name) is in no table of replies and in no end-to-end test")
                 }

@@ -44,7 +44,7 @@ struct SourceTree {
             others: Dictionary(
                 uniqueKeysWithValues: ["Tests", "perf"].flatMap { folder in
                     files(under: root.appending(path: folder), root: root) { path in
-                        [".swift", ".txt", ".py"].contains { path.hasSuffix($0) }
+                        [".swift", ".txt", ".py", ".toml"].contains { path.hasSuffix($0) }
                     }
                 }.map { ($0.path, $0.text) }))
     }()
