@@ -72,7 +72,7 @@ def test_docs(node1, redis, name):
     assert our_docs[b"summary"]
     for fact in (b"since", b"group"):
         assert our_docs[fact] == their_docs[fact]
-    extra = {b"IFEQ", b"IFNE"} if name == "SET" else set()
+    extra = {"SET": {b"IFEQ", b"IFNE"}, "HSCAN": {b"NOVALUES"}}.get(name, set())
     assert _tokens(our_docs.get(b"arguments", [])) - extra == _tokens(their_docs.get(b"arguments", []))
 
 

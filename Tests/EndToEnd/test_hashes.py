@@ -8,6 +8,7 @@ import pytest
 from support import settings
 from support.append_log import client, kill, start_in, start_redis_in, wait_for_rewrite
 from support.replication import ask, assert_copies, follow
+from support.resp import parse
 from support.server import Server
 from support.waiting import wait_for
 
@@ -31,6 +32,21 @@ def test_deadlines_are_set_read_and_taken_away(node):
         assert c.ask("HEXPIRE", "h", -1, "FIELDS", 1, "a").startswith("ERR invalid expire time")
         for words in [(1 << 48, "FIELDS", 1, "a"), (1, "FIELDS", 2, "a"), (1, "NX", "FIELDS", 0), (1, "NO", 1, "a")]:
             assert c.ask("HEXPIRE", "h", *words).startswith("ERR")
+
+
+def test_every_unit_means_the_same_deadline(node1):
+    # One transaction has one time.
+    table = [
+        ("HSET h a 1 b 2", 2),
+        ("HEXPIRE h 100 FIELDS 1 a", [1]),
+        ("HTTL h FIELDS 2 a b", [100, -1]),
+        ("HPTTL h FIELDS 1 a", [100_000]),
+        ("HEXPIREAT h 4102444800 FIELDS 1 b", [1]),
+        ("HEXPIRETIME h FIELDS 1 b", [4102444800]),
+    ]
+    with node1.connect() as c:
+        replies = c.pipeline([("MULTI",), *(line.split() for line, _ in table), ("EXEC",)])
+    assert parse(replies[-1]) == [reply for _, reply in table]
 
 
 @pytest.mark.skipif(not os.path.exists(settings.REDIS8), reason="needs tuning/setup peers")

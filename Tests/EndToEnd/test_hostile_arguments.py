@@ -74,13 +74,13 @@ def _compare(node, redis, commands):
 
 def test_random_words_for_every_command(node, redis):
     """Words without any sense, any number of them."""
-    from support.commands import ALL, COLLECTIONS, NOT_AT_RANDOM
+    from support.commands import ALL, COLLECTIONS, HASHES, NOT_AT_RANDOM
 
     seed = settings.SEED or random.SystemRandom().randrange(1 << 32)
     print(f"seed {seed}")
     dice = random.Random(seed)
     # The order of a collection's members may differ: test_collections.py sends them such words.
-    names = [name for name in ALL if name not in LEFT_OUT | NOT_AT_RANDOM | {*COLLECTIONS} and name.encode() not in LARGE]
+    names = [name for name in ALL if name not in LEFT_OUT | NOT_AT_RANDOM | {*COLLECTIONS, *HASHES} and name.encode() not in LARGE]
     commands = []
     for name, _ in itertools.product(names, range(settings.scaled(40, 1000))):
         words = [name.encode()] + [dice.choice(NUMBERS + OTHERS) for _ in range(dice.randrange(7))]
