@@ -16,7 +16,7 @@ extension Cache {
         for result in results { try result.get() }
     }
 
-    /// Stores a value for the policy's `ttl`, without a stale period. With concurrent writers, prefer `writeThrough`.
+    /// Stores a value for the policy's `ttl`. On Coronet it has no stale period. With concurrent writers, prefer `writeThrough`.
     public func set(_ key: some CacheKey, _ value: Value) async throws {
         let (key, bytes) = (serverKey(key), try codec.bytes(value))
         defer { near?.invalidate([key]) }

@@ -51,6 +51,7 @@ final class LeaseStore: Sendable {
     /// Of the last load, for XFetch on a server that does not measure it.
     let loadMilliseconds = Atomic(0)
     private let usesMutex = Atomic(false)
+    private let isProbed = Atomic(false)
     private let leaseArguments: [any Argument]
 
     init(_ client: CacheClient, _ policy: CachePolicy, _ events: Events) {
@@ -160,8 +161,26 @@ final class LeaseStore: Sendable {
 
     func overwrite(_ key: String, _ bytes: ByteBuffer, copies: [String]) async throws(ClientError) {
         _ = try await client.send(Request("DEL", key: Self.mutex(of: key), effect: .repeatable))
-        try await client.set(key, bytes, ttl: jittered(policy.ttl))
+        // SET has no soft TTL. With the mutex, an entry is stale once its TTL is within the stale period.
+        var stale = Duration.zero
+        if lifetime.stale > .zero, try await !hasLeases(key) { stale = lifetime.stale }
+        try await client.set(key, bytes, ttl: jittered(policy.ttl) + stale)
         try await delete(copies)
+    }
+
+    /// Asks the server once, since a process that only writes has not found out by reading.
+    private func hasLeases(_ key: String) async throws(ClientError) -> Bool {
+        if !isProbed.load(ordering: .acquiring) {
+            do {
+                _ = try await client.send(
+                    Request("LEASE.RELEASE", key: Self.mutex(of: key), [1], effect: .repeatable))
+            } catch {
+                guard error.message.hasPrefix("ERR unknown command") else { throw error }
+                usesMutex.store(true, ordering: .relaxed)
+            }
+            isProbed.store(true, ordering: .releasing)
+        }
+        return !usesMutex.load(ordering: .relaxed)
     }
 
     func delete(_ keys: [String]) async throws(ClientError) {

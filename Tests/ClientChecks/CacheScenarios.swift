@@ -170,6 +170,11 @@ private func stale(_ servers: Servers) async throws {
     // A row that has been deleted is not served for the rest of the stale period.
     try await eventually { try await revalidating.getOrFetch("a") { nil } == nil }
 
+    let lasting = servers.cache { $0.staleWhileRevalidate = .seconds(6000) }
+    try await lasting.set("set", "fresh")
+    check(try await lasting.getOrFetch("set") { notCalled() }, is: "fresh")
+    check(lasting.statistics.hits, is: 1)
+
     let failSafe = servers.cache {
         $0.ttl = .milliseconds(20)
         $0.staleOnError = .seconds(600)

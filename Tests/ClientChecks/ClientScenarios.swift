@@ -101,8 +101,10 @@ private func deadlines(_ servers: Servers) async throws {
     check(try await blocked.value, is: ["queue", "job"])
 
     await ask("freeze")
-    let late = await thrown { try await client.send(.get("a").timeout(.milliseconds(50))) }
-    check(late.code, is: .timeout)
+    // Enough writes without a reply that the connection holds the last ones back.
+    for _ in 0..<24 {
+        check(await thrown { try await client.send(.get("a").timeout(.milliseconds(10))) }.code, is: .timeout)
+    }
     let cancelled = Task { try await client.get("a") }
     cancelled.cancel()
     check(await thrown { try await cancelled.value }.code, is: .cancelled)

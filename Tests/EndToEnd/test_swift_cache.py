@@ -6,6 +6,7 @@ import pytest
 
 from support import settings
 from support.cluster import Cluster
+from support.proxy import Proxy
 from support.server import Server
 from support.slots import slot
 from support.swift_checks import Scenario, ask, calls, freeze, run
@@ -91,3 +92,18 @@ def test_an_announced_key_is_read_from_other_nodes(three):
     total = sum(calls(node, "lease.get") for node in three.nodes)
     print(f"the owner served {calls(owner, 'lease.get')} of {total} reads")
     assert total >= 2000 and calls(owner, "lease.get") <= 200
+
+
+def test_the_patterns_work_through_the_proxy(three):
+    for node in three.nodes:
+        node.run("FLUSHALL")
+    with Proxy("--cluster", three.nodes[0]) as proxy:
+        for name in ("commands", "slow-loader", "batches", "writes", "lock"):
+            run(name, proxy)
+
+
+def test_the_patterns_work_on_a_redis_cluster(cluster):
+    cluster.start(2, {"cluster-node-timeout": 60_000}, binary=settings.REDIS)
+    cluster.form(primaries=2)
+    for name in ("commands", "slow-loader", "batches", "split", "lock"):
+        run(name, cluster.nodes[0])

@@ -156,9 +156,9 @@ private final class Subscriber: Sendable {
             await link?.ended.wait()
             link?.connection.close()
             link = nil
-            hasGap.store(true, ordering: .relaxed)
             await pause(backoff(afterFailures: 1, from: .milliseconds(200), limit: .seconds(1)))
             if Task.isCancelled { break }
+            hasGap.store(true, ordering: .relaxed)
             do {
                 link = try await connect()
             } catch  where error.code == .closed {

@@ -68,7 +68,7 @@ final class Connection: Sendable {
             return (inbox.closure, inbox.exchanges.count == 1)
         }
         if let closure { return exchange.fail(closure.code, closure.message) }
-        if isFirst { eventLoop.execute { self.handler.value?.accept(self.takeInbox()) } }
+        if isFirst { eventLoop.execute { self.handler.value?.drainInbox() } }
     }
 
     func close(_ reason: ClientError = ClientError(.connectionLost, "the connection was closed")) {
@@ -86,7 +86,7 @@ final class Connection: Sendable {
         return takeInbox()
     }
 
-    private func takeInbox() -> [Exchange] {
+    func takeInbox() -> [Exchange] {
         inbox.withLock { inbox in
             defer { inbox.exchanges = [] }
             return inbox.exchanges

@@ -11,6 +11,11 @@ final class ConnectionHandler: ChannelInboundHandler {
     /// Deadlines are checked at most this often, since a check looks at every exchange.
     private static let checkInterval = TimeAmount.milliseconds(5)
 
+    /// An event loop does not poll its sockets while new tasks keep arriving, so under overload it would write and never
+    /// read. After this many writes without a read, the inbox waits for the next read, or for `holdTime`.
+    private static let writesPerReadMax = 16
+    private static let holdTime = TimeAmount.milliseconds(10)
+
     private let connection: Connection
     private let handshake: Request
     private let events: Connection.Events
@@ -27,6 +32,8 @@ final class ConnectionHandler: ChannelInboundHandler {
     private var answered: [(Exchange, Reply)] = []
     /// When the server last sent something, or began to owe a reply.
     private var lastHeard = NIODeadline.now()
+    private var writesSinceRead = 0
+    private var isHolding = false
     private var timer: (task: Scheduled<Void>, time: NIODeadline)?
 
     init(_ connection: Connection, handshake: Request, events: Connection.Events) {
@@ -48,7 +55,18 @@ final class ConnectionHandler: ChannelInboundHandler {
 
     // MARK: Sending
 
-    func accept(_ exchanges: [Exchange]) {
+    func drainInbox() {
+        isHolding = writesSinceRead >= Self.writesPerReadMax
+        if isHolding { check(by: .now() + Self.holdTime) } else { accept(connection.takeInbox()) }
+    }
+
+    private func stopHolding() {
+        guard isHolding, phase != .closed else { return }
+        isHolding = false
+        accept(connection.takeInbox())
+    }
+
+    private func accept(_ exchanges: [Exchange]) {
         var earliest = NIODeadline.distantFuture
         for exchange in exchanges { earliest = min(earliest, exchange.deadline) }
         check(by: earliest)
@@ -71,6 +89,7 @@ final class ConnectionHandler: ChannelInboundHandler {
                 batch = ByteBuffer()
             }
         }
+        if !sent.isEmpty { writesSinceRead += 1 }
         channel.writeAndFlush(batch, promise: nil)
     }
 
@@ -97,6 +116,11 @@ final class ConnectionHandler: ChannelInboundHandler {
         } catch {
             close(error)
         }
+    }
+
+    func channelReadComplete(context: ChannelHandlerContext) {
+        writesSinceRead = 0
+        stopHolding()
     }
 
     private func receive(_ reply: Reply) throws(ClientError) {
@@ -155,6 +179,8 @@ final class ConnectionHandler: ChannelInboundHandler {
 
     private func check() {
         timer = nil
+        stopHolding()
+        guard phase != .closed else { return }
         let now = NIODeadline.now()
         var next = NIODeadline.distantFuture
         if phase == .connecting || !sent.isEmpty {
