@@ -99,10 +99,6 @@ def observe(server, table):
                 watcher.ask("WATCH", key)
             (reply,) = run(client, write.command)
             aborted = [watcher.pipeline([["MULTI"], ["EXEC"]])[1] == b"*-1\r\n" for watcher in watchers]
-            if write.command[0] in ("XACK", "XAUTOCLAIM", "XCLAIM", "XGROUP", "XREADGROUP", "XSETID"):
-                # Redis does not count these as changes of the key.
-                assert aborted[0] or server.is_redis, write.line
-                aborted = None
             seen[write.line, write.keys[0]] = (None if write.is_random else reply, events(), aborted)
         for watcher in watchers:
             watcher.close()
