@@ -58,7 +58,7 @@ package struct RegionPromotion {
         }
         try waitForLinks(of: primaries, to: new.name, drained: true)
         let now = try RegionView(around: old.nodes[0].address, client: client)
-        guard now.nodes.filter(\.isPrimary).map(\.address) == primaries.map(\.address),
+        guard now.primaryIDs == old.primaryIDs,
             SystemClock.monotonic < deadline
         else {
             throw AdminError(

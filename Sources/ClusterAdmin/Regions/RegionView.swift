@@ -21,6 +21,8 @@ package struct RegionView {
     let missing: [(address: NodeAddress, reason: String, servesSlots: Bool)]
 
     var name: String { nodes[0].info["region"] ?? "" }
+    /// Addresses will not do: a node has the one it was reached by.
+    var primaryIDs: Set<String> { Set(nodes.filter(\.isPrimary).compactMap { $0.info["run_id"] }) }
     var merges: Bool { nodes[0].info["region_prefixes"] != "0" }
     var epoch: Int { nodes.compactMap { NodeState.count($0.info["region_epoch"]) }.max() ?? 0 }
     var active: String {
