@@ -82,6 +82,10 @@ extension CoreState {
     ) -> Progress? {
         // A transaction has been let in as a whole. And what has to wait because of CLIENT PAUSE is looked at again afterwards.
         if connections[slot].flags.contains(.executing) || pause.isTimed { return nil }
+        // A container's profile has the flags of all its subcommands.
+        if command.isContainer, flags(of: command, profile, arguments)?.contains(.denyOOM) != true {
+            return nil
+        }
         if isTooLarge(arguments) { return refuse(slot, command, profile) }
         let keys = command.keyIndices(in: arguments).count
         return switch makeRoom(for: EvictionWork.bytesBrought(byteCount: arguments.byteCount, keys: keys)) {
