@@ -96,4 +96,6 @@ def test_extreme_arguments_are_accepted_or_refused_as_by_redis(node, redis):
             counts = [abs(arity) - 2 + (chance.randrange(4) if arity < 0 else 0) for _ in range(settings.by_tier(25, 1000))]
             commands = [*reset, *((name, chance.choice(["a", "b", "c", 1]), *chance.choices(words, k=count)) for count in counts)]
             for command, got, wanted in zip(commands, ours.pipeline(commands), theirs.pipeline(commands), strict=True):
+                # The two print absurd coordinates differently.
+                got, wanted = (reply.partition(b"latitude pair")[0] for reply in (got, wanted))
                 assert got == wanted or got[:1] == wanted[:1] == b"*", command

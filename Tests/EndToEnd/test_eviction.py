@@ -245,11 +245,11 @@ def test_the_limit_is_lowered_under_load(start, cores):
         limit = base - 40 * MIB
         connection.command("CONFIG", "SET", "maxmemory", limit)
         refused, number, deadline = [], 100_000, time.monotonic() + 20
-        while int(server.info("memory")["used_memory"]) > limit and time.monotonic() < deadline:
+        while (used := int(server.info("memory")["used_memory"])) > limit and time.monotonic() < deadline:
             refused += _write(connection, range(number, number + 200))
             number += 200
         assert not refused
-        assert int(server.info("memory")["used_memory"]) <= limit
+        assert used <= limit
         time.sleep(1.2)
         assert server.info("stats")["current_eviction_exceeded_time"] == "0"
 

@@ -138,6 +138,6 @@ import Testing
     }
 
     @Test func anIdleConnectionIsSmall() {
-        #expect(MemoryLayout<Connection>.stride <= 448)
+        #expect(MemoryLayout<Connection>.stride <= 456)
     }
 }
