@@ -15,6 +15,7 @@ KEYS = [f"m:{number}" for number in range(40)]
 def regions(common, west_only):
     """East has three primaries and a replica of the first; west has two primaries."""
     ports = [free_port(run=3) for _ in range(6)]
+    common = {**common, "cluster_node_timeout": 4000}
     with WideArea(ports, round_trip=0.2) as network, Cluster() as east, Cluster() as west:
         for port in ports[:4]:
             east.add(directives("east", {"west": network.ports[ports[4]]}, **common), port=port)
