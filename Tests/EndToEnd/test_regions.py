@@ -91,6 +91,21 @@ def test_a_key_that_the_passive_region_has_evicted_returns_whole(pair):
     assert_equal(east, west)
 
 
+def test_a_renewal_that_arrives_after_the_deadline_restores_the_value(pair):
+    east, west, network = pair(PASSIVE)
+    ask(east, "HSET", "hash", "kept", 1, "renewed", 2)
+    ask(east, "SET", "key", 1)
+    drain(east)
+    network.delay = 0.5
+    with east.connect() as connection:
+        connection.pipeline([
+            ["MULTI"], ["HPEXPIRE", "hash", 50, "FIELDS", 1, "renewed"], ["PEXPIRE", "key", 50],
+            ["HPERSIST", "hash", "FIELDS", 1, "renewed"], ["PERSIST", "key"], ["EXEC"],
+        ])
+    assert_equal(east, west)
+    assert (ask(west, "HLEN", "hash"), ask(west, "TTL", "key")) == (2, -1)
+
+
 def test_promotion_loses_no_write(pair):
     east, west, network = pair(PASSIVE)
     network.delay = 0.05

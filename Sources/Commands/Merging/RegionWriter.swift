@@ -209,6 +209,9 @@ package final class RegionWriter {
         Executor.execute(inner, on: &shard, reply: &answer, effects: &effects)
         if answer.buffer.bytes.byte(at: 0) == UInt8(ascii: "-") {
             reply.raw(answer.buffer.bytes)
+        } else if command == .hpexpireat || command == .hpersist, answer.buffer.bytes.text.contains(":-") {
+            // The field's old deadline may have passed here before its renewal arrived.
+            throw .message("NOKEY the whole value is needed")
         } else {
             reply.ok()
         }
