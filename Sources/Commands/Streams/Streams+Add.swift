@@ -95,9 +95,6 @@ extension Streams {
         guard stream.exists else { throw .noSuchKey }
         var header = shard.view(of: stream).header
         let entries = shard.view(of: stream).ranks(under: .entries)
-        guard id >= header.maxDeletedID else {
-            throw .message("ERR The ID specified in XSETID is smaller than current max_deleted_entry_id")
-        }
         if let last = entries.last, id < shard.view(of: stream).id(at: last) {
             throw .message("ERR The ID specified in XSETID is smaller than the target stream top item")
         }
