@@ -11,21 +11,13 @@ extension RegionLink {
 
     /// One command of the journal, other than SELECT.
     package func journaled(_ arguments: Arguments, in database: Int) {
-        guard !targets.isEmpty else { return }
+        guard !targets.isEmpty else { return lastSet = nil }
         if arguments[0].spells(Self.exportRecord) { return exported(arguments, in: database) }
         guard let command = CommandTable.find(arguments[0]) else { return }
         func key(_ index: Int, in number: Int = database) -> RegionKey {
             RegionKey(database: number, name: arguments[index].copied())
         }
-        if identity.merges {
-            if command == .hset, arguments.count == 4, Shard.isReserved(arguments[1]),
-                !Shard.isReserved(arguments[2]),
-                MergeState.isLocal(arguments[3])
-            {
-                markStale(key(2))
-            }
-            return
-        }
+        if identity.merges { return journaledWhileMerging(command, arguments, in: database) }
         let keys = command.keyIndices(in: arguments)
         switch command {
         case .flushall, .flushdb, .swapdb: resync()
@@ -58,6 +50,34 @@ extension RegionLink {
         default:
             // The keys may lie on different nodes over there.
             for index in keys { markStale(key(index)) }
+        }
+    }
+
+    /// A local write to a merged key is its command followed by an HSET of its stamps. After a SET those two are the key's whole
+    /// state; after any other command it has to be read.
+    private func journaledWhileMerging(_ command: CommandID, _ arguments: Arguments, in database: Int) {
+        let set = lastSet.take()
+        if command == .set {
+            if mergedPrefixes.contains(arguments[1]) {
+                lastSet = (arguments[1].copied(), arguments[2].copied())
+            }
+            return
+        }
+        guard command == .hset, arguments.count == 4, MergeState.isLocal(arguments[3]),
+            Shard.isReserved(arguments[1]),
+            !Shard.isReserved(arguments[2])
+        else { return }
+        let key = RegionKey(database: database, name: arguments[2].copied())
+        guard let set, set.key == key.name, MergeState.isPlainValue(arguments[3]) else {
+            return markStale(key)
+        }
+        var state = ByteBuffer(arguments[3])
+        state.append(set.value)
+        send(key, isWhole: true) {
+            $0.array(3)
+            $0.bulk("REGION.MERGE" as StaticString)
+            $0.bulk(arguments[2])
+            $0.bulk(state.bytes)
         }
     }
 

@@ -1,4 +1,5 @@
 import Cluster
+import Commands
 import Wire
 
 /// One node's link to one other region. It keeps a control connection, over which it learns the region's role and slot map, and a
@@ -53,6 +54,9 @@ package final class RegionLink {
     /// By slot; empty while nothing is sent.
     private(set) var targetOfSlot: [RegionTarget?] = []
     private var targetCount = 0
+    let mergedPrefixes: MergedPrefixes
+    /// The previous journal record, if that was a SET of a merged key.
+    var lastSet: (key: [UInt8], value: [UInt8])?
     var conflicts = 0
     var writesSent = 0
     private(set) var pastFullSyncs = 0
@@ -63,6 +67,7 @@ package final class RegionLink {
         self.peer = peer
         self.seeds = seeds
         self.identity = identity
+        mergedPrefixes = MergedPrefixes(identity.prefixes)
         self.node = node
         self.context = context
     }

@@ -21,6 +21,12 @@ extension MergeState {
         bytes.byteCount > 0 && Flags(rawValue: bytes.byte(at: 0)).contains(.local)
     }
 
+    /// Whether stored bytes and the key's value together are the whole state, as a link sends it.
+    package static func isPlainValue(_ bytes: RawSpan) -> Bool {
+        bytes.byteCount > 0
+            && Flags(rawValue: bytes.byte(at: 0)).intersection([.value, .contributions]) == .value
+    }
+
     package func encoded(withValue: Bool, isLocal: Bool = false) -> ByteBuffer {
         var flags: Flags = isLocal ? .local : []
         if value != nil { flags.insert(.value) }

@@ -132,7 +132,8 @@ package struct StampTable {
         var (old, seen): ([(key: [UInt8], latest: UInt64)], Int) = ([], 0)
         let next = shard.view(of: found).scan(from: cursor, count: count) { element in
             seen += 1
-            guard !Shard.isReserved(element.key), let state = MergeState(element.value),
+            guard element.value.byteCount >= 13, element.value.word(at: 1) < Stamp.time(atMillis: horizon),
+                !Shard.isReserved(element.key), let state = MergeState(element.value),
                 state.latest < Stamp.time(atMillis: horizon)
             else { return }
             old.append((element.key.copied(), state.latest))

@@ -24,7 +24,7 @@ def merging_cost(rig: Rig, binary: str) -> Repetition:
     replicated, metrics = [], {}
     with node(binary) as primary, node(binary, [REPLICA_CPU]) as replica:
         rig.generator.populate(primary, loads[0])
-        plain_bytes = int(primary.info("memory")["used_memory"])
+        plain_bytes = int(primary.info("memory")["used_memory_dataset"])
         follow(replica, primary)
         for load in loads:
             before = primary.cpu_seconds()
@@ -34,12 +34,14 @@ def merging_cost(rig: Rig, binary: str) -> Repetition:
 
     east, west = node(binary, region="east"), node(binary, [REPLICA_CPU], region="west")
     for region, name, peer in ((east, "west", west), (west, "east", east)):
-        region.directives += [("region-peer", [name, *peer.address]), ("region-prefix", [KEY_PREFIX, "probe"])]
+        region.directives += [("region-peer", [name, *peer.address]), ("region-prefix", [KEY_PREFIX.decode(), "probe"])]
     with east, west:
         _drained(east)
         rig.generator.populate(east, loads[0])
         _drained(east)
-        metrics["extra bytes per key"] = (int(west.info("memory")["used_memory"]) - plain_bytes) / rig.keys
+        if west.key_count() < rig.keys:
+            raise RuntimeError("the keys were not merged")
+        metrics["extra bytes per key"] = (int(west.info("memory")["used_memory_dataset"]) - plain_bytes) / rig.keys
         for load, reference in zip(loads, replicated, strict=True):
             before = east.cpu_seconds()
             operations = rig.generator.run(east, load, rig.seconds)["operations"]
