@@ -223,7 +223,8 @@ def test_a_move_into_a_full_shard_leaves_the_element(start):
     node = start({"shard-reserve": "64mb"}, cores=2)
     element = b"x" * (1 << 20)
     with node.connect(timeout=60) as client:
-        client.ask("RPUSH", "a", element * 4)
+        # A shard may refuse a value with several megabytes still free, so the element is larger than that.
+        assert client.ask("RPUSH", "a", element * 20) == 1
         assert any(isinstance(client.ask("SET", f"{{b}}{number}", element), str) for number in range(100))
         assert client.ask("BLMOVE", "a", "b", "LEFT", "LEFT", 0).startswith("OOM")
         assert [client.ask("LLEN", "a"), client.ask("EXISTS", "b")] == [1, 0]
