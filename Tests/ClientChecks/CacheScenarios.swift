@@ -190,6 +190,7 @@ private func stale(_ servers: Servers) async throws {
 private func earlyRefresh(_ servers: Servers) async throws {
     let cache = servers.cache { $0.earlyRefresh = 100_000 }
     _ = try await cache.getOrFetch("x") {
+        // A slow fetch, not a wait: early refresh scales with how long the fetch took.
         try await Task.sleep(for: .milliseconds(20))
         return "old"
     }

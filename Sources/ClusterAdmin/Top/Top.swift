@@ -17,6 +17,7 @@ package enum Top {
         if isLive { Signals.block() }
         let poller = try TopPoller(seed: node, intervalMillis: intervalMillis, makeClient: makeClient)
         guard !isLive else { return show(poller) }
+        // Rates need two readings of each node; a node that fails counts as done.
         while !poller.current.isComplete { usleep(20_000) }
         for line in poller.current.lines { say(line.text) }
     }

@@ -5,6 +5,7 @@ import Synchronization
 /// The threads that compute handshakes for all rings of a process. They start with the first handshake and never end.
 ///
 /// A connection has at most one step queued, and a ring limits its connections in handshake, which bounds the queues.
+/// Sendable because a mutex guards the queues, and a semaphore may be used from any thread.
 @safe package final class HandshakeWorkers: @unchecked Sendable {
     private struct Job {
         let socket: SecureSocket

@@ -21,6 +21,7 @@ final class Database: Sendable {
     init(address: String, connections: Int, onQuery: @escaping @Sendable () -> Void) throws {
         self.onQuery = onQuery
         for _ in 0..<connections {
+            // Once checked, the connection is used only by the thread it is handed to.
             nonisolated(unsafe) let connection = PQconnectdb(address)
             guard PQstatus(connection) == CONNECTION_OK else {
                 throw Failure(message: String(cString: PQerrorMessage(connection)))

@@ -69,6 +69,7 @@ struct Report: Encodable {
     ) async throws {
         try await withThrowingDiscardingTaskGroup { group in
             for due in stride(from: first, to: settings.seconds, by: 1 / rate) {
+                // Pages arrive on a fixed schedule, however slowly earlier ones are served.
                 if let now, now < due { try await Task.sleep(for: .seconds(due - now)) }
                 group.addTask {
                     let id = Int.random(in: ids)
