@@ -41,7 +41,8 @@ def test_what_was_done_before_the_wait_is_answered(start):
             with server.connect() as client:
                 client.send(encode("INCR", "n") + encode("WAITAOF", 0, 1, 0) + encode("INCR", "n"))
                 client.socket.shutdown(socket.SHUT_WR)
-                assert re.fullmatch(rb":\d+\r\n\*2\r\n:0\r\n:0\r\n:\d+\r\n", client.read_to_close())
+                # The write is on disk already if the sync of this second fell between the two commands.
+                assert re.fullmatch(rb":\d+\r\n\*2\r\n:[01]\r\n:0\r\n:\d+\r\n", client.read_to_close())
         control.ask("CLIENT", "PAUSE", "60000", "WRITE")
         for _ in range(20):
             with server.connect() as client:
