@@ -202,6 +202,9 @@ let package = Package(
             name: "hitratio", dependencies: ["Keyspace", "PerfSupport"], path: "perf/hitratio",
             exclude: ["README.md", "run"],
             swiftSettings: house),
+        .executableTarget(
+            name: "many-cores", dependencies: ["Node", "PerfSupport", "Reactor", "Statistics", "Wire"],
+            path: "perf/many-cores", exclude: ["README.md", "run"], swiftSettings: house),
 
         // Tests mirror Sources/ by name.
         .target(name: "TestSupport", dependencies: ["Keyspace"], path: "Tests/Support", swiftSettings: house),

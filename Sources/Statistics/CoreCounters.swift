@@ -23,6 +23,8 @@ package struct CoreCounters: Sendable {
     /// Requests executed for other cores, and the batches that they came in.
     package var hopsServed: UInt64 = 0
     package var hopBatchesServed: UInt64 = 0
+    /// Messages of any kind sent to other cores. A batch of requests is one.
+    package var messagesSent: UInt64 = 0
     package var multiShardCalls: UInt64 = 0
     package var gatheringsRepeated: UInt64 = 0
     package var requestsDelayedByCalls: UInt64 = 0

@@ -11,7 +11,9 @@ extension CoreState {
         var recipients = outbox.takeRecipients()
         let stamp = office.stamp
         for recipient in recipients where recipient != id {
-            office.post(outbox.take(for: recipient), to: recipient, stamp: stamp)
+            let messages = outbox.take(for: recipient)
+            statistics.counters.messagesSent &+= UInt64(messages.count)
+            office.post(consume messages, to: recipient, stamp: stamp)
         }
         office.completeFence()
         recipients.removeAll { $0 == id || !office.mustWake($0) }

@@ -21,6 +21,7 @@ extension InfoText {
         field("longest_turn_usec", UInt64(Cycles.micros(report.largest(\.counters.longestTurnCycles))))
         field("hops", report.sum(\.counters.hops))
         field("hop_batches", report.sum(\.counters.hopBatchesServed))
+        field("core_messages", report.sum(\.counters.messagesSent))
         field("multi_shard_calls", report.sum(\.counters.multiShardCalls))
         field("gatherings_repeated", report.sum(\.counters.gatheringsRepeated))
         field("requests_delayed_by_calls", report.sum(\.counters.requestsDelayedByCalls))

@@ -1,0 +1,62 @@
+// One operation on a simulated node, whose cores all run on this thread. Prints what the measured phase counted, as JSON.
+// `perf/many-cores/run` runs it under callgrind and makes the table.
+//
+//     many-cores OPERATION CORES CONNECTIONS PIPELINE
+import Glibc
+import Node
+import PerfSupport
+import Statistics
+
+func fail(_ reason: String) -> Never {
+    let line = "many-cores: \(reason)\n"
+    _ = unsafe write(2, line, line.utf8.count)
+    exit(1)
+}
+
+func counts(of simulation: Simulation) -> [String: Int] {
+    [
+        "messages": simulation.node.sum(\.messagesSent), "wakes": simulation.node.sum(\.wakesSent),
+        "turns": simulation.turns, "evictions": simulation.node.evictedKeys,
+    ]
+}
+
+func measure(_ operation: Operation, cores: Int, connections: Int, pipeline: Int) throws {
+    let simulation = try Simulation(cores: cores, connections: connections, directives: operation.directives)
+    var workload = Workload(operation, cores: cores) { simulation.node.owner(of: $0.raw) }
+    let keysPerCore = operation == .evictingSet ? 1024 : 256
+    for _ in 0..<max(1, keysPerCore / 16 / connections) {
+        simulation.round(pipeline: 16) { workload.fill(core: $0) }
+    }
+    if operation == .evictingSet {
+        // By then the clients' buffers are counted. A full node under load stays at 99 % of its limit.
+        simulation.world.advance(byMillis: 1000)
+        simulation.round(pipeline: pipeline) { workload.next(core: $0) }
+        simulation.node.limitMemory(to: simulation.node.usedBytes / 99 * 100)
+    }
+    // Whole milliseconds, so that periodic work has the same share at every size.
+    let rounds = 10 * max(1, 400 / (cores * connections * pipeline))
+    for _ in 0..<rounds { simulation.round(pipeline: pipeline) { workload.next(core: $0) } }
+    let before = counts(of: simulation)
+    var operations = 0
+    measuredPhase {
+        for _ in 0..<rounds { operations += simulation.round(pipeline: pipeline) { workload.next(core: $0) } }
+    }
+    let counted = counts(of: simulation).merging(before, uniquingKeysWith: -)
+    if operation == .evictingSet, counted["evictions"] == 0 { fail("nothing was evicted") }
+    let fields = counted.sorted { $0.key < $1.key }.map { "\"\($0.key)\": \($0.value)" }
+    print("{\"operations\": \(operations), \(fields.joined(separator: ", "))}")
+}
+
+let arguments = CommandLine.arguments.dropFirst()
+let numbers = arguments.dropFirst().compactMap { Int($0) }
+guard arguments.count == 4, let operation = arguments.first.flatMap(Operation.init), numbers.count == 3,
+    (2...128).contains(numbers[0]), (1...256).contains(numbers[1]), (1...256).contains(numbers[2])
+else {
+    let names = Operation.allCases.map(\.rawValue).joined(separator: "|")
+    fail("usage: many-cores \(names) CORES(2-128) CONNECTIONS(1-256) PIPELINE(1-256)")
+}
+do {
+    try measure(operation, cores: numbers[0], connections: numbers[1], pipeline: numbers[2])
+} catch {
+    fail("the node does not start: \(error)")
+}
