@@ -102,6 +102,17 @@ package struct HotKeySketch {
         total.open = total.open + sample
         // The load has risen within the window.
         if total.open.samples > Self.samplesWanted, total.open.samples % 256 == 0 { interval *= 2 }
+        add(sample, to: key, hash: hash, database: database)
+    }
+
+    /// Counts reads that other cores have served from a copy. Their number is exact, so each is a sample of its key.
+    package mutating func noteReads(_ count: Int, of key: RawSpan, hash: UInt64, database: Int) {
+        total.open = total.open + Tally(samples: 1, requests: count)
+        add(Tally(samples: count, requests: count), to: key, hash: hash, database: database)
+    }
+
+    private mutating func add(_ sample: Tally, to key: RawSpan, hash: UInt64, database: Int) {
+        let weight = sample.requests
         guard key.byteCount <= Self.keyBytesMax else { return }
         let first = Int(hash >> 24 % UInt64(Self.entryCount / Self.ways)) * Self.ways
         var lightest = first

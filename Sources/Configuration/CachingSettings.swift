@@ -6,6 +6,7 @@ package struct CachingSettings: Sendable, Equatable {
     package var samplesKeys: Bool
     package var hotRateMin: Int
     package var hotFactor: Int
+    package var copiesHotKeys: Bool
 
     package init(_ store: SettingsStore = SettingsStore()) {
         leasesMax = store.integer("lease-table-max-keys")
@@ -13,5 +14,6 @@ package struct CachingSettings: Sendable, Equatable {
         samplesKeys = store.flag("hotkeys-sampling")
         hotRateMin = store.integer("hotkeys-min-rate")
         hotFactor = store.integer("hotkeys-factor")
+        copiesHotKeys = store.flag("hotkeys-read-copies")
     }
 }

@@ -14,5 +14,8 @@ extension Directive {
         .init(
             "hotkeys-factor", .natural, "5", .live, .honoured, .clients,
             "a hot key has at least this many times the average rate of the other keys"),
+        .init(
+            "hotkeys-read-copies", .flag, "yes", .live, .honoured, .clients,
+            "every core answers GET of a hot key from its own copy"),
     ]
 }

@@ -9,6 +9,8 @@ package struct KeyObservation {
     /// Commands from then until the next sample.
     package var sampleDistance = 0
     package var sketch: HotKeySketch?
+    /// The keys of which other cores may have read copies.
+    package var copied = CopiedKeys()
     package var leases = LeaseTable()
     package var tracking = TrackingTable()
     /// The client whose command is running, while any client tracks keys.
@@ -67,6 +69,7 @@ extension Shard {
 
     /// All keys of a database, or with nil of all databases, are gone or replaced.
     mutating func observeFlush(of flushed: Int?) {
+        observation.copied.revokeAll()
         guard observation.isActive else { return }
         observation.leases.voidAll { database, _ in database == flushed ?? database }
         observation.tracking.forgetKeys()

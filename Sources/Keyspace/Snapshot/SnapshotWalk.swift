@@ -1,3 +1,4 @@
+import Caching
 import Memory
 
 // A snapshot is the shard as it was at one instant, handed out while writes go on.
@@ -197,11 +198,15 @@ extension Shard {
 extension Shard {
     /// Called before an entry changes or goes.
     @inline(__always) mutating func preserve(_ id: EntryID, in database: Int) {
+        guard snapshot.number | observation.copied.count != 0 else { return }
+        if observation.copied.count != 0 { revokeCopy(of: id) }
         if snapshot.number != 0 { handOut(id, in: database, isNew: false) }
     }
 
     /// Called before an entry changes, where its database is not known.
     @inline(__always) mutating func preserve(_ id: EntryID) {
+        guard snapshot.number | observation.copied.count != 0 else { return }
+        if observation.copied.count != 0 { revokeCopy(of: id) }
         if snapshot.number != 0 { handOut(id, in: owner(of: id), isNew: false) }
     }
 

@@ -13,6 +13,9 @@ struct CachingReport: Sendable {
     var invalidations = 0
     var hotKeys = 0
     var announcements = 0
+    var copies = 0
+    var copiesMade = 0
+    var copyReads = 0
     var bytes = 0
 }
 
@@ -25,12 +28,14 @@ extension CoreState {
             trackedItems: shard.observation.tracking.itemCount,
             prefixes: shard.observation.tracking.prefixCount,
             invalidations: caching.invalidationsSent, hotKeys: hotKeys(onlyHot: true).count,
-            announcements: caching.announcements, bytes: cachingBytes)
+            announcements: caching.announcements, copies: shard.observation.copied.liveCount,
+            copiesMade: caching.copies.copiesMade, copyReads: caching.copies.readsServed, bytes: cachingBytes)
     }
 
     mutating func resetCachingStatistics() {
         shard.observation.leases.counts = LeaseCounts()
         (caching.invalidationsSent, caching.announcements) = (0, 0)
+        (caching.copies.copiesMade, caching.copies.readsServed) = (0, 0)
     }
 }
 
@@ -52,7 +57,9 @@ extension InfoText {
             "lease_stale_replies": \.caching.counts.staleReplies,
             "lease_busy_replies": \.caching.counts.busyReplies,
             "tracking_invalidations": \.caching.invalidations, "hot_keys": \.caching.hotKeys,
-            "hot_key_announcements": \.caching.announcements, "mem_caching": \.caching.bytes,
+            "hot_key_announcements": \.caching.announcements, "hot_key_copies": \.caching.copies,
+            "hot_key_copies_made": \.caching.copiesMade, "hot_key_copy_reads": \.caching.copyReads,
+            "mem_caching": \.caching.bytes,
         ]
         for (name, path) in fields { field(name, report.sum(path)) }
     }

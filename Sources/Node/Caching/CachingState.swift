@@ -30,6 +30,7 @@ struct CachingState {
     var windowEnd = Instant.past
     var announcedAt: [LeaseName: Instant] = [:]
     var announcements = 0
+    var copies = ReadCopyState()
 }
 
 final class SharedCaching: Sendable {
@@ -52,6 +53,7 @@ extension CoreState {
     /// At the end of a turn, before its replies and mail leave.
     @inline(__always)
     mutating func advanceCaching() {
+        if shard.observation.copied.count != 0 { tendCopies() }
         if caching.hasWork || shard.observation.isActive || instant >= caching.windowEnd {
             performCachingWork()
         }
@@ -62,6 +64,7 @@ extension CoreState {
         if instant >= caching.windowEnd {
             tuneCaching()
             closeHotKeyWindow()
+            chooseCopiedKeys()
             shard.observation.leases.sweep(at: now.rawValue)
             shard.updateObservation()
         }
@@ -77,6 +80,7 @@ extension CoreState {
     mutating func tuneCaching() {
         shard.observation.leases.countMax = (tuning.caching.leasesMax - 1) / coreCount + 1
         if shard.isReplica { shard.observation.leases.voidAll { _, _ in true } }
+        if !tuning.caching.copiesHotKeys { chooseCopiedKeys() }
         guard tuning.caching.samplesKeys != (shard.observation.sketch != nil) else { return }
         shard.observation.sketch = tuning.caching.samplesKeys ? HotKeySketch() : nil
         (shard.observation.countdown, shard.observation.sampleDistance) = (1, 0)
@@ -90,5 +94,8 @@ extension CoreState {
     }
 
     /// Counts toward `used_memory`.
-    var cachingBytes: Int { shard.observation.leases.byteCount + shard.observation.tracking.byteCount }
+    var cachingBytes: Int {
+        shard.observation.leases.byteCount + shard.observation.tracking.byteCount
+            + shard.observation.copied.byteCount + caching.copies.table.byteCount
+    }
 }

@@ -1,3 +1,4 @@
+import Caching
 import Commands
 import Statistics
 import Keyspace
@@ -69,8 +70,16 @@ extension CoreState {
         return switch profile.route {
         case .connection: performHere(slot, call, profile)
         case .firstKey: routeByKey(slot, call, profile)
-        default: routeMany(slot, call, profile)
+        default: routeSpread(slot, call, profile)
         }
+    }
+
+    @inline(__always)
+    private mutating func routeSpread(_ slot: Int, _ call: borrowing Call, _ profile: CommandProfile)
+        -> Progress
+    {
+        if !caching.copies.table.isEmpty { prepareCopies(slot, forSpread: call) }
+        return routeMany(slot, call, profile)
     }
 
     /// The common case: one key, one shard.
@@ -124,6 +133,7 @@ extension CoreState {
     /// Asks the owner of the key; the reply takes its place among the connection's replies when it comes.
     mutating func hop(_ slot: Int, _ call: borrowing Call, to owner: CoreID) -> Progress {
         guard mayAwaitMore(slot) else { return stopUntilAnswered(slot) }
+        if !caching.copies.table.isEmpty, let done = consultCopies(slot, call, owner: owner) { return done }
         statistics.counters.hops &+= 1
         connections[slot].lastCommand = StatIndex(call)
         let account = replyAccount(slot)
@@ -166,7 +176,10 @@ extension CoreState {
         {
             return progress
         }
-        if flags.contains(.inTransaction) { return queue(slot, request, arguments) }
+        if flags.contains(.inTransaction) {
+            if request.command == .exec, !caching.copies.table.isEmpty { prepareCopiesForExec(slot) }
+            return queue(slot, request, arguments)
+        }
         if flags.contains(.executing), Transaction.isEnd(arguments) { return endExecuting(slot) }
         guard flags.contains(anyOf: .spread) else { return nil }
         guard let command = request.command, !mayFollow(commands.profile(of: command), slot) else {

@@ -1,4 +1,5 @@
 import Access
+import Caching
 import Commands
 import Keyspace
 import Reactor
@@ -34,6 +35,7 @@ extension CoreState {
         connections[index].flags.remove(.asking)
         connections[index].lastCommand = StatIndex(call.command)
         if !monitors.isEmpty { showMonitors(arguments, in: call.database, from: peerAddress(index)) }
+        if !caching.copies.table.isEmpty { prepareCopies(index, forScript: request, arguments, on: core) }
         if holder != nil || core == id && !request.isExclusive && ordering.locks.isIdle {
             if runScript(request, arguments, under: holder, repliesAtOnce: true) { return .goOn }
             let ticket = awaitPlace(slot: index, for: call)
