@@ -24,7 +24,7 @@ extension CoreState {
 
     private mutating func add(_ monitor: Monitor) {
         monitors.append(monitor)
-        if monitor.core != id { monitorFeeds.byCore[monitor.core.index].monitors += 1 }
+        if monitor.core != id { monitorFeeds.addMonitor(on: monitor.core) }
     }
 
     /// A connection of this core monitors no more: here at once, elsewhere with the next mail.
@@ -37,7 +37,7 @@ extension CoreState {
     private mutating func remove(_ monitor: Monitor) {
         guard let index = monitors.firstIndex(of: monitor) else { return }
         monitors.remove(at: index)
-        if monitor.core != id { monitorFeeds.byCore[monitor.core.index].leave() }
+        if monitor.core != id { monitorFeeds.removeMonitor(on: monitor.core) }
     }
 
     // MARK: Showing
@@ -97,7 +97,7 @@ extension CoreState {
 
     /// Sends off what the monitors of other cores have to see of this turn.
     mutating func mailMonitorLines() {
-        for index in 0..<coreCount
+        for index in monitorFeeds.watched
         where !monitorFeeds.byCore[index].isUnderWay && !monitorFeeds.byCore[index].waiting.isEmpty {
             let mail = MonitorMail(origin: id, recipient: CoreID(index))
             swap(&mail.lines, &monitorFeeds.byCore[index].waiting)

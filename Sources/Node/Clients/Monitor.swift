@@ -43,15 +43,27 @@ struct MonitorFeeds: ~Copyable {
     }
 
     var byCore = UniqueArray<Feed>()
+    /// The indices of the feeds that have monitors.
+    private(set) var watched: [Int] = []
     var clock = MonitorClock()
 
     init(coreCount: Int) {
         for _ in 0..<coreCount { byCore.append(Feed()) }
     }
 
+    mutating func addMonitor(on core: CoreID) {
+        byCore[core.index].monitors += 1
+        if byCore[core.index].monitors == 1 { watched.append(core.index) }
+    }
+
+    mutating func removeMonitor(on core: CoreID) {
+        byCore[core.index].leave()
+        if byCore[core.index].monitors == 0 { watched.removeAll { $0 == core.index } }
+    }
+
     /// Adds a line for the monitors of other cores; not where too many wait already.
     mutating func add(_ line: RawSpan) {
-        for index in 0..<byCore.count where byCore[index].monitors > 0 {
+        for index in watched {
             guard byCore[index].waiting.count + line.byteCount <= Self.waitingMax else { continue }
             byCore[index].waiting.append(line)
         }

@@ -99,12 +99,12 @@ extension CoreState {
         if transaction.wantsAllKeys {
             return (0..<coreCount).map { MultiPart(core: CoreID($0), keyIndices: nil) }
         }
-        var indices: [[Int]] = Array(repeating: [], count: coreCount)
+        var indices: [Int: [Int]] = [:]
         for index in request.ranges.indices {
-            indices[owner(of: request.arguments[index]).index].append(index)
+            indices[owner(of: request.arguments[index]).index, default: []].append(index)
         }
-        let parts = indices.indices.filter { !indices[$0].isEmpty }.map {
-            MultiPart(core: CoreID($0), keyIndices: indices[$0])
+        let parts = indices.sorted { $0.key < $1.key }.map {
+            MultiPart(core: CoreID($0.key), keyIndices: $0.value)
         }
         // Commands without keys: somebody has to say that all is well.
         return parts.isEmpty ? [MultiPart(core: id, keyIndices: [])] : parts
