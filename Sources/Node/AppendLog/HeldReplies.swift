@@ -13,15 +13,25 @@ final class AOFStatus: Sendable {
         case gaveUp
     }
 
+    // Read in every turn of every core, and rarely written.
+    let health = Atomic<Health>(.good)
+    /// The errno value because of which the file cannot be written; 0 if it can.
+    let refusal = Atomic<Int32>(0)
+    /// A bit for each core that sleeps with held replies, 64 cores to a word.
+    let sleepers: [PaddedCounter]
+
+    // Written with every batch.
+    private let paddingBefore = SIMD8<UInt64>()
     /// The journal position up to which writes are as safe as `appendfsync` promises.
     let acknowledged = Atomic<Int64>(0)
     /// The journal position up to which the writer has read.
     let taken = Atomic<Int64>(0)
-    let health = Atomic<Health>(.good)
-    /// The errno value because of which the file cannot be written; 0 if it can.
-    let refusal = Atomic<Int32>(0)
+    private let paddingBetween = SIMD8<UInt64>()
     /// Preallocated bytes after the last record.
     let preallocatedBytes = Atomic<Int>(0)
+    private let paddingAfter = SIMD8<UInt64>()
+
+    init(coreCount: Int) { sleepers = (0..<(coreCount + 63) / 64).map { _ in PaddedCounter() } }
 }
 
 /// One core's connections whose replies wait for the AOF, and that core's view of the AOF as of its last flush.
@@ -68,9 +78,17 @@ extension CoreState {
             || node.aofStatus.health.load(ordering: .acquiring) != heldReplies.health
     }
 
-    /// Whether the core has AOF work and must not sleep. Asked after it has announced its sleep (`Doorbell`).
-    var hasAOFNews: Bool {
-        hasUnreadJournal || !heldReplies.connections.isEmpty && hasAOFStatusChanged
+    /// False if the core has AOF work. Otherwise the writer will wake it if it holds replies. Called after the core has
+    /// announced its sleep (`Doorbell`).
+    func maySleepOverAOF() -> Bool {
+        if hasUnreadJournal { return false }
+        if heldReplies.connections.isEmpty { return true }
+        if hasAOFStatusChanged { return false }
+        if id == Self.director { return true }
+        node.aofStatus.sleepers[id.index / 64].value.bitwiseOr(1 << (id.index % 64), ordering: .releasing)
+        // Pairs with the fence in `wakeCoresAwaitingAOF`: we see the new status, or the writer sees our bit.
+        atomicMemoryFence(ordering: .sequentiallyConsistent)
+        return !hasAOFStatusChanged
     }
 
     private mutating func flushHeldConnections() {
@@ -81,7 +99,6 @@ extension CoreState {
             addToFlushList(slot: slot)
         }
         heldReplies.connections.removeAll(keepingCapacity: true)
-        panel.awaitsAOF.store(false, ordering: .relaxed)
     }
 
     /// The AOF has ended: no reply waits for it any more.
@@ -119,7 +136,6 @@ extension CoreState {
     private mutating func hold(_ slot: Int) {
         guard !connections[slot].flags.contains(.held) else { return }
         connections[slot].flags.insert(.held)
-        if heldReplies.connections.isEmpty { panel.awaitsAOF.store(true, ordering: .relaxed) }
         heldReplies.connections.append(UInt32(truncatingIfNeeded: slot))
     }
 }
@@ -135,8 +151,13 @@ extension Core where Ring: ~Copyable {
     mutating func wakeCoresAwaitingAOF() {
         // Pairs with the fence of a core that goes to sleep: it sees the status, or we see that it waits.
         atomicMemoryFence(ordering: .sequentiallyConsistent)
-        for index in 0..<state.coreCount where state.node.cores[index].awaitsAOF.load(ordering: .relaxed) {
-            wakeIfAsleep(CoreID(index))
+        for word in state.node.aofStatus.sleepers.indices
+        where state.node.aofStatus.sleepers[word].value.load(ordering: .relaxed) != 0 {
+            var bits = state.node.aofStatus.sleepers[word].value.exchange(0, ordering: .acquiring)
+            while bits != 0 {
+                wakeIfAsleep(CoreID(word * 64 + bits.trailingZeroBitCount))
+                bits &= bits - 1
+            }
         }
     }
 

@@ -77,7 +77,7 @@ extension CoreState {
             let spare = max(1 << 20, shard.usedBytes / 64)
             return shard.limitSpare(to: spare, ahead: CompactionWork.bytesAhead)
         }
-        compaction.committedBytesOfOthers = node.committedBytes(besides: id)
+        compaction.committedBytesOfOthers = memoryOfOthers.committed
         let left = max(0, tuning.maxMemory - committedBytesOfAll) / coreCount
         let spare = max(1 << 20, tuning.maxMemory / 64 / coreCount)
         shard.limitSpare(to: spare, ahead: left)

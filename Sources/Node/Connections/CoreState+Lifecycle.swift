@@ -53,7 +53,7 @@ extension CoreState {
         if listener == .corePort { connections[slot].flags.insert(.corePort) }
         if listener == .memcached { beginMemcachedSession(slot) }
         connectionCount += 1
-        node.panel(of: id).connections.store(connectionCount, ordering: .relaxed)
+        node.clientCount.value.add(1, ordering: .relaxed)
         reportAccepted(slot: slot)
     }
 
@@ -270,7 +270,7 @@ extension CoreState {
         guard connections[slot].flags.contains(.counted) else { return }
         connections[slot].flags.remove(.counted)
         connectionCount -= 1
-        node.panel(of: id).connections.store(connectionCount, ordering: .relaxed)
+        node.clientCount.value.subtract(1, ordering: .relaxed)
     }
 
     /// The node stops: who is not in the middle of something goes, at the latest when the replies under way have left. A

@@ -14,20 +14,12 @@ struct BackgroundState {
     /// is over: large values come and go within a second.
     var usedBytesNoted = 0
     static let growthWorthNoting = 1 << 20
+    /// What `CorePanel.usedBytes` says.
+    var usedBytesOnPanel = 0
     /// Work is left over: the next turn must not sleep.
     var isBehind = false
     /// The millisecond in which the shard was looked after last: a busy core has many turns in one.
     var looked = UnixMillis(rawValue: 0)
-}
-
-/// What the other cores know of this one's memory, in bytes; the last two only where there is a limit.
-struct MemoryFigures: Equatable {
-    /// By the shard and the clients.
-    var used = 0
-    /// Behind the shard.
-    var committed = 0
-    /// Of the shard's, what the policy allows to evict.
-    var evictable = 0
 }
 
 extension CoreState {
@@ -40,7 +32,7 @@ extension CoreState {
             lookAfterShard()
         }
         if tuning.maxMemory > 0 {
-            usedBytesOfOthers = node.usedBytes(besides: id)
+            followMemory()
             // What is being loaded was within its limit once; as in Redis it comes in whole, and goes afterwards.
             // And where clients are paused, nothing changes.
             if !conditions.contains(.loading), !pause.isTimed { relieveMemory() }
@@ -113,28 +105,6 @@ extension CoreState {
         tuning.expiresActively && !shard.isReplaying && !shard.keepsExpired
     }
 
-    /// Lets the other cores know of this one's memory what has changed. Each figure changes without the others too: a key that
-    /// expires from now on may go, and pages are given back long after the keys.
-    @inline(__always)
-    mutating func showMemory() {
-        var figures = MemoryFigures(used: shard.usedBytes + eviction.clientBytes)
-        if coreCount > 1, tuning.maxMemory > 0 {
-            figures.committed = shard.committedBytes
-            figures.evictable = evictableBytes
-        }
-        if figures == memoryShown { return }
-        memoryShown = figures
-        panel.usedBytes.store(figures.used, ordering: .relaxed)
-        if figures.used > background.usedBytesNoted + BackgroundState.growthWorthNoting { notePeak() }
-        panel.committedBytes.store(figures.committed, ordering: .relaxed)
-        panel.evictableBytes.store(figures.evictable, ordering: .relaxed)
-    }
-
-    private mutating func notePeak() {
-        background.usedBytesNoted = memoryShown.used
-        node.noteUsedBytes()
-    }
-
     /// Once a second.
     private mutating func runRound() {
         background.nextRound = instant.advanced(byNanoseconds: BackgroundState.roundNanos)
@@ -198,7 +168,7 @@ extension CoreState {
         guard mayEvict else { return false }
         return eviction.isBehind
             || coreCount > 1
-                && panel.evictionDebt.load(ordering: .relaxed) > EvictionWork.debtWorthWaking
+                && panel.evictionDebt.load(ordering: .relaxed) >= debtWorthWaking
     }
 
     var mayEvict: Bool {
@@ -213,7 +183,7 @@ extension CoreState {
         }
         if coreCount > 1, !office.mayFallAsleep() { return .past }
         if mustEvict { return .past }
-        if feedsAOF, hasAOFNews { return .past }
+        if feedsAOF, !maySleepOverAOF() { return .past }
         var deadline = min(background.nextRound, caching.deadline)
         if replication.isInUse { deadline = min(deadline, replicationDeadline()) }
         if blocking.isInUse, let due = waitersDeadline { deadline = min(deadline, due) }

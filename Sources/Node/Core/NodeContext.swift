@@ -21,6 +21,7 @@ final class NodeContext: Sendable {
     let mail: MailGrid
     let renames: CommandRenames
     let multiWrites = MultiWrites()
+    let memory = MemoryTotals()
     let clientMemory = ClientMemory()
     let journal = Journal()
     let replication = SharedReplication()
@@ -35,7 +36,7 @@ final class NodeContext: Sendable {
     let disk: any Disk
     let logFolder: LogFolder
     let logFigures = LogFigures()
-    let aofStatus = AOFStatus()
+    let aofStatus: AOFStatus
     let diskThread = DiskThread()
     let shutdownLock = ShutdownLock()
     /// It is not decided yet what the node starts from: `logStart`, and what `persistence` is to load.
@@ -64,8 +65,10 @@ final class NodeContext: Sendable {
     let isServing = Atomic<Bool>(false)
     /// The exit code of the process, once it is stopping.
     let exitCode = Atomic<Int32>(0)
-    private let clientIDs = Atomic<UInt64>(0)
-    private let slowLogIDs = Atomic<UInt64>(0)
+    // Written by all cores, and so kept apart from what every turn reads.
+    let clientCount = PaddedCounter()
+    private let clientIDs = PaddedCounter()
+    private let slowLogIDs = PaddedCounter()
     /// Bytes that the shards used when they were new, and the most they ever used.
     let usedBytesAtStart = Atomic<Int>(0)
     let usedBytesPeak = Atomic<Int>(0)
@@ -95,14 +98,15 @@ final class NodeContext: Sendable {
         configuration = Mutex(store)
         renames = store.renames
         mail = MailGrid(coreCount: coreCount)
+        aofStatus = AOFStatus(coreCount: coreCount)
         cores = (0..<coreCount).map { _ in CorePanel() }
     }
 
     /// A client id that was never given before.
-    func takeClientID() -> UInt64 { clientIDs.add(1, ordering: .relaxed).newValue }
+    func takeClientID() -> UInt64 { clientIDs.value.add(1, ordering: .relaxed).newValue }
 
     /// An id for an entry of the slow log; the first is 0.
-    func takeSlowLogID() -> UInt64 { slowLogIDs.add(1, ordering: .relaxed).oldValue }
+    func takeSlowLogID() -> UInt64 { slowLogIDs.value.add(1, ordering: .relaxed).oldValue }
 
     /// The directives in force, typed. Takes a lock and reads texts: not for the data path.
     var settings: Settings { Settings(configuration.withLock { $0 }) }
@@ -115,7 +119,7 @@ final class NodeContext: Sendable {
             && settings.log.isOn
     }
 
-    /// Bytes used by the shards of all cores, as of their last turns.
+    /// Bytes used by the shards of all cores, as of their last turns. Reads every core's panel: not for the data path.
     var usedBytes: Int { cores.reduce(0) { $0 + $1.usedBytes.load(ordering: .relaxed) } }
 
     /// Writes of all shards, as of their last rounds.
@@ -131,52 +135,11 @@ final class NodeContext: Sendable {
     /// What core `core` shows.
     func panel(of core: CoreID) -> CorePanel { cores[core.index] }
 
-    /// Clients of all cores, as of their last turns.
-    var connections: Int { cores.reduce(0) { $0 + $1.connections.load(ordering: .relaxed) } }
+    /// Clients of all cores.
+    var connections: Int { Int(truncatingIfNeeded: clientCount.value.load(ordering: .relaxed)) }
 
     /// Whether no core of a node that stops has a client left.
     var isDrained: Bool { cores.allSatisfy { $0.isDrained.load(ordering: .acquiring) } }
-
-    /// Bytes used by the shards of all cores but `core`, as of their last turns; what two cores have counts once.
-    func usedBytes(besides core: CoreID) -> Int {
-        var sum = -usedBytesTwice.load(ordering: .relaxed)
-        for index in 0..<coreCount where index != core.index {
-            sum += cores[index].usedBytes.load(ordering: .relaxed)
-        }
-        return sum
-    }
-
-    /// Memory behind the shards of all cores but `core`, as of their last turns.
-    func committedBytes(besides core: CoreID) -> Int {
-        var sum = 0
-        for index in 0..<coreCount where index != core.index {
-            sum += cores[index].committedBytes.load(ordering: .relaxed)
-        }
-        return sum
-    }
-}
-
-/// Figures that one core writes once per turn and the others read when they like. Shared; one writer.
-final class CorePanel: Sendable {
-    let connections = Atomic<Int>(0)
-    /// Bytes of its largest client that `maxmemory-clients` may evict, or more.
-    let largestClientBytes = Atomic<Int>(0)
-    /// Bytes that count toward `maxmemory`: the shard's, and the connections'.
-    let usedBytes = Atomic<Int>(0)
-    /// Memory behind the shard: what is used, what lies between, what is free but kept.
-    let committedBytes = Atomic<Int>(0)
-    /// Bytes of it that eviction could free.
-    let evictableBytes = Atomic<Int>(0)
-    /// Bytes that other cores want this one to free; the one figure here that all write.
-    let evictionDebt = Atomic<Int>(0)
-    let keys = Atomic<Int>(0)
-    /// Rounds of bookkeeping, one a second: a sign of life.
-    let rounds = Atomic<Int>(0)
-    let changes = Atomic<UInt64>(0)
-    /// The node stops, and this core has no client left and nothing to say.
-    let isDrained = Atomic<Bool>(false)
-    /// It holds replies, and is to be woken when the AOF gets further.
-    let awaitsAOF = Atomic<Bool>(false)
 }
 
 /// Who this node is; made once at start.

@@ -37,7 +37,8 @@ extension CoreState {
         let ahead = pressure.counting(committed: committedBytesOfAll)
         let owed = ahead.debt(forGrowth: growth) - eviction.freedThisTurn
         if owed > 0 { share(owed) }
-        let handed = coreCount > 1 ? panel.evictionDebt.exchange(0, ordering: .relaxed) : 0
+        let isOwed = coreCount > 1 && panel.evictionDebt.load(ordering: .relaxed) > 0
+        let handed = isOwed ? panel.evictionDebt.exchange(0, ordering: .relaxed) : 0
         eviction.debt += handed
         // When nothing comes any more, nothing has to go for it.
         if owed > 0 || handed > 0 { eviction.owedAt = instant }
@@ -91,22 +92,30 @@ extension CoreState {
     /// others takes room from them, and the shards' shares follow the data.
     private mutating func share(_ debt: Int) {
         guard coreCount > 1 else { return eviction.debt += debt }
-        let all = evictableBytesOfAll
-        for index in 0..<coreCount {
-            if index == id.index {
-                eviction.debt += MemoryPressure.share(of: debt, evictableBytes, of: all)
-            } else {
-                let theirs = node.cores[index].evictableBytes.load(ordering: .relaxed)
-                owe(MemoryPressure.share(of: debt, theirs, of: all), CoreID(index))
-            }
+        let mine = evictableBytes
+        let all = mine + memoryOfOthers.evictable
+        eviction.debt += MemoryPressure.share(of: debt, mine, of: all)
+        let portion = DebtRotation.portion(limit: tuning.maxMemory, coreCount: coreCount)
+        handOut(debt, of: all, portion: portion)
+    }
+
+    /// Has the other cores free their parts of a debt, by their shares of `all` evictable bytes.
+    private mutating func handOut(_ debt: Int, of all: Int, portion: Int) {
+        let (recipients, scaled) = eviction.rotation.add(debt, portion: portion, others: coreCount - 1)
+        for _ in 0..<recipients {
+            let core = eviction.rotation.nextRecipient(besides: id, coreCount: coreCount)
+            let theirs = node.panel(of: core).evictableBytes.load(ordering: .relaxed)
+            owe(MemoryPressure.share(of: scaled, min(theirs, all), of: all), core)
         }
     }
+
+    var debtWorthWaking: Int { DebtRotation.worthWaking(limit: tuning.maxMemory, coreCount: coreCount) }
 
     /// Another core has to free so many bytes.
     private mutating func owe(_ debt: Int, _ core: CoreID) {
         guard debt > 0 else { return }
         let owed = node.panel(of: core).evictionDebt.add(debt, ordering: .relaxed)
-        let worth = EvictionWork.debtWorthWaking
+        let worth = debtWorthWaking
         if owed.oldValue < worth, owed.newValue >= worth { eviction.debtors.append(core) }
     }
 
@@ -125,13 +134,7 @@ extension CoreState {
         return Int(Int128(shard.usedBytes) * Int128(shard.evictableCount) / Int128(keys))
     }
 
-    private var evictableBytesOfAll: Int {
-        var sum = evictableBytes
-        for index in 0..<coreCount where index != id.index {
-            sum += node.cores[index].evictableBytes.load(ordering: .relaxed)
-        }
-        return sum
-    }
+    private var evictableBytesOfAll: Int { evictableBytes + memoryOfOthers.evictable }
 
     // MARK: Before a write
 
@@ -156,15 +159,14 @@ extension CoreState {
         if freed.bytes >= wanted { return .made }
         // What could go belongs to somebody's transaction, which is about to end.
         if !freed.isExhausted { return .later }
-        let others = evictableBytesOfAll - evictableBytes
+        let others = memoryOfOthers.evictable
         guard coreCount > 1, others > 0 else { return .none }
         let isNear = pressure.excess + brought <= tuning.maxMemory / 64
         // Whoever counts them as evictable and does not evict them is not waited for without end.
         if !isNear, eviction.stalledMillis(at: instant) > EvictionWork.waitMillisMax { return .none }
-        for index in 0..<coreCount where index != id.index {
-            let theirs = node.cores[index].evictableBytes.load(ordering: .relaxed)
-            owe(MemoryPressure.share(of: wanted - freed.bytes, theirs, of: others), CoreID(index))
-        }
+        // A write that waits tells all cores at once: any one of them may be the only one with keys to evict.
+        let portion = isNear ? DebtRotation.portion(limit: tuning.maxMemory, coreCount: coreCount) : 1
+        handOut(wanted - freed.bytes, of: others, portion: portion)
         return isNear ? .made : .later
     }
 

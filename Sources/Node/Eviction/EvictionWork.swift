@@ -14,6 +14,7 @@ struct EvictionWork {
     var owedAt = Instant(nanoseconds: 0)
     /// Work is left over: the next turn must not sleep.
     var isBehind = false
+    var rotation = DebtRotation()
     /// Debts handed to cores that may sleep over them.
     var debtors: [CoreID] = []
     /// Bytes of the connections and their buffers, as of the last count.
@@ -37,8 +38,6 @@ struct EvictionWork {
     var exceededSince: Instant?
     var exceededNanos: UInt64 = 0
 
-    /// A debt of another core is worth waking it for.
-    static let debtWorthWaking = 64 << 10
     /// How long a debt counts when nothing more comes in.
     static let debtNanos: UInt64 = 10_000_000
     /// Where keys are evicted, the clients' bytes are counted so often at least.

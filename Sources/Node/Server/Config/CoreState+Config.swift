@@ -181,7 +181,7 @@ extension CoreState {
         // No key has to go for buffers that nobody needs.
         bufferPool.limit(to: new.pooledBytesMax)
         countClientBytes()
-        if new.maxMemory > 0 { usedBytesOfOthers = node.usedBytes(besides: id) }
+        if new.maxMemory > 0 { followMemory() }
         if new.maxMemory == 0 { eviction.noteExceeding(false, at: instant) }
         if new.maxMemory == 0, !new.compaction.isActive { shard.limitSpare(to: .max, ahead: .max) }
         shard.setEvictionRules(new.eviction)
