@@ -3,7 +3,8 @@ import BasicContainers
 @testable import Service
 @testable import Configuration
 import Keyspace
-import Reactor
+@testable import Reactor
+import Wire
 
 @testable import Node
 
@@ -15,6 +16,11 @@ final class NodeHarness {
     private(set) var cores = UniqueArray<Core<SimulatedRing>>()
     /// Until when each core sleeps unless it is woken.
     private var deadlines: [Instant]
+    /// The cores that may have work, in order, and the time at which that was found; nil if any may. A step of a large
+    /// node asks only these.
+    private var candidates: (cores: [Int], at: Instant)?
+    private var tags: [Int: String] = [:]
+    private var tagsTried = 0
 
     /// - Parameters:
     ///   - arenaBytes: what each core's shard can hold.
@@ -91,21 +97,69 @@ final class NodeHarness {
 
     /// A client of this core's main port, or of its own.
     func connect(core: Int, door: ListenerIndex = .main) -> SimulatedPeer {
-        world.connect(core: core, listener: door.listener(address: 0))
+        candidates = nil
+        return world.connect(core: core, listener: door.listener(address: 0))
+    }
+
+    /// The n-th client of a test. On a large node the first few are spread over low and high core numbers.
+    func connect(client number: Int) -> SimulatedPeer {
+        let count = cores.count
+        return connect(core: (count <= 8 ? number : count - 1 + number * 37) % count)
+    }
+
+    /// A hash tag whose keys belong to a core.
+    func tag(of core: Int) -> String {
+        while true {
+            if let tag = tags[core] { return tag }
+            let tag = "{\(tagsTried)}"
+            let bytes = Array(tag.utf8)
+            let owner = cores[0].state.owner(of: bytes.span.raw).index
+            tags[owner] = tags[owner] ?? tag
+            tagsTried += 1
+        }
     }
 
     /// One turn of one core that has something to do. False if nobody has.
     @discardableResult
     func step(except stalled: Int? = nil) -> Bool {
-        let runnable = (0..<cores.count).filter {
-            $0 != stalled && (world.isRunnable(core: $0) || deadlines[$0] <= world.now)
+        var runnable = runnableCores()
+        if runnable.isEmpty, cores.count > 8 {
+            candidates = nil
+            runnable = runnableCores()
         }
+        if let stalled { runnable.removeAll { $0 == stalled } }
         guard !runnable.isEmpty else { return false }
         let index = runnable[world.random.below(runnable.count)]
+        // The turn submits these wake-ups.
+        if let known = candidates?.cores, !world.cores[index].wakes.isEmpty {
+            candidates?.cores = Set(known + world.cores[index].wakes.map(Int.init)).sorted()
+        }
         cores[index].turn()
         // It goes to sleep at once, as it would in its next turn: so a wake-up that is lost stays lost.
         deadlines[index] = cores[index].state.deadlineOfSleep()
         return true
+    }
+
+    private func runnableCores() -> [Int] {
+        let asked = candidates.flatMap { $0.at == world.now ? $0.cores : nil } ?? Array(0..<cores.count)
+        var (runnable, kept): ([Int], [Int]) = ([], [])
+        for core in asked {
+            let hasWork = deadlines[core] <= world.now || world.isRunnable(core: core)
+            if hasWork { runnable.append(core) }
+            if hasWork || !world.cores[core].sockets.isEmpty { kept.append(core) }
+        }
+        if cores.count > 8 { candidates = (kept, world.now) }
+        return runnable
+    }
+
+    /// Turns, and lets time pass when no core has work, until the condition holds. False if it does not within a minute.
+    func run(until condition: () -> Bool) -> Bool {
+        let end = world.now.advanced(byMillis: 60_000)
+        for _ in 0..<1_000_000 {
+            if condition() || world.now >= end { break }
+            if !step() { world.advance(byMillis: 10) }
+        }
+        return condition()
     }
 
     /// Turns until nobody has anything to do, without moving the clock. False if that does not end.
@@ -132,13 +186,13 @@ final class NodeHarness {
     /// A core takes new settings, as by CONFIG SET.
     func retune(_ core: Int, _ tuning: CoreTuning) {
         cores[core].state.take(tuning)
-        deadlines[core] = .past
+        (deadlines[core], candidates) = (.past, nil)
     }
 
     /// One turn of this core, while the others stand still.
     func turn(core: Int) {
         cores[core].turn()
-        deadlines[core] = .past
+        (deadlines[core], candidates) = (.past, nil)
     }
 
     /// Runs `body` on every core, as one all-shard step that begins in the next turn.
@@ -149,7 +203,7 @@ final class NodeHarness {
         cores[0].state.tell(CoreID(0)) {
             $0.beginStepOnAllShards(body, whileHeld: whileHeld, finish: { _ in })
         }
-        deadlines[0] = .past
+        (deadlines[0], candidates) = (.past, nil)
     }
 
     /// Sends requests and returns what has been answered when the node has come to rest.

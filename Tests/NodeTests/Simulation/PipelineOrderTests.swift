@@ -10,13 +10,17 @@ import Wire
     enum Reading { case waitingForEach, pipelined, mget }
     enum Writing: CaseIterable { case set, mset, transaction }
 
-    private static let cores = 8
+    var cores = 8
+    var seeds = 0..<4
 
-    private static func key(_ name: String, on core: Int) -> String {
+    /// The core that has the part of this one of eight.
+    private func place(_ core: Int) -> Int { core * cores / 8 }
+
+    private func key(_ name: String, on core: Int) -> String {
         let keys = (0...).lazy.map { "\(name)\($0)" }
         return keys.first { key in
             let bytes = Array(key.utf8)
-            return Slot.of(key: bytes.span.raw).owner(amongCores: cores) == core % cores
+            return Slot.of(key: bytes.span.raw).owner(amongCores: cores) == place(core)
         } ?? name
     }
 
@@ -48,17 +52,19 @@ import Wire
         }
     }
 
-    private func staleReads(_ reading: Reading, _ writing: Writing, tune: (inout CoreTuning) -> Void) throws
+    func staleReads(_ reading: Reading, _ writing: Writing, tune: (inout CoreTuning) -> Void) throws
         -> Int
     {
         var stale = 0
-        for seed in 0..<4 {
-            let node = try NodeHarness(seed: UInt64(seed), cores: Self.cores, cutsStreams: false, tune: tune)
-            let (data, flag) = (Self.key("data", on: 2 * seed), Self.key("flag", on: 7 - 2 * seed))
-            let (other, another) = (Self.key("other", on: 3), Self.key("another", on: 4))
-            let (writer, locker) = (node.connect(core: seed % 2 == 0 ? 7 : 0), node.connect(core: 5))
+        for seed in seeds {
+            let node = try NodeHarness(seed: UInt64(seed), cores: cores, cutsStreams: false, tune: tune)
+            let (data, flag) = (key("data", on: 2 * seed), key("flag", on: 7 - 2 * seed))
+            let (other, another) = (key("other", on: 3), key("another", on: 4))
+            let (writer, locker) = (
+                node.connect(core: place(seed % 2 == 0 ? 7 : 0)), node.connect(core: place(5))
+            )
             #expect(node.ask(writer, ["MSET", data, "0", flag, "0"]) == "+OK\r\n")
-            var readers = [1, 2, 6].map { Reader(peer: node.connect(core: $0)) }
+            var readers = [1, 2, 6].map { Reader(peer: node.connect(core: place($0))) }
             for round in 1...12 {
                 let (first, second) = (["SET", data, "\(round)"], ["SET", flag, "\(round)"])
                 let writes: [[String]] =
@@ -74,7 +80,7 @@ import Wire
                 // One of the two owners falls behind for a while.
                 let late = round % 2 == 0 ? 7 - 2 * seed : 2 * seed
                 for turn in 0..<70 {
-                    node.step(except: turn < 30 ? late : nil)
+                    node.step(except: turn < 30 ? place(late) : nil)
                     for index in readers.indices {
                         if readers[index].advance(reading, flag: flag, data: data) { stale += 1 }
                     }

@@ -87,10 +87,10 @@ private struct ClientModel {
     }
 
     /// Clients with pipelines of everything, cut and delayed as the seed says. Returns the trace.
-    private func run(seed: UInt64, cores: Int, clients: Int = 6, requests: Int = 120) throws -> UInt64 {
+    func run(seed: UInt64, cores: Int, clients: Int = 6, requests: Int = 120) throws -> UInt64 {
         let harness = try NodeHarness(seed: seed, cores: cores)
         var models = (0..<clients).map { ClientModel(name: "c\($0)") }
-        let peers = (0..<clients).map { harness.connect(core: $0 % cores) }
+        let peers = (0..<clients).map { harness.connect(client: $0) }
         var sent = Array(repeating: 0, count: clients)
         while sent.contains(where: { $0 < requests }) {
             let client = harness.world.random.below(clients)
@@ -103,7 +103,7 @@ private struct ClientModel {
             for _ in 0..<harness.world.random.below(20) { harness.step() }
             if harness.world.random.once(in: 4) { harness.world.advance(byMillis: 1) }
         }
-        #expect(harness.settle(), "seed \(seed): the node does not come to rest")
+        #expect(harness.settle(turns: 200_000), "seed \(seed): the node does not come to rest")
         for (model, peer) in zip(models, peers) {
             #expect(
                 String(decoding: peer.arrived, as: UTF8.self) == model.expected, "seed \(seed), \(model.name)"

@@ -41,10 +41,14 @@ import Testing
     /// is older than one before it.
     @Test(arguments: TestTier.seeds(10), [2, 3])
     func readsAreWholeAndNeverGoBack(seed: UInt64, cores: Int) throws {
+        try checkReads(seed: seed, cores: cores, rounds: 150)
+    }
+
+    func checkReads(seed: UInt64, cores: Int, rounds: Int) throws {
         let harness = try NodeHarness(seed: seed, cores: cores)
-        let writers = (0..<2).map { harness.connect(core: $0 % cores) }
-        let readers = (0..<3).map { harness.connect(core: $0 % cores) }
-        for number in 1...150 {
+        let writers = (0..<2).map { harness.connect(client: $0) }
+        let readers = (0..<3).map { harness.connect(client: $0) }
+        for number in 1...rounds {
             let all = Self.keys.flatMap { [$0, "\(1000 + number)"] }
             // One after the other: so the numbers only grow.
             writers[number % 2].send(RequestText.bytes(["MSET"] + all))
@@ -64,7 +68,7 @@ import Testing
             let numbers = String(decoding: reader.arrived, as: UTF8.self).split(separator: "*4\r\n").map {
                 $0.split(separator: "\r\n").filter { $0.first != "$" }
             }
-            #expect(numbers.count > 50)
+            #expect(numbers.count > rounds / 3)
             #expect(numbers.allSatisfy { Set($0).count <= 1 }, "seed \(seed): a reply shows half of an MSET")
             let first = numbers.map { Int($0.first ?? "0") ?? 0 }
             #expect(first == first.sorted(), "seed \(seed): a later reply is older")

@@ -22,26 +22,30 @@ import Testing
     /// Amounts move between accounts; clients look, leave, and watch. The sum never changes, and nobody waits for ever.
     @Test(arguments: [1 as UInt64, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12], [1, 2, 3])
     func theSumNeverChanges(seed: UInt64, cores: Int) throws {
+        try checkSum(seed: seed, cores: cores, rounds: 120)
+    }
+
+    func checkSum(seed: UInt64, cores: Int, rounds: Int) throws {
         let harness = try NodeHarness(seed: seed, cores: cores)
         let first = harness.connect(core: 0)
         #expect(harness.ask(first, ["MSET"] + Self.accounts.flatMap { [$0, "100"] }) == "+OK\r\n")
-        var movers = (0..<4).map { harness.connect(core: $0 % cores) }
+        var movers = (0..<4).map { harness.connect(client: $0) }
         let looker = harness.connect(core: cores - 1)
-        for _ in 0..<120 {
+        for _ in 0..<rounds {
             let index = harness.world.random.below(movers.count)
             for request in transfer(&harness.world.random) { movers[index].send(RequestText.bytes(request)) }
             if harness.world.random.once(in: 8) {
                 movers[index].reset()
-                movers[index] = harness.connect(core: index % cores)
+                movers[index] = harness.connect(client: index)
             }
             if harness.world.random.once(in: 3) { looker.send(RequestText.bytes(["MGET"] + Self.accounts)) }
             for _ in 0..<harness.world.random.below(25) { harness.step() }
         }
-        #expect(harness.settle(), "seed \(seed): the node does not come to rest")
+        #expect(harness.settle(turns: 200_000), "seed \(seed): the node does not come to rest")
         looker.send(RequestText.bytes(["MGET"] + Self.accounts))
         #expect(harness.settle())
         let replies = String(decoding: looker.arrived, as: UTF8.self).split(separator: "*6\r\n")
-        #expect(replies.count > 10)
+        #expect(replies.count > rounds / 12)
         for reply in replies {
             let amounts = reply.split(separator: "\r\n").filter { $0.first != "$" }.compactMap { Int($0) }
             #expect(amounts.count == 6 && amounts.reduce(0, +) == 600, "seed \(seed): \(amounts)")

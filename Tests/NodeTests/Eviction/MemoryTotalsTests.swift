@@ -1,0 +1,47 @@
+import Reactor
+import Testing
+
+@testable import Node
+
+@Suite struct MemoryTotalsTests {
+    @Test(arguments: [0, 1, 100, 4096])
+    func whatACoreShowsStaysWithinItsBounds(step: Int) {
+        var random = SimulatedRandom(seed: UInt64(step))
+        var (actual, shown, changes) = (MemoryFigures(), MemoryFigures(), 0)
+        for _ in 0..<2000 {
+            actual.used = max(0, actual.used + random.below(201) - 90)
+            actual.evictable = max(0, actual.evictable + random.below(21) - 10)
+            let next = shown.following(actual, step: step)
+            if next.used != shown.used { changes += 1 }
+            shown = next
+            #expect((actual.used - step...actual.used).contains(shown.used))
+            #expect(abs(shown.evictable - actual.evictable) <= actual.evictable / 64)
+        }
+        if step == 4096 { #expect(changes < 100, "the shared totals are rarely written") }
+    }
+
+    @Test func nothingIsHeldBackNearTheLimit() {
+        let limit = 1 << 30
+        let steps = [limit / 100 * 99, limit - 1, limit * 2].map {
+            MemoryTotals.step(at: MemoryPressure(limit: limit, used: $0), coreCount: 128)
+        }
+        #expect(steps == [8 << 10, 0, 0])
+    }
+
+    /// Every other core is asked for the same, and the number told at a time follows the debt, not the core count.
+    @Test(arguments: [2, 8, 128], [100, 5000, 1_000_000])
+    func debtsRotateEvenly(cores: Int, debt: Int) {
+        var rotation = DebtRotation()
+        var asked = Array(repeating: 0, count: cores)
+        let times = 10 * (cores - 1)
+        for _ in 0..<times {
+            let (recipients, scaled) = rotation.add(debt, portion: 1000, others: cores - 1)
+            #expect(recipients <= max(1, debt / 1000))
+            for _ in 0..<recipients {
+                asked[rotation.nextRecipient(besides: CoreID(1), coreCount: cores).index] += scaled
+            }
+        }
+        #expect(asked.remove(at: 1) == 0)
+        #expect(asked.allSatisfy { abs($0 - times * debt) <= times * debt / 100 })
+    }
+}
