@@ -106,30 +106,43 @@ func load(
     _ file: [UInt8], cores: Int, pieceMax: Int = .max, at now: UnixMillis = start
 ) throws(RDBReader.Failure) -> Loaded {
     var result = Loaded()
-    var pieces = SummedPieces()
-    for core in 0..<cores {
-        var shard = makeShard()
-        var loader = RDBLoader(fileSize: file.count, core: core, coreCount: cores, databaseCount: 4)
-        var isDone = false
-        while !isDone {
-            switch try loader.step(7, into: &shard, at: now) {
+    var loader = RDBLoader(fileSize: file.count, coreCount: cores, databaseCount: 4)
+    var batches: [(core: Int, batch: RDBBatch)] = []
+    func read(_ step: (inout RDBLoader) throws(RDBReader.Failure) -> RDBLoader.Progress)
+        throws(RDBReader.Failure)
+    {
+        while true {
+            switch try step(&loader) {
             case .busy: continue
             case .needsBytes:
+                batches += loader.takeBatches().batches
                 let wanted = loader.wanted
                 let end = wanted.lowerBound + min(wanted.count, pieceMax)
                 loader.take(Array(file[wanted.lowerBound..<end]).span.raw)
             case .done(let checksum, _):
-                result.checksum = checksum
-                isDone = true
+                batches += loader.takeBatches().batches
+                return result.checksum = checksum
             }
         }
-        pieces.add(loader.pieces)
-        result.expired += loader.keysExpired
-        result.facts = loader.facts
+    }
+    if cores > 1 { try read { loader throws(RDBReader.Failure) in try loader.split(7, stripeWidth: nil) } }
+    for core in 0..<cores {
+        var shard = makeShard()
+        var store = RDBEntryStore(fileSize: file.count, coreCount: cores)
+        if cores == 1 {
+            try read { loader throws(RDBReader.Failure) in
+                try loader.step(7, with: &store, into: &shard, at: now)
+            }
+        }
+        for (owner, batch) in batches where owner == core {
+            try store.store(0..<batch.count, of: batch, into: &shard, at: now)
+        }
+        result.expired += store.keysExpired
         let found = images(&shard)
         result.keysByCore.append(Set(found.keys))
         result.images.merge(found) { first, _ in first }
     }
-    result.computed = pieces.total()?.sum
+    result.facts = loader.facts
+    result.computed = loader.computedChecksum
     return result
 }

@@ -2,7 +2,7 @@ public import Wire
 
 /// Finds the records of an increment, or of a base made of records: one at a time, in any number of pieces, as
 /// `RequestParser` does for clients. Checks the sums on the way.
-public struct LogScanner: ~Copyable {
+public struct LogScanner: ~Copyable, Sendable {
     /// What the bytes presented turned out to be.
     public enum Item: Equatable, Sendable {
         /// A request of `length` bytes; its ranges, from its first byte, were appended.

@@ -4,7 +4,7 @@ import Wire
 ///
 /// It asks for bytes (`wanted`), is given them (`take`), and holds those from the item it stands at to the end of what was
 /// read: a block or two, or as much as the longest value takes.
-public struct RDBReader: ~Copyable {
+public struct RDBReader: ~Copyable, Sendable {
     /// Why it cannot go on, and the offset in the file of the item that is to blame.
     public struct Failure: Error, Equatable, Sendable {
         /// What is wrong.
@@ -65,6 +65,15 @@ public struct RDBReader: ~Copyable {
         let count = wanted.count
         forget()
         return window.append(upTo: count, fill)
+    }
+
+    /// Gives the window away, and keeps a copy of what lies behind the last item.
+    mutating func takeWindow() -> ByteBuffer {
+        var taken = ByteBuffer(window.bytes.from(itemEnd))
+        swap(&taken, &window)
+        windowStart += itemEnd
+        (itemStart, itemEnd) = (0, 0)
+        return taken
     }
 
     private mutating func forget() {

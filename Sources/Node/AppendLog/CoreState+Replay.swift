@@ -4,7 +4,7 @@ extension CoreState {
     /// Replays a log from now on, a slice a turn.
     mutating func beginReplay(_ job: LogReplayJob) {
         shard.isReplaying = true
-        replay.place = LogReplay(job, disk: node.disk)
+        replay.place = LogReplay(job)
         replay.isBusy = true
     }
 
@@ -13,24 +13,40 @@ extension CoreState {
 
     /// A slice of the replay.
     mutating func continueReplay() {
-        guard var place = replay.place.take() else { return }
+        guard let place = replay.place else { return }
         let job = place.job
-        var failure: String?
-        var isDone = job.hasFailed
-        if !isDone {
-            do throws(LogReplay.Failure) {
-                if case .done = try place.step(on: &self, micros: Self.replaySliceMicros) { isDone = true }
-            } catch {
-                failure = error.text
-                isDone = true
+        guard !job.hasFailed else { return endReplay(job, failure: nil) }
+        let end = Cycles.now() &+ Cycles.ticks(micros: Self.replaySliceMicros)
+        repeat {
+            if let batch = place.batch {
+                do throws(LogReplay.Failure) { try place.execute(batch, on: &self, until: end) } catch {
+                    wakeForReplay(job.queues.close())
+                    return endReplay(job, failure: error.text)
+                }
+                continue
             }
-        }
-        guard isDone else {
-            replay.place = consume place
-            return
-        }
-        replay.isBusy = false
-        replay.kept = place.kept
+            switch job.queues.next(for: id) {
+            case .read:
+                let (part, failure) = job.splitter.withLock { $0.nextPart(of: job, on: self) }
+                if let failure { job.failReading(failure.text) }
+                let sleepers = job.queues.endReading(part)
+                // Messages leave at the end of the turn.
+                guard sleepers.isEmpty else { return wakeForReplay(sleepers) }
+            case .store(let batch): place.begin(batch)
+            case .wait: return replay.isBusy = false
+            case .done:
+                replay.kept = job.splitter.withLock { $0.kept }
+                return endReplay(job, failure: nil)
+            }
+        } while Cycles.now() < end && !place.isAwaiting
+    }
+
+    private mutating func wakeForReplay(_ cores: [CoreID]) {
+        for core in cores { tell(core) { $0.replay.isBusy = $0.replay.place != nil } }
+    }
+
+    private mutating func endReplay(_ job: LogReplayJob, failure: String?) {
+        (replay.place, replay.isBusy) = (nil, false)
         let (isLast, reason) = job.end(failure: failure)
         guard isLast else { return }
         if reason == nil, job.bytes > 0 { report(job) }
@@ -64,8 +80,8 @@ extension CoreState {
 /// Where a core keeps its place.
 struct ReplayState: ~Copyable {
     var place: LogReplay?
-    /// There is something to replay.
+    /// There is something to replay now; otherwise the core that queues a batch says so.
     var isBusy = false
     /// What is there because the half of a RENAME was lost, until the log says so.
-    var kept: Set<LogReplay.KeptKey> = []
+    var kept: Set<LogSplitter.KeptKey> = []
 }

@@ -3,12 +3,12 @@ import Durability
 import Reactor
 import Synchronization
 
-/// The replay of a log by all cores: each reads all files and executes what concerns its own keys. Shared.
+/// The replay of an AOF: its files are read once, and every core executes what concerns its own keys. Shared.
 ///
-/// All cores go through the same records in the same order, so they need to talk only where data flows between keys of
-/// different cores (RENAME, COPY, BITOP ... in a file that redis-server wrote, or another number of cores). At such a
-/// record each core puts what it has of the keys on the table, waits until all have, and applies its own part of what
-/// follows from it.
+/// Each core gets its records in the order of the files, so cores need to talk only where data flows between their keys
+/// (RENAME, COPY, BITOP ... in a file that redis-server wrote, or another number of cores). At such a record each of its cores
+/// puts what it has of the keys on the table, waits until the others have, and applies its own part of what follows from
+/// it. That cannot deadlock: a record is queued for all its cores at once, and the earliest one waits for no other.
 final class LogReplayJob: Sendable {
     /// A file, and where its records end.
     struct File: Sendable {
@@ -21,13 +21,15 @@ final class LogReplayJob: Sendable {
     }
 
     let files: [File]
-    let coreCount: Int
     let bytes: Int
     /// Bytes of the snapshot that has been loaded before.
     let baseBytes: Int
     let startedAt: Instant
     /// Calls when it is over, on the core that ends last.
     let finish: @Sendable (inout CoreState, String?) -> Void
+    let queues: LoadQueues<ReplayBatch>
+    /// Used by the core that `queues` lets read.
+    let splitter = Mutex(LogSplitter())
     private let shared: Mutex<Shared>
     /// Bytes that each core has worked off.
     private let bytesDone: [LoadProgress]
@@ -50,10 +52,8 @@ final class LogReplayJob: Sendable {
     /// How many records have been passed over.
     var recordsPassedOver: Int { passedOver.load(ordering: .relaxed) }
 
-    /// Bytes of the files that the cores have worked off on average.
-    var bytesLoaded: Int {
-        bytesDone.reduce(0) { $0 + $1.bytes.load(ordering: .relaxed) } / max(1, bytesDone.count)
-    }
+    /// Bytes of the files that have been worked off.
+    var bytesLoaded: Int { bytesDone.reduce(0) { $0 + $1.bytes.load(ordering: .relaxed) } }
 
     /// Core `core` has worked off so many bytes more.
     func note(_ count: Int, by core: CoreID) { bytesDone[core.index].bytes.add(count, ordering: .relaxed) }
@@ -61,8 +61,17 @@ final class LogReplayJob: Sendable {
     private struct Shared {
         var coresAwaited: Int
         var failure: String?
-        /// The record at hand, by its count, with the images that the cores have put there.
-        var tables: [Int: Table] = [:]
+        /// Why the splitter has stopped. The records before that are still executed, and may fail first.
+        var readFailure: String?
+        /// The images that the cores have put there.
+        var tables: [Exchange: Table] = [:]
+    }
+
+    /// One round of a record that several cores execute together.
+    struct Exchange: Hashable {
+        let block: ObjectIdentifier
+        let offset: Int
+        let round: Int
     }
 
     private struct Table {
@@ -77,7 +86,7 @@ final class LogReplayJob: Sendable {
     ) {
         self.files = files
         self.baseBytes = baseBytes
-        self.coreCount = coreCount
+        queues = LoadQueues(coreCount: coreCount)
         self.finish = finish
         self.startedAt = startedAt
         bytes = files.reduce(0) { $0 + $1.end - $1.start }
@@ -87,30 +96,32 @@ final class LogReplayJob: Sendable {
 
     var hasFailed: Bool { shared.withLock { $0.failure != nil } }
 
+    func failReading(_ failure: String) { shared.withLock { $0.readFailure = failure } }
+
     /// A core is through, or cannot go on. True for the last, which tells what came of it.
     func end(failure: String?) -> (isLast: Bool, failure: String?) {
         shared.withLock { shared in
             shared.coresAwaited -= 1
             if shared.failure == nil { shared.failure = failure }
-            return (shared.coresAwaited == 0, shared.failure)
+            return (shared.coresAwaited == 0, shared.failure ?? shared.readFailure)
         }
     }
 
-    /// A core's part of what is known about the keys of record `number`.
-    func give(_ images: [(index: Int, image: KeyImage)], of number: Int) {
+    /// A core's part of what is known about the keys of a record.
+    func give(_ images: [(index: Int, image: KeyImage)], to exchange: Exchange) {
         shared.withLock { shared in
-            shared.tables[number, default: Table()].images += images
-            shared.tables[number, default: Table()].given += 1
+            shared.tables[exchange, default: Table()].images += images
+            shared.tables[exchange, default: Table()].given += 1
         }
     }
 
-    /// All of it, in the order of the keys, once every core has given its part; nil before. The last that takes it
+    /// All of it, in the order of the keys, once so many cores have given their parts; nil before. The last that takes it
     /// clears the table.
-    func take(of number: Int) -> [KeyImage]? {
+    func take(_ exchange: Exchange, cores: Int) -> [KeyImage]? {
         shared.withLock { shared in
-            guard var table = shared.tables[number], table.given == coreCount else { return nil }
+            guard var table = shared.tables[exchange], table.given == cores else { return nil }
             table.taken += 1
-            shared.tables[number] = table.taken == coreCount ? nil : table
+            shared.tables[exchange] = table.taken == cores ? nil : table
             return table.images.sorted { $0.index < $1.index }.map(\.image)
         }
     }

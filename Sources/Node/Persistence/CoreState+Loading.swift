@@ -3,6 +3,7 @@ import PersistenceFiles
 import Statistics
 import Configuration
 import Glibc
+import Journal
 import Logging
 import Reactor
 import Wire
@@ -14,46 +15,111 @@ extension CoreState {
     /// From now on this core loads its keys of the file, and tells clients to wait.
     mutating func beginLoading(_ job: LoadJob) {
         conditions.insert(.loading)
-        loading = LoadShare(job, core: id, coreCount: coreCount, databases: tuning.databases)
-        loading?.loader.stripeWidth = cluster.stripeWidth
+        loading = LoadShare(job, coreCount: coreCount)
     }
+
+    /// Items between two looks at the clock: to store, and to find the owners of.
+    private static var itemsPerStore: Int { 128 }
+    private static var itemsPerSplit: Int { 4096 }
 
     /// A slice of loading. Reading blocks: there is nothing else to do.
     mutating func continueLoading() {
         guard let share = loading else { return }
-        let end = Cycles.now() &+ Cycles.ticks(micros: Self.loadSliceMicros)
-        do throws(RDBReader.Failure) {
-            repeat {
-                switch try share.loader.step(128, into: &shard, at: now) {
-                case .busy: continue
-                case .needsBytes: try read(for: share)
-                case .done(let checksum, let end):
-                    return endLoading(share, checksum: checksum, end: end, failure: nil)
+        let queues = share.job.queues
+        var end = Cycles.now() &+ Cycles.ticks(micros: Self.loadSliceMicros)
+        var hasInput = true
+        share.isStarved = false
+        repeat {
+            if let batch = share.batch {
+                do throws(RDBReader.Failure) { try store(batch, for: share) } catch {
+                    share.job.fail(error)
+                    wakeForLoading(queues.close())
+                    return endLoading(share)
                 }
-            } while Cycles.now() < end && !share.isStarved
-        } catch {
-            return endLoading(share, checksum: nil, end: 0, failure: error)
-        }
+                continue
+            }
+            switch queues.next(for: id, mayRead: hasInput) {
+            case .read:
+                let sleepers = queues.endReading(readPart(for: share, hasInput: &hasInput))
+                wakeForLoading(sleepers)
+                // Messages leave at the end of the turn.
+                if !sleepers.isEmpty { end = 0 }
+            case .store(let batch): (share.batch, share.itemsDone) = (batch, 0)
+            case .wait: share.isStarved = true
+            case .done: return endLoading(share)
+            }
+        } while Cycles.now() < end && !share.isStarved
         noteProgress(of: share)
-        if id != Self.director, share.job.hasFailed {
-            endLoading(share, checksum: nil, end: 0, failure: nil)
-        }
     }
 
-    private func read(for share: LoadShare) throws(RDBReader.Failure) {
-        let wanted = share.loader.wanted
-        if let incoming = share.job.incoming, wanted.lowerBound >= incoming.fileBytes {
-            return try read(incoming, for: share)
+    private mutating func wakeForLoading(_ cores: [CoreID]) {
+        for core in cores { tell(core) { $0.loading?.isStarved = false } }
+    }
+
+    private mutating func store(_ batch: RDBBatch, for share: LoadShare) throws(RDBReader.Failure) {
+        let items = share.itemsDone..<min(batch.count, share.itemsDone + Self.itemsPerStore)
+        try share.store.store(items, of: batch, into: &shard, at: now)
+        share.itemsDone = items.upperBound
+        if items.upperBound == batch.count { share.batch = nil }
+    }
+
+    /// This core's turn to read the file.
+    private mutating func readPart(for share: LoadShare, hasInput: inout Bool) -> LoadQueues<RDBBatch>.Part {
+        let job = share.job
+        var loader =
+            job.loader.withLock { $0.take() }
+            ?? RDBLoader(fileSize: job.sizeMax, coreCount: coreCount, databaseCount: tuning.databases)
+        var part = LoadQueues<RDBBatch>.Part()
+        do throws(RDBReader.Failure) {
+            let progress =
+                coreCount == 1
+                ? try loader.step(Self.itemsPerStore, with: &share.store, into: &shard, at: now)
+                : try loader.split(Self.itemsPerSplit, stripeWidth: cluster.stripeWidth)
+            switch progress {
+            case .busy: break
+            case .needsBytes:
+                (part.batches, part.bytes) = loader.takeBatches()
+                // The cores get their batches before this one waits for the disk.
+                if part.batches.isEmpty { hasInput = try read(job, into: &loader) }
+            case .done(let checksum, let end):
+                job.endReading(loader, checksum: checksum, end: end)
+                part.isLast = true
+            }
+        } catch {
+            job.fail(error)
+            part.isLast = true
         }
-        let (path, disk) = (share.job.path, node.disk)
-        let got = share.loader.take { room in
+        if part.isLast { (part.batches, part.bytes) = loader.takeBatches() }
+        job.bytesPassed.store(loader.bytesDone, ordering: .relaxed)
+        if job.usedMemory.load(ordering: .relaxed) == 0,
+            let bytes = loader.facts["used-mem"].flatMap({ Int($0) })
+        {
+            job.usedMemory.store(bytes, ordering: .relaxed)
+        }
+        var kept: RDBLoader? = consume loader
+        job.loader.withLock { $0 = kept.take() }
+        return part
+    }
+
+    /// Gives the loader more bytes. False if those of a full sync have not arrived yet.
+    private func read(_ job: LoadJob, into loader: inout RDBLoader) throws(RDBReader.Failure) -> Bool {
+        let wanted = loader.wanted
+        if let incoming = job.incoming, wanted.lowerBound >= incoming.fileBytes {
+            var piece = ByteBuffer()
+            let state = incoming.pipe.read(incoming.reader, into: &piece, bytesMax: 256 << 10)
+            if !piece.isEmpty { loader.take(piece.bytes) }
+            guard piece.isEmpty, state != .open else { return !piece.isEmpty }
+            throw RDBReader.Failure(.unreadable("the transfer ended early"), at: loader.offset)
+        }
+        let (path, disk) = (job.path, node.disk)
+        let got = loader.take { room in
             do throws(DiskError) {
                 return try disk.read(path, from: wanted.lowerBound, into: &room)
             } catch {
                 return Int(-error.errno)
             }
         }
-        if got > 0 { return }
+        if got > 0 { return true }
         // Nothing: the file has become shorter since it was looked at, and the loader would ask for ever.
         let failure: RDBError =
             switch Int32(-got) {
@@ -61,44 +127,34 @@ extension CoreState {
             case EACCES, EPERM: .forbidden
             case let errno: .unreadable("\(DiskError(errno: errno))")
             }
-        throw RDBReader.Failure(failure, at: share.loader.bytesDone)
+        throw RDBReader.Failure(failure, at: loader.offset)
     }
 
     /// For INFO.
     private func noteProgress(of share: LoadShare) {
         let progress = share.job.progress[id.index]
-        progress.bytes.store(share.loader.bytesDone, ordering: .relaxed)
-        progress.keysLoaded.store(share.loader.keysLoaded, ordering: .relaxed)
-        progress.keysExpired.store(share.loader.keysExpired, ordering: .relaxed)
-        guard id == Self.director, let bytes = share.loader.facts["used-mem"].flatMap({ Int($0) }) else {
-            return
-        }
-        share.job.usedMemory.store(bytes, ordering: .relaxed)
+        progress.bytes.store(share.store.bytesDone, ordering: .relaxed)
+        progress.keysLoaded.store(share.store.keysLoaded, ordering: .relaxed)
+        progress.keysExpired.store(share.store.keysExpired, ordering: .relaxed)
     }
 
-    private mutating func endLoading(
-        _ share: LoadShare, checksum: UInt64?, end: Int, failure: RDBReader.Failure?
-    ) {
+    private mutating func endLoading(_ share: LoadShare) {
         loading = nil
         noteProgress(of: share)
-        var failure = failure
-        if id == Self.director, let bad = adoptLibraries(failure == nil ? share.loader.libraries : []) {
-            failure = bad
-        }
-        let skipped = share.loader.moduleRecordsSkipped
-        if id == Self.director, failure == nil, skipped > 0 {
-            node.logger.warning(
-                "\(share.job.path): skipped \(skipped) module AUX record(s); modules are not supported, and new snapshots omit them"
-            )
-        }
-        let outcome = share.job.end(of: share.loader, checksum: checksum, end: end, failure: failure)
-        guard let outcome else { return }
+        guard let outcome = share.job.end(of: share.store) else { return }
         let job = share.job
         tell(Self.director) { $0.loaded(job, outcome) }
     }
 
     /// All cores are done with the file.
     private mutating func loaded(_ job: LoadJob, _ outcome: LoadJob.Outcome) {
+        var outcome = outcome
+        if let bad = adoptLibraries(outcome.failure == nil ? outcome.libraries : []) { outcome.failure = bad }
+        if outcome.failure == nil, outcome.moduleRecordsSkipped > 0 {
+            node.logger.warning(
+                "\(job.path): skipped \(outcome.moduleRecordsSkipped) module AUX record(s); modules are not supported, and new snapshots omit them"
+            )
+        }
         if job.incoming != nil { return fullSyncLoaded(job, outcome) }
         let logger = node.sink.logger(core: id.index)
         node.persistence.end(job, nowSeconds: now.rawValue / 1000)

@@ -1,10 +1,9 @@
 import Durability
-import Wire
 import Glibc
 import Reactor
 import Synchronization
 
-/// One snapshot file being loaded by all cores. Shared.
+/// One snapshot file being loaded: it is read once, and every core stores its own keys. Shared.
 final class LoadJob: Sendable {
     let path: String
     let size: Int
@@ -19,23 +18,26 @@ final class LoadJob: Sendable {
     let progress: [LoadProgress]
     /// What the server that wrote the file used then, once the file has said it.
     let usedMemory = Atomic<Int>(0)
+    let queues: LoadQueues<RDBBatch>
+    /// Used by the core that `queues` lets read, which also creates it.
+    let loader = Mutex<RDBLoader?>(nil)
+    /// The loader's `bytesDone`.
+    let bytesPassed = Atomic<Int>(0)
     private let shared: Mutex<Shared>
 
     private struct Shared {
         var coresAwaited: Int
-        var pieces = SummedPieces()
-        var keysLoaded = 0
-        var keysExpired = 0
-        var failure: RDBReader.Failure?
-        var facts: [String: String] = [:]
+        var outcome = Outcome()
     }
 
     /// What all cores together have come to.
     struct Outcome: Sendable {
-        var keysLoaded: Int
-        var keysExpired: Int
+        var keysLoaded = 0
+        var keysExpired = 0
         var failure: RDBReader.Failure?
-        var facts: [String: String]
+        var facts: [String: String] = [:]
+        var libraries: [[UInt8]] = []
+        var moduleRecordsSkipped = 0
     }
 
     init(
@@ -49,6 +51,7 @@ final class LoadJob: Sendable {
         self.startedAt = startedAt
         self.waiter = waiter
         progress = (0..<coreCount).map { _ in LoadProgress() }
+        queues = LoadQueues(coreCount: coreCount)
         shared = Mutex(Shared(coresAwaited: coreCount))
     }
 
@@ -70,53 +73,48 @@ final class LoadJob: Sendable {
             startedAt: SystemClock.monotonic)
     }
 
-    /// Bytes of the file that the cores have worked off on average.
+    /// The size, or more than any if the primary has not said it.
+    var sizeMax: Int { incoming != nil && size == 0 ? 1 << 50 : size }
+
+    /// Bytes of the file that have been worked off.
     var bytesLoaded: Int {
-        progress.reduce(0) { $0 + $1.bytes.load(ordering: .relaxed) } / max(1, progress.count)
+        progress.reduce(bytesPassed.load(ordering: .relaxed)) { $0 + $1.bytes.load(ordering: .relaxed) }
     }
 
     /// Keys stored so far, and passed over because their time was over.
     var keysLoaded: Int { progress.reduce(0) { $0 + $1.keysLoaded.load(ordering: .relaxed) } }
     var keysExpired: Int { progress.reduce(0) { $0 + $1.keysExpired.load(ordering: .relaxed) } }
 
-    /// Whether some core has failed: then there is no use in going on.
-    var hasFailed: Bool { shared.withLock { $0.failure != nil } }
-
-    /// A core is done, or has failed. Answers the outcome if it was the last.
-    func end(
-        of loader: borrowing RDBLoader, checksum: UInt64?, end: Int, failure: RDBReader.Failure?
-    ) -> Outcome? {
-        let pieces = loader.pieces
-        let (loaded, expired, facts) = (loader.keysLoaded, loader.keysExpired, loader.facts)
-        return shared.withLock { shared in
-            shared.coresAwaited -= 1
-            shared.pieces.add(pieces)
-            shared.keysLoaded += loaded
-            shared.keysExpired += expired
-            shared.facts = facts
-            if let failure, shared.failure == nil { shared.failure = failure }
-            guard shared.coresAwaited == 0 else { return nil }
-            if shared.failure == nil {
-                shared.failure = Self.check(shared.pieces, checksum, end: end, size: size)
-            }
-            return Outcome(
-                keysLoaded: shared.keysLoaded, keysExpired: shared.keysExpired, failure: shared.failure,
-                facts: shared.facts)
+    /// The first damage in the file is reported, whichever core finds it and when: the cores finish their queues after a failure.
+    func fail(_ failure: RDBReader.Failure) {
+        shared.withLock { shared in
+            if failure.offset < shared.outcome.failure?.offset ?? .max { shared.outcome.failure = failure }
         }
     }
 
-    /// What is wrong with a file that could be read to its end.
-    private static func check(
-        _ pieces: SummedPieces, _ checksum: UInt64?, end: Int, size: Int
-    ) -> RDBReader.Failure? {
-        if end < size { return RDBReader.Failure(.trailingBytes(size - end), at: end) }
-        // Zero stands for a file that was written without one.
-        guard let checksum, checksum != 0 else { return nil }
-        guard let total = pieces.total(), total.length == end - 8 else {
-            preconditionFailure("the cores have summed the whole file between them")
+    /// The loader has reached the end of the snapshot.
+    func endReading(_ loader: borrowing RDBLoader, checksum: UInt64?, end: Int) {
+        let (facts, libraries, skipped) = (loader.facts, loader.libraries, loader.moduleRecordsSkipped)
+        shared.withLock { shared in
+            shared.outcome.facts = facts
+            shared.outcome.libraries = libraries
+            shared.outcome.moduleRecordsSkipped = skipped
         }
-        guard total.sum != checksum else { return nil }
-        return RDBReader.Failure(.checksum(found: checksum, computed: total.sum), at: end - 8)
+        if end < size { return fail(RDBReader.Failure(.trailingBytes(size - end), at: end)) }
+        // Zero stands for a file that was written without one.
+        guard let checksum, checksum != 0, checksum != loader.computedChecksum else { return }
+        fail(RDBReader.Failure(.checksum(found: checksum, computed: loader.computedChecksum), at: end - 8))
+    }
+
+    /// A core is done, or has failed. Answers the outcome if it was the last.
+    func end(of store: borrowing RDBEntryStore) -> Outcome? {
+        let (loaded, expired) = (store.keysLoaded, store.keysExpired)
+        return shared.withLock { shared in
+            shared.coresAwaited -= 1
+            shared.outcome.keysLoaded += loaded
+            shared.outcome.keysExpired += expired
+            return shared.coresAwaited == 0 ? shared.outcome : nil
+        }
     }
 }
 
@@ -130,17 +128,17 @@ final class LoadProgress: Sendable {
 /// One core's part in loading. Lives on its core.
 final class LoadShare {
     let job: LoadJob
-    var loader: RDBLoader
-    /// In a full sync: the bytes last taken from the pipe, and whether it had none.
-    var piece = ByteBuffer()
+    var store: RDBEntryStore
+    /// The batch that is being stored, and how many of its items are.
+    var batch: RDBBatch?
+    var itemsDone = 0
+    /// There is nothing to do until another core wakes this one, or more of a full sync arrives.
     var isStarved = false
 
-    init(_ job: LoadJob, core: CoreID, coreCount: Int, databases: Int) {
+    init(_ job: LoadJob, coreCount: Int) {
         self.job = job
-        loader = RDBLoader(
-            fileSize: job.incoming != nil && job.size == 0 ? 1 << 50 : job.size, core: core.index,
-            coreCount: coreCount, databaseCount: databases)
+        store = RDBEntryStore(fileSize: job.sizeMax, coreCount: coreCount)
         // No file size vouches for the key count that a stream announces.
-        if job.incoming != nil { loader.presizedKeysMax = 1 << 23 }
+        if job.incoming != nil { store.presizedKeysMax = 1 << 23 }
     }
 }

@@ -45,8 +45,7 @@ final class SnapshotReceiver {
 struct IncomingSnapshot: Sendable {
     let fileBytes: Int
     let pipe: SnapshotPipe
-    /// By core.
-    let readers: [Journal.Cursor]
+    let reader: Journal.Cursor
 }
 
 extension CoreState {
@@ -134,13 +133,13 @@ extension CoreState {
             !pause.isForGood,
             node.persistence.load.withLock({ $0 == nil })
         else { return }
-        let readers = (0..<coreCount).map { _ in receiver.pipe.openReader(at: receiver.fileBytes) }
+        let reader = receiver.pipe.openReader(at: receiver.fileBytes)
         receiver.pipe.close(receiver.holder)
         let job = LoadJob(
             path: receiver.path, size: receiver.transfer.totalBytes ?? 0, coreCount: coreCount,
             startedSeconds: now.rawValue / 1000,
             waiter: nil, startedAt: instant,
-            incoming: IncomingSnapshot(fileBytes: receiver.fileBytes, pipe: receiver.pipe, readers: readers))
+            incoming: IncomingSnapshot(fileBytes: receiver.fileBytes, pipe: receiver.pipe, reader: reader))
         node.persistence.load.withLock { $0 = job }
         receiver.stage = .loading
         conditions.formUnion([.loading, .fullSync])
@@ -156,20 +155,6 @@ extension CoreState {
             state.beginLoading(job)
         } finish: { _ in
         }
-    }
-
-    /// On any core: gives the loader the pipe's next bytes, if there are any yet.
-    func read(_ incoming: IncomingSnapshot, for share: LoadShare) throws(RDBReader.Failure) {
-        var piece = ByteBuffer()
-        swap(&piece, &share.piece)
-        piece.removeAll()
-        let state = incoming.pipe.read(incoming.readers[id.index], into: &piece, bytesMax: 256 << 10)
-        share.isStarved = piece.isEmpty
-        if !piece.isEmpty { share.loader.take(piece.bytes) }
-        swap(&piece, &share.piece)
-        // A core that has failed reads no more, so the pipe would stay full.
-        guard share.isStarved, state != .open || share.job.hasFailed else { return }
-        throw RDBReader.Failure(.unreadable("the transfer ended early"), at: share.loader.bytesDone)
     }
 
     /// All cores are done with the primary's snapshot. Nothing of a damaged or incomplete one is kept.

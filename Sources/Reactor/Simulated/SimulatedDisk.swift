@@ -65,6 +65,8 @@ public final class SimulatedDisk: Disk, @unchecked Sendable {
     public var boot: String? { "boot-\(crashes)" }
     /// Syncs that succeeded.
     public private(set) var syncs = 0
+    /// Bytes that blocking reads have returned.
+    package private(set) var bytesRead = 0
 
     /// An empty disk.
     public init() {}
@@ -93,7 +95,9 @@ public final class SimulatedDisk: Disk, @unchecked Sendable {
 
     /// Bytes of a file.
     public func read(_ path: String, from offset: Int, count: Int) throws(DiskError) -> [UInt8] {
-        Array(try content(path).current.dropFirst(offset).prefix(count))
+        let bytes = Array(try content(path).current.dropFirst(offset).prefix(count))
+        bytesRead += bytes.count
+        return bytes
     }
 
     /// Bytes of a file, into memory that is there.

@@ -13,7 +13,7 @@
 /// received (an argument costs an eight-byte range and takes at least five bytes on the wire), and nothing traps.
 ///
 /// Like redis-server it skips the two bytes behind a bulk and the one behind a CR unseen, whatever they are.
-public struct RequestParser: ~Copyable {
+public struct RequestParser: ~Copyable, Sendable {
     /// What a request may cost.
     public struct Limits: Equatable, Sendable {
         /// Bytes of one argument; what redis.conf calls proto-max-bulk-len.
