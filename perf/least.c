@@ -1,5 +1,5 @@
 // The least a load generator can do over TCP: 50 connections in turn, one send of a pipeline and what it takes to receive
-// the answers. Reads no clock, parses nothing, draws no key. Built and run by perf/generators.
+// the answers. Reads no clock, parses nothing, draws no key. Built and run by harness/tools.py.
 //
 //     least PORT PIPELINE BATCHES
 #include <unistd.h>

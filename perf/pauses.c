@@ -1,6 +1,6 @@
 // Who waits, and whether anybody could have been served: a client that stores a value every 0.4 ms, and on each processor a thread of the
 // highest priority that does nothing but sleep, 0.25 ms at a time. While such a sleeper is late its processor does not run what it should:
-// its host has it, or a part of the kernel that cannot be interrupted. Built and run by perf/pauses. Needs the right to set priorities.
+// its host has it, or a part of the kernel that cannot be interrupted. Built and run by harness/kinds/pauses.py. Needs the right to set priorities.
 //
 //     pauses PORT SECONDS KEYS VALUE-SIZE CPU-OF-THE-CLIENT
 //

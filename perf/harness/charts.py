@@ -5,8 +5,8 @@ import math
 from matplotlib.ticker import LogLocator, NullFormatter
 
 from . import stats, style
+from .lineup import NAMES
 from .results import Result
-from .scenario import SERVERS
 
 BUSY = ("mix-64", "mix-1k")
 
@@ -129,7 +129,7 @@ def percentiles(result: Result):
 
 
 def _measured(result, scenario) -> list:
-    return [server for server in SERVERS if server in result.servers(scenario)]
+    return [server for server in NAMES if server in result.servers(scenario)]
 
 
 def _line(result, scenario, server, across, up) -> tuple:

@@ -73,7 +73,9 @@ def _line(before, after, scenario, cell, metric, budget, server):
 
 def _reference(before, after, scenario, cell, server):
     for name in REFERENCES:
-        if name != server and all(result.values(scenario, cell, name, "cpuMicrosPerOperation") for result in (before, after)):
+        # Another version of a server is another yardstick.
+        is_same = len({result.programs.get(name, {}).get("version") for result in (before, after)}) == 1
+        if name != server and is_same and all(result.values(scenario, cell, name, "cpuMicrosPerOperation") for result in (before, after)):
             return name
     return ""
 

@@ -34,19 +34,10 @@ class Usage:
 
 
 def usage(server) -> Usage:
-    busy, _, stolen = machine.cpu_times()
-    return Usage(server.cpu_seconds(), _switches(server.process.pid), time.monotonic(), busy, stolen)
-
-
-def _switches(pid: int) -> int:
-    """Voluntary and forced switches of all threads."""
-    total = 0
-    for task in Path(f"/proc/{pid}/task").iterdir():
-        try:
-            total += sum(int(count) for count in re.findall(r"ctxt_switches:\s+(\d+)", (task / "status").read_text()))
-        except OSError:  # the thread ended meanwhile
-            continue
-    return total
+    busy, _, stolen = machine.cpu_times(server.host)
+    # Voluntary and forced, of all threads.
+    switches = sum(int(count) for count in re.findall(r"ctxt_switches:\s+(\d+)", server.proc("task/*/status")))
+    return Usage(server.cpu_seconds(), switches, time.monotonic(), busy, stolen)
 
 
 def tracer() -> str:

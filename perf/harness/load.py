@@ -8,7 +8,7 @@ import tempfile
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from . import counters, filling
+from . import counters, filling, tools
 from .scenario import Load
 
 MACHINE_CORES = os.cpu_count() or 1
@@ -23,6 +23,7 @@ SPARE_SECONDS = 60
 KEYS_POPULATED = 1_000_000
 # A key is this and a number of so many digits.
 KEY_PREFIX, KEY_DIGITS = b"key:", 12
+PERCENTILES = {"P50": "p50", "P90": "p90", "P99": "p99", "P999": "p99.9", "Max": "max"}
 
 
 class LoadFailed(RuntimeError):
@@ -48,8 +49,8 @@ class Generator:
     cpus: tuple
 
     def arguments(self, server, load: Load, amount: list, rate: float = 0) -> list:
-        line = [self.binary, "bench", "--host", "127.0.0.1", "--port", str(server.port), "--protocol", server.protocol,
-                "--cpus", ",".join(str(cpu) for cpu in self.cpus), "--connections", str(load.connections),
+        line = [self.binary, "bench", "--host", server.address[0], "--port", str(server.port), "--protocol", server.protocol,
+                "--cpus", ",".join(str(cpu) for cpu in self.cpus[:load.connections]), "--connections", str(load.connections),
                 "--pipeline", str(load.pipeline), *amount, "--warmup", "0", "--keys", str(load.keys),
                 "--key-prefix", KEY_PREFIX.decode(), "--key-size", str(len(KEY_PREFIX) + KEY_DIGITS), "--distribution", load.distribution, "--value-size", load.value_size, "--quiet"]
         line += [word for each in load.command.split(";") for word in ("--command", each.strip())] if load.command else ["--mix", load.mix]
@@ -65,11 +66,13 @@ class Generator:
 
     def run(self, server, load: Load, seconds: float, rate: float = 0) -> dict:
         """One run to its end; the report as the load generator wrote it. Loads of so many round trips have no seconds."""
+        if load.tool != "bench":
+            return tools.run(server, load, seconds, self.cpus)
         if load.round_trips:
             amount = ["--requests", str(load.round_trips * load.pipeline)]
         else:
             amount = ["--duration", f"{seconds:g}"]
-        return self._run(server, self.arguments(server, load, amount, rate), seconds, load.connections * load.pipeline)
+        return self._run(server, self.arguments(server, load, amount, rate), seconds, load.connections * load.pipeline, load.misses)
 
     def populate(self, server, load: Load):
         """Stores every key that the load may ask for, unless that was done; the floor stores nothing."""
@@ -77,20 +80,22 @@ class Generator:
         if server.name == "floor" or server.filled == wanted:
             return
         if load.keys <= KEYS_POPULATED:
-            self._run(server, self.arguments(server, replace(load, connections=8, pipeline=64), ["--requests", "64", "--populate"]), 0)
+            storing = replace(load, connections=8, pipeline=64, mix=load.mix if load.tool == "bench" else "get")
+            self._run(server, self.arguments(server, storing, ["--requests", "64", "--populate"]), 0, misses=load.misses)
         else:
             # memcached alone would need minutes for the answers to so many stores.
             filling.fill(server, load.keys, int(load.value_size), prefix=KEY_PREFIX, width=KEY_DIGITS)
         server.filled = wanted
 
-    def _run(self, server, line: list, seconds: float, in_flight: int = 0) -> dict:
+    def _run(self, server, line: list, seconds: float, in_flight: int = 0, misses: bool = False) -> dict:
         with tempfile.NamedTemporaryFile(suffix=".json", prefix="coronet-perf-") as file:
             result = subprocess.run(line + ["--json", file.name], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                                     timeout=seconds + SPARE_SECONDS, text=True, preexec_fn=_run_first if _has_pauses(line) else None)
             text = Path(file.name).read_text()
         report = json.loads(text) if text else {}
-        if result.returncode or not report or what_went_wrong(report, in_flight):
-            raise LoadFailed(f"{' '.join(line)}: exit {result.returncode}, {what_went_wrong(report, in_flight)} {result.stdout[-1000:]}\n"
+        wrong = {name: count for name, count in what_went_wrong(report, in_flight).items() if not (misses and name == "misses")}
+        if result.returncode or wrong:
+            raise LoadFailed(f"{' '.join(line)}: exit {result.returncode}, {wrong} {result.stdout[-1000:]}\n"
                              f"{server.name}: {server.log_end(5)}")
         return report
 
@@ -116,25 +121,31 @@ class Generator:
         units = report["operations"] * load.per
         if not units:
             raise LoadFailed(f"{server.name} answered nothing in {report['elapsedSeconds']} s")
-        latency = report["latencyMicros"]
         generator = report["cpuSeconds"]["user"] + report["cpuSeconds"]["system"]
-        others = used.machine_busy_seconds - used.cpu_seconds - generator
-        return {
+        others = used.machine_busy_seconds - used.cpu_seconds - (0 if server.host.is_remote else generator)
+        machine_seconds = used.seconds * server.host.cpu_count()
+        metrics = {
             "cpuMicrosPerOperation": used.cpu_seconds / units * 1e6,
             "operationsPerSecond": units / report["elapsedSeconds"],
             "switchesPerOperation": used.switches / units,
             "residentBytes": server.rss(),
-            "latencyMicrosP50": latency["p50"], "latencyMicrosP90": latency["p90"], "latencyMicrosP99": latency["p99"],
-            "latencyMicrosP999": latency["p99.9"], "latencyMicrosMax": latency["max"],
+            "generatorMicrosPerOperation": generator / units * 1e6,
             "unsentShare": report.get("unsent", 0) / (report["operations"] + report.get("unsent", 0)),
             "serverShare": used.cpu_seconds / used.seconds / server.cores,
             "generatorShare": generator / used.seconds / len(self.cpus),
-            "othersShare": max(0.0, others + used.machine_stolen_seconds) / used.seconds / MACHINE_CORES,
+            "othersShare": max(0.0, others + used.machine_stolen_seconds) / machine_seconds,
+            "stolenShare": used.machine_stolen_seconds / machine_seconds,
         }
+        if server.host.is_remote:
+            # A NIC's interrupts may be served on other CPUs, outside the server's threads.
+            metrics["hostMicrosPerOperation"] = used.machine_busy_seconds / units * 1e6
+        return metrics | {f"latencyMicros{name}": report["latencyMicros"][key] for name, key in PERCENTILES.items() if "latencyMicros" in report}
 
     def calls(self, server, load: Load, seconds: float) -> tuple:
         """System calls per operation by name, and the metrics of them, in a run of its own: counting slows the server
         a little. Both empty where nothing can count them."""
+        if server.host.is_remote:
+            return {}, {}
         turns = server.turns()
         with counters.counted_calls(server.process.pid) as found:
             report = self.run(server, load, seconds)

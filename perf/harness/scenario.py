@@ -1,13 +1,15 @@
 """A scenario: what is measured, read from one small TOML file. perf/README.md says how to write one."""
 
 import fnmatch
+import itertools
 import tomllib
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 DIRECTORY = Path(__file__).resolve().parents[1] / "scenarios"
 SERVERS = ("coronet", "redis", "memcached", "floor")
-KINDS = ("cost", "count", "latency", "memory", "idle", "expiry", "snapshot", "load")
+KINDS = ("cost", "count", "latency", "memory", "idle", "expiry", "snapshot", "load", "steady", "generator", "pauses", "resident", "waste")
+TOOLS = ("bench", "redis-benchmark", "least")
 
 
 class ScenarioError(ValueError):
@@ -17,7 +19,8 @@ class ScenarioError(ValueError):
 @dataclass(frozen=True)
 class Load:
     """What the load generator is told. Sizes in bytes, times in seconds; `per` is the units one operation counts as
-    (an MGET of 20 keys counts as 20); with `round_trips` a run is so long, whatever time it takes."""
+    (an MGET of 20 keys counts as 20); with `round_trips` a run is so long, whatever time it takes. `misses` allows
+    them. `tool` is one of TOOLS; of those other than `bench`, `processes` copies run at once."""
 
     mix: str = "get=95,set=5"
     command: str = ""
@@ -33,6 +36,9 @@ class Load:
     spin: bool = False
     per: int = 1
     round_trips: int = 0
+    misses: bool = False
+    tool: str = "bench"
+    processes: int = 1
 
 
 @dataclass(frozen=True)
@@ -45,6 +51,8 @@ class Setup:
     coronet_directives: tuple = ()
     # The load runs on all cores, the servers' too, even if there were one for it alone.
     shares_load: bool = False
+    # Where the load shares the servers' CPUs, it uses only the last one.
+    one_load_cpu: bool = False
 
 
 @dataclass(frozen=True)
@@ -60,7 +68,8 @@ class Cell:
 
 @dataclass(frozen=True)
 class Scenario:
-    """`order` is the place in tables; `calls` asks for a sample of the system calls; `short` tells if the short run has it."""
+    """`order` is the place in tables; `calls` asks for a sample of the system calls; `short` tells if the short run has it.
+    `servers` are roles (see `lineup`); `io_threads` adds the peers with I/O threads; an `optional` scenario runs only when named."""
 
     name: str
     title: str
@@ -74,13 +83,15 @@ class Scenario:
     calls: bool
     short: bool
     budget: dict
+    io_threads: bool = False
+    optional: bool = False
 
     def groups(self) -> list:
-        """The cells by setup, in the order of the file: each group is one start of the servers."""
+        """The cells by setup, in the order of the file: each group is one start of the servers. The floor's answer is fixed at its start."""
         found = {}
         for cell in self.cells:
-            found.setdefault(cell.setup, []).append(cell)
-        return list(found.items())
+            found.setdefault((cell.setup, "floor" in self.servers and cell.load.value_size), []).append(cell)
+        return [(setup, cells) for (setup, _), cells in found.items()]
 
     def cell(self, name: str) -> Cell:
         return next(cell for cell in self.cells if cell.name == name)
@@ -93,29 +104,49 @@ def load_all(globs=(), short: bool = False, directory: Path = DIRECTORY) -> list
     return [each for each in scenarios if not globs or any(fnmatch.fnmatch(each.name, glob) for glob in globs)]
 
 
-def read(path: Path, short: bool = False) -> Scenario:
+def read(path: Path, short: bool = False, changes: dict = None) -> Scenario:
+    """`changes` replace what the file says, key by key within tables; None changes nothing."""
     try:
-        return _scenario(path.stem, tomllib.loads(path.read_text()), short)
+        return _scenario(path.stem, _merged(tomllib.loads(path.read_text()), changes or {}), short)
     except (KeyError, TypeError, ValueError) as error:
         raise ScenarioError(f"{path.name}: {error!r}") from error
 
 
-_SCENARIO_KEYS = {"title", "order", "kind", "unit", "servers", "left-out", "load", "setup", "cells", "repeats", "calls", "short", "budget"}
-_SHORT_KEYS = {"run", "repeats", "seconds", "cells", "options"}
+def _merged(data: dict, changes: dict) -> dict:
+    return data | {key: _merged(data.get(key, {}), value) if isinstance(value, dict) else value
+                   for key, value in changes.items() if value is not None}
+
+
+_SCENARIO_KEYS = {"title", "order", "kind", "unit", "servers", "left-out", "load", "setup", "options", "matrix", "cells", "repeats", "calls",
+                  "short", "budget", "io-threads", "optional"}
+_SHORT_KEYS = {"run", "repeats", "seconds", "cells", "options", "servers", "io-threads"}
 
 
 def _scenario(name: str, data: dict, short: bool) -> Scenario:
     _refuse_unknown("the scenario", data, _SCENARIO_KEYS)
     _refuse_unknown("short", data.get("short", {}), _SHORT_KEYS)
     brief = data.get("short", {}) if short else {}
+    io_threads = brief.get("io-threads", False) if short else data.get("io-threads", data["kind"] in ("cost", "latency"))
+    skipped = {server: "only in the full run" for server in data["servers"] if server not in brief.get("servers", [server])}
     scenario = Scenario(
         name=name, title=data["title"], order=int(data.get("order", 99)), kind=data["kind"], unit=data.get("unit", "operation"),
-        servers=tuple(data["servers"]), left_out=dict(data.get("left-out", {})),
-        cells=tuple(_cell(cell, data, brief) for cell in data["cells"] if cell["name"] in brief.get("cells", [cell["name"]])),
+        servers=tuple(server for server in data["servers"] if server not in skipped), left_out=data.get("left-out", {}) | skipped,
+        cells=tuple(_cell(cell, data, brief) for cell in _multiplied(data) if cell["name"] in brief.get("cells", [cell["name"]])),
         repeats=int(brief.get("repeats", data.get("repeats", 5))), calls=bool(data.get("calls", False)),
-        short=bool(data.get("short", {}).get("run", True)), budget=dict(data.get("budget", {})))
+        short=bool(data.get("short", {}).get("run", True)), budget=dict(data.get("budget", {})),
+        io_threads=bool(io_threads), optional=bool(data.get("optional", False)))
     _check(scenario)
     return scenario
+
+
+def _multiplied(data: dict):
+    """Each cell once for each combination of the values in `matrix`, which has fields of the load, or `cores`. Names show them as {field}."""
+    matrix = data.get("matrix", {})
+    for values in itertools.product(*matrix.values()):
+        chosen = dict(zip(matrix, values))
+        for cell in data["cells"]:
+            names = {key: cell[key].format_map(chosen) for key in ("name", "against") if key in cell and matrix}
+            yield _merged(cell | names, chosen | {"cores": None, "setup": {"cores": chosen.get("cores")}})
 
 
 def _cell(cell: dict, data: dict, brief: dict) -> Cell:
@@ -124,8 +155,9 @@ def _cell(cell: dict, data: dict, brief: dict) -> Cell:
     load = _load({**data.get("load", {}), **own})
     if "seconds" in brief:
         load = replace(load, seconds=float(brief["seconds"]))
-    setup = _setup({**data.get("setup", {}), **cell.get("setup", {})})
-    return Cell(cell["name"], load, setup, cell.get("against", ""), {**cell.get("options", {}), **brief.get("options", {})})
+    setup = _setup(_merged(data.get("setup", {}), cell.get("setup", {})))
+    options = {**data.get("options", {}), **cell.get("options", {}), **brief.get("options", {})}
+    return Cell(cell["name"], load, setup, cell.get("against", ""), options)
 
 
 def _load(data: dict) -> Load:
@@ -137,10 +169,10 @@ def _load(data: dict) -> Load:
 
 
 def _setup(data: dict) -> Setup:
-    _refuse_unknown("setup", data, {"cores", "directives", "coronet-directives", "shares-load"})
+    _refuse_unknown("setup", data, {"cores", "directives", "coronet-directives", "shares-load", "one-load-cpu"})
     directives, own = (
         tuple((name, str(value)) for name, value in data.get(key, {}).items()) for key in ("directives", "coronet-directives"))
-    return Setup(int(data.get("cores", 1)), directives, own, bool(data.get("shares-load", False)))
+    return Setup(int(data.get("cores", 1)), directives, own, bool(data.get("shares-load", False)), bool(data.get("one-load-cpu", False)))
 
 
 def _refuse_unknown(what: str, data: dict, known: set):
@@ -160,5 +192,7 @@ def _check(scenario: Scenario):
     if not names or len(set(names)) != len(names):
         raise ValueError("cells need names of their own")
     for cell in scenario.cells:
+        if cell.load.tool not in TOOLS:
+            raise ValueError(f"{cell.name}: tool is one of {', '.join(TOOLS)}")
         if cell.against and cell.against not in names:
             raise ValueError(f"{cell.name}: there is no cell {cell.against} to set it against")

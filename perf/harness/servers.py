@@ -1,17 +1,18 @@
 """The contenders, each pinned to its cores, as processes that can be filled, read and stopped."""
 
-import hashlib
+import os
 import re
 import shutil
 import socket
-import subprocess
 import sys
 from pathlib import Path
+
+from . import hosts, lineup
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "Tests" / "EndToEnd"))
 
-from support import counter  # noqa: E402
+from support import counter, settings  # noqa: E402
 from support.resp import Connection, encode  # noqa: E402
 from support.server import Server, ServerFailed, free_port, raise_file_limit  # noqa: E402
 
@@ -20,25 +21,77 @@ BUILDS = "swift build -c release --product coronet && swift build -c release --p
 # Where each program comes from when it is not there.
 REMEDIES = {
     "coronet": BUILDS, "floor": BUILDS,
-    "redis": "tuning/setup perf (Debian's redis-server 7.0)", "memcached": "tuning/setup perf (Debian's memcached)",
+    "baseline": "--baseline PATH", "redis": "tuning/setup peers", "valkey": "tuning/setup peers",
+    "memcached": "tuning/setup perf (Debian's memcached)",
 }
 
 
 class Contender(Server):
-    """A server that speaks RESP, on the first `cores` cores. `name` is coronet, redis or floor."""
+    """A server that speaks RESP, on the first `cores` cores. `name` is one of `lineup.NAMES`.
+
+    A peer with I/O threads has one thread a core, and two cores at least."""
 
     protocol = "resp2"
 
-    def __init__(self, name: str, binary: str, cores: int = 1, directives=(), value_size: int = 64, environment=None):
-        self.cpus = list(range(cores))
-        directives = list(directives)
-        if name == "coronet":
-            directives.append(("cpus", ",".join(str(cpu) for cpu in self.cpus)))
-        # A run of ports: with core-ports each core takes one after the main port.
-        super().__init__(binary=str(binary), cores=cores, directives=directives, port=free_port(run=cores + 1), environment=environment)
+    def __init__(self, name: str, binary: str, cores: int = 1, directives=(), value_size: int = 64, environment=None, host=hosts.LOCAL):
         self.name = name
+        self.host, self.greeting_host = host, host.address
+        self.is_coronet = lineup.role(name) == "coronet"
+        directives = list(directives)
+        if lineup.has_io_threads(name):
+            cores = max(2, cores)
+            # Redis before 8 needs to be told that its threads read too; the others accept it.
+            directives += [("io-threads", cores), ("io-threads-do-reads", "yes")]
+        self.cpus = list(range(cores))
+        if self.is_coronet:
+            directives.append(("cpus", ",".join(str(cpu) for cpu in self.cpus)))
+        if host.is_remote:
+            directives += [("bind", host.address), ("protected-mode", "no"), ("enable-debug-command", "no"), ("dir", ".")]
+        # A run of ports: with core-ports each core takes one after the main port.
+        super().__init__(binary=str(binary), cores=cores, directives=directives, port=self._free_port(cores + 1), environment=environment)
+        self.is_redis |= lineup.role(name) == "redis"
         self.value_size = value_size
         self.filled = None  # what `filling` has stored
+
+    def _free_port(self, run: int) -> int:
+        """Never one that a remote program listens on: the load would go to that program."""
+        taken = self.host.listening_ports() if self.host.is_remote else set()
+        for _ in range(len(taken) + 1):
+            port = free_port(run=run)
+            if taken.isdisjoint(range(port, port + run)):
+                return port
+        raise ServerFailed(f"no free port in {settings.PORTS} on {self.host.address}: set CORONET_TEST_PORTS to another range")
+
+    def serve_metrics(self) -> int:
+        """From the next start on. Gives the port."""
+        port = self._free_port(1)
+        self.directives = [pair for pair in self.directives if pair[0] != "metrics-port"] + [("metrics-port", port)]
+        return port
+
+    @property
+    def address(self):
+        return (self.host.address, self.port)
+
+    def start(self, wait: bool = True):
+        self.filled = None
+        if not self.host.is_remote:
+            return super().start(wait)
+        with open(self.log, "ab") as log:
+            self.process = hosts.RemoteProcess(self.host, self.arguments(), log)
+        if wait:
+            self._wait_until_it_answers()
+        return self
+
+    def proc(self, pattern: str) -> str:
+        """The text of the process's files in its host's /proc."""
+        return self.host.read(f"/proc/{self.process.pid}/{pattern}")
+
+    def cpu_seconds(self) -> float:
+        return sum(int(line.split()[0]) for line in self.proc("task/*/schedstat").splitlines()) / 1e9
+
+    def _status(self, field: str) -> int:
+        match = re.search(rf"^{field}:\s+(\d+)", self.proc("status"), re.MULTILINE)
+        return int(match[1]) * 1024 if match else 0
 
     def arguments(self) -> list:
         return self._pinned() + (self._floor() if self.name == "floor" else super().arguments())
@@ -59,7 +112,7 @@ class Contender(Server):
 
     def turns(self) -> int:
         """Turns of the event loops so far, where the server counts them."""
-        return int(self.info("everything").get("ring_turns", 0)) if self.name == "coronet" else 0
+        return int(self.info("everything").get("ring_turns", 0)) if self.is_coronet else 0
 
     def forget_pauses(self):
         """`longest_pause_micros` begins anew."""
@@ -77,7 +130,7 @@ class Contender(Server):
 
     def hops(self) -> int:
         """Commands that went to another core so far."""
-        return int(self.info("everything").get("hops", 0)) if self.name == "coronet" else 0
+        return int(self.info("everything").get("hops", 0)) if self.is_coronet else 0
 
     def store_request(self, key: bytes, value: bytes, expires_at: int) -> bytes:
         """One request that stores, due at a Unix time if that is not 0."""
@@ -95,7 +148,7 @@ class Memcached(Contender):
     fence = (b"mn\r\n", b"MN\r\n")
 
     def arguments(self) -> list:
-        return [*self._pinned(), self.binary, "-l", "127.0.0.1", "-p", str(self.port), "-U", "0", "-u", "root",
+        return [*self._pinned(), self.binary, "-l", self.host.address, "-p", str(self.port), "-U", "0", "-u", "root",
                 "-t", str(len(self.cpus)), "-m", "12000", "-c", "16384", "-I", "4m"]
 
     def statistics(self) -> dict:
@@ -123,31 +176,33 @@ def make(name: str, binary: str, **options) -> Contender:
     return (Memcached if name == "memcached" else Contender)(name, binary, **options)
 
 
-def programs(names, coronet=None, floor=None) -> dict:
-    """The programs of the servers that exist, by name; says of the others what to do."""
+def programs(names, coronet=None, floor=None, host=hosts.LOCAL, **given) -> dict:
+    """The programs of the servers that exist on `host`, by name; says of the others what to do. `given`: paths of baseline, redis, valkey."""
     places = {
-        "coronet": coronet or RELEASE / "coronet", "floor": floor or RELEASE / "floor",
-        "redis": shutil.which("redis-server") or "/usr/bin/redis-server",
+        "coronet": coronet or RELEASE / "coronet", "floor": floor or RELEASE / "floor", "baseline": given.get("baseline"),
+        "redis": given.get("redis") or os.environ.get("REDIS_SERVER"), "valkey": given.get("valkey") or settings.VALKEY,
         "memcached": shutil.which("memcached") or "/usr/bin/memcached",
     }
+    wanted = dict.fromkeys(lineup.program(name) for name in names)
+    if "redis" in wanted and not places["redis"]:
+        places["redis"] = settings.REDIS8 if host.exists(settings.REDIS8) else settings.REDIS
+        if places["redis"] != settings.REDIS8:
+            print(f"Redis 8 is not installed, so the system's redis-server stands in; get it by: {REMEDIES['redis']}", file=sys.stderr)
     found = {}
-    for name in names:
-        if Path(places[name]).exists():
-            # Servers run in folders of their own.
-            found[name] = str(Path(places[name]).absolute())
-        else:
+    for name in wanted:
+        # Servers run in folders of their own.
+        if places[name] and host.exists(path := str(Path(places[name]).absolute())):
+            found[name] = path
+        elif places[name]:
             print(f"{name} is left out, its program is not there; get it by: {REMEDIES[name]}", file=sys.stderr)
-    return found
+    return {name: found[lineup.program(name)] for name in names if lineup.program(name) in found}
 
 
-def identity(name: str, binary: str) -> dict:
+def identity(name: str, binary: str, host=hosts.LOCAL) -> dict:
     """The version and the hash of a program: what a result was measured with, without saying where it lay."""
-    commands = {"coronet": ["--version"], "redis": ["--version"], "memcached": ["-V"]}
-    version = ""
-    if name in commands:
-        result = subprocess.run([binary, *commands[name]], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, timeout=10)
-        version = next(iter(re.findall(r"\d+(?:\.\d+)+", result.stdout)), "")
-    return {"version": version, "sha256": hashlib.sha256(Path(binary).read_bytes()).hexdigest()[:16]}
+    flag = {"coronet": "--version", "redis": "--version", "memcached": "-V"}.get(lineup.role(name))
+    version = next(iter(re.findall(r"\d+(?:\.\d+)+", host.output(binary, flag))), "") if flag else ""
+    return {"version": version, "sha256": host.output("sha256sum", binary)[:16]}
 
 
 __all__ = ["Connection", "Contender", "Memcached", "ServerFailed", "counter", "identity", "make", "programs", "raise_file_limit"]

@@ -11,7 +11,7 @@ import sys
 import time
 from dataclasses import dataclass, field
 
-from . import counters, kinds, machine, results, servers
+from . import counters, hosts, kinds, lineup, machine, results, servers
 from .load import Generator
 
 
@@ -30,6 +30,8 @@ class Run:
     repeats: int = 0  # 0: as each scenario says
     short: bool = False
     minutes: float = 0
+    host: hosts.Host = hosts.LOCAL
+    load_cpus: tuple = ()  # empty: as each cell says
     repetition: int = 0
     generator: Generator = None
     # What went wrong, in sentences: the scenarios after it are measured all the same.
@@ -38,9 +40,9 @@ class Run:
     def perform(self, save=lambda result: None) -> results.Result:
         """`save` is given the result so far after each scenario, so that a run that is broken off has not been in vain."""
         result = results.Result(
-            machine.environment() | {"seconds": 0}, {"short": self.short, "repeats": self.repeats, "tracer": counters.tracer()},
-            {name: servers.identity(name, binary) for name, binary in self.programs.items()},
-            {each.name: results.describe(each) for each in self.scenarios}, [])
+            machine.environment(self.host) | {"seconds": 0}, {"short": self.short, "repeats": self.repeats, "tracer": counters.tracer()},
+            {name: servers.identity(name, binary, self.host) for name, binary in self.programs.items()},
+            {each.name: self._described(each) for each in self.scenarios}, [])
         began, took = time.monotonic(), {}
         for self.repetition in range(max((self._repeats(each) for each in self.scenarios), default=0)):
             for scenario in self.scenarios:
@@ -62,6 +64,11 @@ class Run:
                 save(result)
         return result
 
+    def _described(self, scenario) -> dict:
+        """With the servers that play its roles; a role that none plays stays, and is reported as not measured."""
+        names = [name for role in scenario.servers for name in lineup.of([role], self.programs, scenario.io_threads) or [role]]
+        return results.describe(scenario) | {"servers": names}
+
     def _repeats(self, scenario) -> int:
         """As asked for; but what a scenario says needs no repetition (bytes are bytes) is measured once."""
         return scenario.repeats if scenario.repeats == 1 else self.repeats or scenario.repeats
@@ -70,7 +77,9 @@ class Run:
         found = []
         for setup, cells in scenario.groups():
             contenders = self._contenders(scenario, setup, cells)
-            load_cpus = self._load_cpus(setup)
+            if not contenders:
+                continue
+            load_cpus = self._load_cpus(setup, contenders)
             # This program asks and looks meanwhile: where the servers are it would take turns with them.
             os.sched_setaffinity(0, load_cpus)
             self.generator = Generator(self.generator_binary, load_cpus)
@@ -92,18 +101,23 @@ class Run:
         return found
 
     def _contenders(self, scenario, setup, cells) -> list:
-        names = [name for name in scenario.servers if name in self.programs]
+        names = lineup.of(scenario.servers, self.programs, scenario.io_threads)
         first = self.repetition % len(names) if names else 0
         size = int(cells[0].load.value_size.split("-")[0])
         own = {"coronet": setup.coronet_directives}
-        return [servers.make(name, self.programs[name], cores=setup.cores, directives=setup.directives + own.get(name, ()), value_size=size)
+        return [servers.make(name, self.programs[name], cores=setup.cores, directives=setup.directives + own.get(lineup.role(name), ()),
+                             value_size=size, host=self.host)
                 for name in names[first:] + names[:first]]
 
-    @staticmethod
-    def _load_cpus(setup) -> tuple:
+    def _load_cpus(self, setup, contenders) -> tuple:
         """The core after the servers'; where there is none, the load shares theirs and only CPU time compares."""
-        count = os.cpu_count() or 1
-        return (setup.cores,) if setup.cores < count and not setup.shares_load else tuple(range(count))
+        everything = tuple(range(os.cpu_count() or 1))
+        if self.load_cpus or self.host.is_remote:
+            return self.load_cpus or everything
+        if setup.cores < len(everything) and not setup.shares_load:
+            # Beyond the peers' I/O threads too, if the machine has the room.
+            return (min(max(each.cores for each in contenders), everything[-1]),)
+        return everything[-1:] if setup.one_load_cpu else everything
 
 
 def _say(line: str):

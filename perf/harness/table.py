@@ -1,6 +1,6 @@
 """A result as markdown tables, side by side: what perf/run prints and the README shows."""
 
-from . import stats
+from . import lineup, stats, targets
 from .load import is_bound_by_generator
 from .results import Result
 
@@ -8,6 +8,8 @@ from .results import Result
 RATED = ("coronet", "redis")
 # Half the distance between the quartiles beyond which a figure is marked.
 SPREAD_MARKED = 0.10
+# From so many samples on, a ratio is given with the range in which nine of ten such medians lie.
+SAMPLES_FOR_INTERVAL = 10
 
 # Kind -> (heading, metric, how to write it): the columns where each server has a row of its own.
 COLUMNS = {
@@ -33,12 +35,26 @@ COLUMNS = {
                  ("seconds", "jobSeconds", "short"), ("MB/s", "jobMegabytesPerSecond", "short"), ("held of the data", "heldShare", "percent"),
                  ("unsent", "unsentShare", "percent")],
     "load": [("seconds", "loadSeconds", "short"), ("keys/s", "loadedPerSecond", "count"), ("CPU µs/key, start included", "cpuMicrosPerKey", "short")],
+    "generator": [("generator's CPU µs/op", "generatorMicrosPerOperation", "short"), ("offered/s", "operationsPerSecond", "count")],
+    "pauses": [("requests", "requests", "count"), ("longest wait, ms", "waitMillisMax", "short"), ("above 2 ms", "longWaits", "count"),
+               ("the latest sleeper, ms", "sleeperMillisMax", "short"), ("without that: longest, ms", "ownWaitMillisMax", "short"),
+               ("above 2 ms", "longOwnWaits", "count"), ("longest in the first 50 ms", "earlyWaitMillisMax", "short")],
+    "resident": [("maxmemory", "limitBytes", "bytes"), ("written/s", "writtenBytesPerSecond", "bytes"), ("refused", "refusedWrites", "count"),
+                 ("max used / maxmemory", "usedShareMax", "exact"), ("max resident / maxmemory", "residentShareMax", "exact"),
+                 ("evicted", "evictedKeys", "count")],
+    "waste": [("used", "usedBytes", "bytes"), ("resident", "residentBytes", "bytes"), ("resident / used", "residentPerUsed", "exact")],
 }
+COLUMNS["steady"] = COLUMNS["latency"] + [("CPU µs/op", "cpuMicrosPerOperation", "short"), ("evicted", "evictedKeys", "count"),
+                                          ("misses", "missShare", "percent")]
+# Kind -> (heading, metric): what a cell with `against` is compared in.
+COMPARED = {"generator": [("CPU", "generatorMicrosPerOperation"), ("offered", "operationsPerSecond")], "steady": [("p99", "latencyMicrosP99")]}
 
 
 def whole(result: Result) -> str:
-    """The environment and a section a scenario."""
-    return "\n\n".join([environment(result)] + [section(result, name) for name in result.measured_scenarios()])
+    """The environment and a section a scenario, then the targets if there are any."""
+    head, verdicts = targets.rows(result)
+    sections = [section(result, name) for name in result.measured_scenarios()]
+    return "\n\n".join([environment(result), *sections] + (["### Targets", markdown(head, verdicts)] if verdicts else []))
 
 
 def environment(result: Result) -> str:
@@ -47,8 +63,21 @@ def environment(result: Result) -> str:
              f"governor {facts['governor']}, hypervisor: {facts['hypervisor']}, {facts['network']['used']}, commit {facts['commit']}, "
              f"{'short run' if result.options['short'] else 'full run'} of {facts.get('seconds', 0)} s"]
     lines.append(f"Mitigations: {'; '.join(f'{name}: {state}' for name, state in facts['mitigations'].items()) or 'none'}.")
-    lines.append(noise(result))
+    lines += [peers(result)] * bool(peers(result)) + [noise(result)]
     return "\n\n".join(lines)
+
+
+def peers(result: Result) -> str:
+    """Their versions, and whether they are the ones that the targets mean."""
+    versions = {lineup.program(name): program["version"] for name, program in result.programs.items() if name in lineup.PEERS}
+    if not versions:
+        return ""
+    text = f"Peers: {', '.join(f'{name} {version}' for name, version in versions.items())}."
+    if any(map(lineup.has_io_threads, result.programs)):
+        is_crowded = result.environment["cores"] <= 2 and not result.environment["network"].get("remote")
+        text += " -io is with I/O threads" + ", which share a CPU with the load here" * is_crowded + "."
+    is_old = int(versions.get("redis", "8").partition(".")[0] or 0) < 8
+    return text + " This is not Redis 8, which `tuning/setup peers` installs." * is_old
 
 
 def noise(result: Result) -> str:
@@ -90,24 +119,31 @@ def notes(result: Result, name: str) -> list:
 def _cost_rows(result: Result, name: str) -> tuple:
     """One row a cell: CPU time by server, ratios, rates, system calls."""
     scenario, measured = result.scenarios[name], result.servers(name)
-    others = [other for other in ("redis", "memcached", "floor") if other in measured and "coronet" in measured]
+    others = [other for other in ("baseline", "memcached", "floor") if other in measured and "coronet" in measured]
+    has_peer = "coronet" in measured and any(peer in measured for peer in lineup.PEERS)
+    is_remote = result.environment["network"].get("remote", False)
     beside = any(cell["against"] for cell in scenario["cells"])
     called = [server for server in measured if server in RATED and any(result.values(name, cell["name"], server, "callsPerOperation") for cell in scenario["cells"])]
     hops = any(cell["setup"]["cores"] > 1 for cell in scenario["cells"])
-    head = ["", *(f"{server} µs/{_short(scenario['unit'])}" for server in measured), *(f"/ {other}" for other in others)]
+    head = ["", *(f"{server} µs/{_short(scenario['unit'])}" for server in measured)]
+    head += ["/ best peer", "best peer"] * has_peer + [f"/ {other}" for other in others] + ["coronet's host µs/op"] * is_remote
+    paired = [server for server in measured if beside and not lineup.has_io_threads(server)]
     rated = [server for server in measured if server in RATED]
     head += [f"{server} {_short(scenario['unit'])}/s" for server in rated]
     head += [f"{server} calls/{_short(scenario['unit'])}" for server in called]
-    head += ["hops/op"] * hops + [f"{server} / cell beside" for server in measured if beside]
+    head += ["hops/op"] * hops + [f"{server} / cell beside" for server in paired]
     rows = []
     for cell in scenario["cells"]:
         row = [cell["name"]]
         row += [_cost(result, name, cell["name"], server) for server in measured]
+        best = targets.best_peer(result, name, cell["name"])
+        row += [_ratio(result, name, cell["name"], "coronet", cell["name"], best), best or "-"] * has_peer
         row += [_ratio(result, name, cell["name"], "coronet", cell["name"], other) for other in others]
+        row += [_median(result, name, cell["name"], "coronet", "hostMicrosPerOperation", "short")] * is_remote
         row += [_rate(result, name, cell["name"], server) for server in rated]
         row += [_median(result, name, cell["name"], server, "callsPerOperation", "short") for server in called]
         row += [_median(result, name, cell["name"], "coronet", "hopsPerOperation", "short")] if hops else []
-        row += [_ratio(result, name, cell["name"], server, cell["against"], server) if cell["against"] else "" for server in measured if beside]
+        row += [_ratio(result, name, cell["name"], server, cell["against"], server) if cell["against"] else "" for server in paired]
         rows.append(row)
     return head, rows
 
@@ -116,11 +152,13 @@ def _rows_by_server(result: Result, name: str) -> tuple:
     scenario = result.scenarios[name]
     columns = [column for column in COLUMNS[scenario["kind"]]
                if any(column[1] in each.metrics for each in result.measurements if each.scenario == name)]
+    compared = COMPARED.get(scenario["kind"], []) if any(cell["against"] for cell in scenario["cells"]) else []
     rows = []
     for cell in scenario["cells"]:
         for server in result.servers(name):
             rows.append([cell["name"], server] + [_median(result, name, cell["name"], server, metric, form) for _, metric, form in columns])
-    return ["", "server"] + [heading for heading, _, _ in columns], rows
+            rows[-1] += [_ratio(result, name, cell["name"], server, cell["against"], server, metric) for _, metric in compared]
+    return ["", "server"] + [heading for heading, _, _ in columns] + [f"{heading} / cell beside" for heading, _ in compared], rows
 
 
 def _cost(result, scenario, cell, server) -> str:
@@ -130,12 +168,14 @@ def _cost(result, scenario, cell, server) -> str:
     return written(stats.median(values), "short") + (f" ±{stats.spread(values) * 100:.0f} %" if len(values) > 1 else "")
 
 
-def _ratio(result, scenario, cell, server, other_cell, other) -> str:
+def _ratio(result, scenario, cell, server, other_cell, other, metric=targets.CPU) -> str:
     """The median of the ratios within repetitions; two marks say that it scatters."""
-    ratios = stats.paired_ratios(result.values(scenario, cell, server, "cpuMicrosPerOperation"),
-                                 result.values(scenario, other_cell, other, "cpuMicrosPerOperation"))
+    ratios = stats.paired_ratios(result.values(scenario, cell, server, metric), result.values(scenario, other_cell, other, metric))
     if not ratios:
         return "-"
+    if len(ratios) >= SAMPLES_FOR_INTERVAL:
+        low, high = stats.median_interval(ratios, confidence=0.9)
+        return f"{stats.median(ratios):.2f} ({low:.2f}-{high:.2f})"
     return f"{stats.median(ratios):.2f}" + ("~" if stats.spread(ratios) > SPREAD_MARKED else "")
 
 
@@ -157,6 +197,8 @@ def written(value: float, form: str) -> str:
     """A number as people read it: three digits are enough."""
     if form == "percent":
         return f"{value * 100:.0f} %"
+    if form == "exact":
+        return f"{value:.3f}"
     if form == "bytes":
         for unit, size in (("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10)):
             if abs(value) >= size:
@@ -187,5 +229,5 @@ def markdown(head: list, rows: list) -> str:
 
 
 READING = """µs/op: CPU time of the server's threads per operation, median of the repetitions, ± half the distance between the quartiles.
-/ redis, / memcached, / floor: coronet's CPU time as a part of theirs, side by side in the same repetition; ~ scatters by more
+/ best peer, / baseline, / memcached, / floor: coronet's CPU time as a part of theirs, side by side in the same repetition; ~ scatters by more
 than 10 %. Rates with > were held back by the load generator, not by the server. calls/op: system calls per operation."""

@@ -50,6 +50,20 @@ def test_a_cell_inherits_the_shared_load(read):
     assert len(whole.groups()) == 2
 
 
+def test_a_matrix_multiplies_the_cells_and_flags_replace_its_values():
+    changes = {"matrix": {"pipeline": [8], "mix": None}, "load": {"processes": 3}, "repeats": None}
+    whole = scenario.read(scenario.DIRECTORY / "core-scaling.toml", changes=changes)
+    assert (len(whole.cells), whole.repeats) == (6, 7)
+    cell = whole.cell("SET, pipeline 8, core ports")
+    assert (cell.load.mix, cell.load.pipeline, cell.load.processes, cell.setup.cores) == ("SET", 8, 3, 2)
+    assert (whole.cell(cell.against).setup.cores, whole.cell(cell.against).load.processes) == (1, 1)
+
+
+def test_the_floor_is_restarted_for_each_value_size():
+    groups = scenario.read(scenario.DIRECTORY / "ratios.toml").groups()
+    assert [{cell.load.value_size for cell in cells} for _, cells in groups] == [{"64"}, {"1024"}]
+
+
 def test_the_short_form(read):
     brief = read(GOOD, short=True)
     assert (brief.repeats, [cell.name for cell in brief.cells], brief.cells[0].load.seconds) == (2, ["a"], 0.1)
@@ -61,6 +75,7 @@ def test_the_short_form(read):
     (("pipeline = 4", "pipelines = 4"), "load knows no pipelines"),
     (('against = "a"', 'against = "z"'), "there is no cell z"),
     (('name = "b"', 'name = "a"'), "names of their own"),
+    (("pipeline = 4", 'tool = "ab"'), "tool is one of"),
     (("repeats = 2", "repeat = 2"), "short knows no repeat"),
 ])
 def test_a_wrong_file_is_refused(read, change, complaint):

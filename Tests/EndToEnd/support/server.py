@@ -83,6 +83,7 @@ class Server:
 
     # Any answer to this means that it is up.
     greeting = b"*1\r\n$4\r\nPING\r\n"
+    greeting_host = "127.0.0.1"
 
     def __init__(self, binary: str = None, cores: int = 1, port: int = None, directives=(), environment=None,
                  file_limit: int = None):
@@ -145,7 +146,7 @@ class Server:
             if self.process.poll() is not None:
                 raise ServerFailed(f"{self.arguments()} ended with {self.process.returncode}\n{self.log_end()}")
             try:
-                with Connection(("127.0.0.1", self.port), timeout=2) as connection:
+                with Connection((self.greeting_host, self.port), timeout=2) as connection:
                     connection.send(self.greeting)
                     if not connection.read().startswith(b"-LOADING"):
                         return

@@ -1,20 +1,24 @@
 """Cost: CPU time, switches and system calls of the server per operation under a closed loop, cell by cell, the servers in
 turn within each. A cell that is `apart` fills and measures one server after the other: filling gigabytes beside a server slows it
-for seconds on a virtual machine."""
+for seconds on a virtual machine. With `rounds`, each start gives so many samples. With `tries`, a measurement that the hypervisor
+disturbed is repeated: a CPU that stops while it holds a lock makes the others spin, and all figures rise by a third."""
 
 from dataclasses import replace
 
+from .. import lineup
 from ..results import Measurement
 
 CALLS_SECONDS = 0.2
 WARM_SECONDS = 0.1
+# The share of the CPUs' time that the hypervisor may take from an undisturbed measurement.
+STOLEN_MAX = 0.02
 
 starts_own = False
 
 
 def measure(scenario, cells, servers, run):
     for cell in cells:
-        present = [server for server in servers if server.name in cell.options.get("servers", scenario.servers)]
+        present = [server for server in servers if lineup.role(server.name) in cell.options.get("servers", scenario.servers)]
         for group in [[server] for server in present] if cell.options.get("apart") else [present]:
             yield from _measure_group(scenario, cell, group, run)
 
@@ -29,13 +33,28 @@ def _measure_group(scenario, cell, servers, run):
             rounds = 4 * cell.load.keys // cell.load.pipeline
             run.generator.run(server, replace(cell.load, command=cell.options["prepare"], round_trips=rounds), 0)
         run.generator.run(server, cell.load, WARM_SECONDS)
-    for server in servers:
-        hops = server.hops() if cell.setup.cores > 1 else 0
-        metrics, report = run.generator.measure(server, cell.load, cell.load.seconds)
-        detail = {}
-        if cell.setup.cores > 1:
-            metrics["hopsPerOperation"] = (server.hops() - hops) / report["operations"] / cell.load.per
-        if scenario.calls and run.repetition == 0:
-            detail["calls"], counted = run.generator.calls(server, cell.load, CALLS_SECONDS)
-            metrics |= counted
-        yield Measurement(scenario.name, cell.name, server.name, run.repetition, metrics, detail)
+    rounds = cell.options.get("rounds", 1)
+    for turn in range(rounds):
+        for server in servers[::-1 if turn % 2 else 1]:
+            sample = run.repetition * rounds + turn
+            metrics, detail = _least_disturbed(server, cell, run), {}
+            if scenario.calls and sample == 0:
+                detail["calls"], counted = run.generator.calls(server, cell.load, CALLS_SECONDS)
+                metrics |= counted
+            yield Measurement(scenario.name, cell.name, server.name, sample, metrics, detail)
+
+
+def _least_disturbed(server, cell, run) -> dict:
+    best = _once(server, cell, run)
+    for _ in range(cell.options.get("tries", 1) - 1):
+        if best["stolenShare"] > STOLEN_MAX:
+            best = min(best, _once(server, cell, run), key=lambda metrics: metrics["stolenShare"])
+    return best
+
+
+def _once(server, cell, run) -> dict:
+    hops = server.hops() if cell.setup.cores > 1 else 0
+    metrics, report = run.generator.measure(server, cell.load, cell.load.seconds)
+    if cell.setup.cores > 1:
+        metrics["hopsPerOperation"] = (server.hops() - hops) / report["operations"] / cell.load.per
+    return metrics

@@ -12,10 +12,10 @@ starts_own = True
 
 def measure(scenario, cells, servers, run):
     with tempfile.TemporaryDirectory(prefix="coronet-perf-") as scratch:
-        library = counter.build(Path(scratch)) if any(server.name == "coronet" for server in servers) else None
+        library = counter.build(Path(scratch)) if any(server.is_coronet for server in servers) else None
         answer = Path(scratch) / "counts"
         for server in servers:
-            if server.name == "coronet":
+            if server.is_coronet:
                 server.environment = counter.environment(library, answer)
             with server:
                 for cell in cells:
@@ -27,7 +27,7 @@ def _measure(server, cell, run, answer: Path) -> tuple:
     run.generator.populate(server, cell.load)
     run.generator.run(server, cell.load, cell.load.seconds)  # arrays and buffers reach their size
     calls, metrics = run.generator.calls(server, cell.load, cell.load.seconds)
-    if server.name != "coronet":
+    if not server.is_coronet:
         return metrics, {"calls": calls}
     before = counter.counts(server, answer)
     units = run.generator.run(server, cell.load, cell.load.seconds)["operations"] * cell.load.per

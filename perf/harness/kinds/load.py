@@ -7,6 +7,7 @@ import statistics
 import time
 
 from ..results import Measurement
+from ..servers import Contender
 
 POLL_SECONDS = 0.02
 LOAD_SECONDS_MAX = 300
@@ -29,16 +30,15 @@ def measure(scenario, cells, servers, run):
 
 
 def _write_file(servers, cell, run):
-    """The last server's file, for all: redis-server's where it takes part, for it comes from another house than ours."""
-    author = next((server for server in servers if server.name == "redis"), servers[-1])
-    author.filled = None
+    """One file for all, by the system's redis-server: no contender has a say in it, and Valkey cannot load Redis 8's format."""
+    author = Contender("redis", shutil.which("redis-server") or "/usr/bin/redis-server")
     with author:
         run.generator.populate(author, cell.load)
         with author.connect(timeout=LOAD_SECONDS_MAX) as client:
             client.ask("SAVE")
     for server in servers:
-        if server is not author:
-            shutil.copy(author.directory / "dump.rdb", server.directory / "dump.rdb")
+        shutil.copy(author.directory / "dump.rdb", server.directory / "dump.rdb")
+    (author.directory / "dump.rdb").unlink()
 
 
 def _load(server, keys: int) -> dict:

@@ -55,7 +55,6 @@ def measure(scenario, cells, servers, run):
         for server in servers:
             if server is floor:
                 continue
-            server.filled = None
             with server, floor or contextlib.nullcontext():
                 metrics = _measure(server, cell, run, control)
             # The next cell starts empty.
