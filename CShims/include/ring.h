@@ -15,6 +15,9 @@ struct futex_waitv;
 // macros or as enum members, and an #ifndef sees only the former. They may go with liburing >= 2.9.
 enum {
     coronet_setup_no_sqarray = 1u << 16,   // 6.6: the kernel reads SQEs in ring order, no index array
+    coronet_send_report_usage = 1u << 3,   // 6.2: a zero-copy send's notification says whether the kernel copied
+    coronet_receive_bundle = 1u << 4,      // 6.10: one receive fills several provided buffers
+    coronet_feature_bundles = 1u << 14,    // 6.10
     coronet_enter_abs_timer = 1u << 5,     // 6.12: the timeout of a wait is a point of the monotonic clock
     coronet_feature_min_wait = 1u << 15,   // 6.12: a wait for several completions that is content with one after a while
     coronet_enter_no_iowait = 1u << 7,     // 6.15: a waiting ring does not count as iowait
@@ -39,6 +42,17 @@ static inline void coronet_prep_ftruncate(struct io_uring_sqe *sqe, int file, lo
 
 // Why: IOSQE_ASYNC is a macro with a shift of an enum member, which Swift does not import. Goes when it does.
 enum { coronet_submit_async = IOSQE_ASYNC, coronet_submit_skip_success = IOSQE_CQE_SKIP_SUCCESS };
+enum { coronet_submit_fixed_file = IOSQE_FIXED_FILE };
+
+// Why: IORING_REGISTER_NAPI (6.9) and its argument are newer than liburing 2.3. Goes with liburing >= 2.6.
+/// Makes the ring's waits poll the NIC queues of its sockets for up to `micros`. 0, or a negative errno.
+static inline int coronet_register_napi(int ring, unsigned micros) {
+    struct {
+        unsigned micros;
+        unsigned char prefers_busy_poll, unused[11];
+    } napi = {micros, 0, {0}};
+    return io_uring_register((unsigned)ring, 27, &napi, 1);
+}
 
 // Why: since liburing 2.6 the prep helpers leave the fields that they do not use as they were.
 static inline void coronet_clear_submission(struct io_uring_sqe *sqe) { __builtin_memset(sqe, 0, sizeof(*sqe)); }

@@ -3,7 +3,8 @@ extension Directive {
     /// Every directive, group by group. `DirectiveID` counts in this order.
     public static let all: [Directive] =
         [
-            networkDirectives, securityDirectives, accessDirectives, coreDirectives, memoryDirectives,
+            networkDirectives, securityDirectives, accessDirectives, coreDirectives, ioDirectives,
+            memoryDirectives,
             clientDirectives,
             logDirectives, processDirectives, persistenceDirectives, replicationDirectives,
             clusterDirectives, valueDirectives, scriptDirectives, tlsDirectives, cachingDirectives,

@@ -177,6 +177,7 @@ public struct Settings: Sendable, Equatable {
     public var log: Log
     package var replication: ReplicationSettings
     package var access: AccessSettings
+    package var io: IOSettings
     package var tls: TLSSettings
     package var scripts: ScriptSettings
     package var caching: CachingSettings

@@ -49,13 +49,14 @@ import Glibc
         let alignment = alignment % 4096 == 0 ? max(alignment, Int(getpagesize())) : alignment
         var memory: UnsafeMutableRawPointer?
         // Safe: what it gives may be passed to realloc and free.
-        guard unsafe posix_memalign(&memory, alignment, max(capacity, Self.mappedMin)) == 0 else {
+        guard unsafe posix_memalign(&memory, alignment, max(capacity + Self.spareBytes, Self.mappedMin)) == 0
+        else {
             preconditionFailure("out of memory: a buffer could not be made")
         }
         // Safe: the pages are ours. A huge page would be more than the room; where the advice is refused there are none.
         if alignment % 4096 == 0 { _ = unsafe madvise(memory, capacity, MADV_NOHUGEPAGE) }
         unsafe base = memory
-        room = capacity
+        room = Self.unmarked(capacity)
     }
 
     /// A buffer holding a copy of `bytes`.
@@ -117,13 +118,45 @@ import Glibc
     }
 
     private mutating func resize(to newCapacity: Int) {
+        let newCapacity = Self.unmarked(newCapacity)
         // Safe: `base` is nil or came from realloc; on success the old block is gone and nobody else knew it.
-        let moved = unsafe realloc(base, newCapacity)
+        let moved = unsafe realloc(base, newCapacity + (newCapacity < Self.markableMin ? 0 : Self.spareBytes))
         guard let moved = unsafe moved else {
             preconditionFailure("out of memory: a buffer could not grow")
         }
         unsafe base = moved
         room = newCapacity
+    }
+
+    // MARK: Marking
+
+    // An address does not identify memory: after free or realloc it may have other pages. Code that registers the pages with the
+    // kernel marks the buffer instead. Large buffers get an even capacity and some spare bytes behind it. A marked one has an odd
+    // capacity and the mark in those bytes, so the struct needs no field for it and every reallocation clears it.
+
+    /// The smallest capacity that can be marked.
+    @inlinable package static var markableMin: Int { 16 << 10 }
+    private static var spareBytes: Int { 16 }
+
+    /// Whether there is a `mark`.
+    @inlinable package var isMarked: Bool { room >= Self.markableMin && room & 1 == 1 }
+
+    /// The last value of `setMark`; nil if the memory has been reallocated or freed since.
+    package var mark: UInt? {
+        // Safe: setMark has written these spare bytes.
+        isMarked ? unsafe base?.loadUnaligned(fromByteOffset: room, as: UInt.self) : nil
+    }
+
+    /// Marks the present memory. The capacity may grow by one.
+    package mutating func setMark(_ mark: UInt) {
+        precondition(room >= Self.markableMin, "only large buffers can be marked")
+        room |= 1
+        // Safe: a buffer of this size was allocated with `spareBytes` more.
+        unsafe base?.storeBytes(of: mark, toByteOffset: room, as: UInt.self)
+    }
+
+    private static func unmarked(_ capacity: Int) -> Int {
+        capacity < markableMin ? capacity : capacity + capacity & 1
     }
 
     // MARK: Appending

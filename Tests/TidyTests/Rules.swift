@@ -107,6 +107,7 @@ enum Rules {
         "Node/Cluster/ClusterContext.swift": "open(2) of the lock file",
         "Node/Program/Doors.swift": "unlink(2) of the Unix socket",
         "Node/Core/Core+Flush.swift": "a reply buffer is lent to the ring until its send is over",
+        "Node/Connections/ZeroCopyReplies.swift": "a reply buffer is registered with the ring by address",
         "Node/AppendLog/Core+WriteLog.swift": "a batch is lent to the ring until it is written",
         "Node/Links/Core+Links.swift": "a link's buffer is lent to the ring until its send is over",
         "Node/Replication/ReplicaFeed.swift": "a buffer is lent to the ring until its send is over",

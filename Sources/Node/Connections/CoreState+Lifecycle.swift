@@ -245,6 +245,7 @@ extension CoreState {
         clientBudget.bytes -= connections[slot].countedBytes
         if connections[slot].countedBytes > 0 { publishClientBytes() }
         forgetTransaction(slot)
+        holdZeroCopyBuffer(slot)
         connections[slot] = Connection(socket: .none, id: 0, now: 0)
         eviction.clientBytesAreStale = true
     }
@@ -356,9 +357,10 @@ extension CoreState {
     /// The sent buffer goes to the pool.
     @inline(__always)
     private mutating func recycleBuffer(slot: Int) {
+        connections[slot].takenKiB = 0
+        if connections[slot].inFlight.isMarked, holdZeroCopyBuffer(slot) { return }
         var buffer = ByteBuffer()
         swap(&buffer, &connections[slot].inFlight)
-        connections[slot].takenKiB = 0
         bufferPool.takeBack(buffer, bytesMax: tuning.pooledBytesMax)
     }
 

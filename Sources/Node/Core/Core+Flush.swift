@@ -49,7 +49,9 @@ extension Core where Ring: ~Copyable {
         if flags.contains(.memcached), !state.translateMemcachedReplies(slot) { return }
         state.statistics.counters.sends &+= 1
         // The buffer belongs to the connection and is not touched before `.sent`, `.sendFailed` or `.closed`.
-        let isAwaited = state.isStopping || flags.contains(anyOf: .waitingForSend)
+        let isZeroCopy =
+            state.connections[slot].inFlight.count >= state.zeroCopyBytesMin && state.offerZeroCopy(slot)
+        let isAwaited = isZeroCopy || state.isStopping || flags.contains(anyOf: .waitingForSend)
         unsafe ring.send(
             state.connections[slot].socket, state.connections[slot].inFlight.unsafeBytes, isAwaited: isAwaited
         )

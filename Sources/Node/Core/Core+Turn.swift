@@ -40,7 +40,10 @@ extension Core where Ring: ~Copyable {
         resume()
         let round = state.background.nextRound
         state.runBackground()
-        if state.background.nextRound != round { ring.trim() }
+        if state.background.nextRound != round {
+            ring.trim()
+            state.reclaimZeroCopyBuffers()
+        }
         flush()
         state.statistics.counters.noteTurn(cycles: Cycles.now() &- cyclesAtBegin)
     }

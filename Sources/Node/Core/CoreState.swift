@@ -75,6 +75,9 @@ struct CoreState: ~Copyable {
     var inlineRanges: [ArgumentRange] = []
     /// Empty reply buffers, warm ones last.
     var bufferPool = BufferPool()
+    /// Replies of so many bytes are offered to `zeroCopy`, which is nil while that feature is off.
+    var zeroCopyBytesMin = Int.max
+    var zeroCopy: ZeroCopyReplies?
 
     var outbox: Outbox
     var office: PostOffice

@@ -16,6 +16,7 @@ extension CoreState {
     /// Bytes of the table of connections, of their buffers, and of those that the next ones take.
     private var clientBytes: Int {
         var sum = connections.capacity * MemoryLayout<Connection>.stride + bufferPool.bytes + cachingBytes
+        sum += zeroCopy?.heldBytes ?? 0
         // Beyond `maxmemory-clients` it is clients that go, not keys.
         if tuning.clientBytesMax > 0 { return sum + min(clientBudget.bytes, tuning.clientBytesMax) }
         for slot in 0..<connections.count

@@ -36,6 +36,7 @@ struct CoreThread: Sendable {
         }
         do {
             var core = try makeCore()
+            enableRingOptions(on: &core)
             core.state.snapshots.warmUp()
             core.state.openScriptClient(on: core.ring.reserveSocket())
             gate.report(id, .running(core.ring.wakeHandle, core.ring.features))
@@ -47,6 +48,7 @@ struct CoreThread: Sendable {
             core.state.awaitsStart = true
             core.state.beginStartIfPrepared()
             core.loop()
+            core.state.abandonZeroCopyBuffers()
         } catch {
             gate.report(id, .failed(error.description))
         }

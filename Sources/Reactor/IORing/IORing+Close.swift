@@ -42,6 +42,7 @@ extension IORing {
             return
         }
         sockets[slot].flags.insert(.closeQueued)
+        if sockets[slot].flags.contains(.registered) { unregisterFile(slot) }
         let entry = unsafe nextSubmission()
         unsafe io_uring_prep_close(entry, sockets[slot].descriptor)
         unsafe entry.pointee.user_data = Self.token(.close, slot: slot, generation: sockets[slot].generation)
@@ -65,8 +66,11 @@ extension IORing {
     /// By the operation's own name: by descriptor the kernel would walk all that the ring has in flight.
     mutating func queueCancel(_ cancellation: Operation, of operation: Operation, _ slot: UInt32) {
         let generation = sockets[slot].generation
+        let isZeroCopy = operation == .send && sockets[slot].flags.contains(.zeroCopy)
+        let target =
+            isZeroCopy ? zeroCopyToken(slot) : Self.token(operation, slot: slot, generation: generation)
         let entry = unsafe nextSubmission()
-        unsafe io_uring_prep_cancel64(entry, Self.token(operation, slot: slot, generation: generation), 0)
+        unsafe io_uring_prep_cancel64(entry, target, 0)
         unsafe entry.pointee.flags |= UInt8(coronet_submit_skip_success)
         unsafe entry.pointee.user_data = Self.token(cancellation, slot: slot, generation: generation)
     }

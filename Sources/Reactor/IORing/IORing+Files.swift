@@ -156,9 +156,15 @@ extension IORing {
     public mutating func registerFileBuffers(_ regions: [UnsafeRawBufferPointer]) -> Int32 {
         // Worker threads write from any memory alike.
         guard epoll == nil else { return 0 }
-        var ring = unsafe queues.ring
-        let result = unsafe io_uring_register_buffers_sparse(&ring, UInt32(regions.count))
-        guard result >= 0 else { return -result }
+        if zeroCopy == nil {
+            var ring = unsafe queues.ring
+            let result = unsafe io_uring_register_buffers_sparse(&ring, UInt32(regions.count))
+            guard result >= 0 else { return -result }
+        } else {
+            // The table exists, and is shared with zero-copy sends.
+            guard unsafe files.registered.isEmpty else { return EBUSY }
+            guard unsafe regions.count <= ZeroCopyBuffers.firstIndex else { return EINVAL }
+        }
         unsafe files.register(regions)
         let failure = unsafe regions.isEmpty ? 0 : map(region: 0)
         if failure != 0 { unregisterFileBuffers() }
@@ -185,7 +191,12 @@ extension IORing {
     public mutating func unregisterFileBuffers() {
         guard unsafe !files.registered.isEmpty else { return }
         var ring = unsafe queues.ring
-        _ = unsafe io_uring_unregister_buffers(&ring)
+        if zeroCopy == nil {
+            _ = unsafe io_uring_unregister_buffers(&ring)
+        } else {
+            let empty = unsafe [iovec](repeating: iovec(), count: files.registered.count)
+            _ = unsafe io_uring_register_buffers_update_tag(&ring, 0, empty, nil, UInt32(empty.count))
+        }
         unsafe files.register([])
     }
 

@@ -43,7 +43,10 @@ extension IORing {
     }
 
     /// Gives memory back that has not been needed since the last call.
-    public mutating func trim() { buffers.trim() }
+    public mutating func trim() {
+        buffers.trim()
+        zeroCopy?.trim()
+    }
 
     /// Queues the multishot receive.
     mutating func armReceive(_ slot: UInt32) {
@@ -51,6 +54,7 @@ extension IORing {
         // Length 0: as much as the chosen buffer holds. Kernels before 6.10 accept nothing else.
         unsafe io_uring_prep_recv_multishot(entry, sockets[slot].descriptor, nil, 0, 0)
         unsafe coronet_select_buffer_group(entry, ReceiveBuffers.group)
+        if buffers.tracksOrder { unsafe entry.pointee.ioprio |= UInt16(coronet_receive_bundle) }
         unsafe entry.pointee.user_data = Self.token(
             .receive, slot: slot, generation: sockets[slot].generation)
         sockets[slot].flags.insert(.receiveArmed)

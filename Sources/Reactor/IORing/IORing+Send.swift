@@ -2,10 +2,6 @@ import BasicContainers
 import CShims
 import Glibc
 
-// On plain descriptors, not registered files: at pipeline 1, taking and dropping the reference on the file is 0.9 % of
-// the CPU time of a server that answers constants (a multishot receive pays for it once), and a registered socket has
-// no descriptor to ask for addresses and options. No bundles either: one buffer a connection is one send already.
-//
 // A send that is not awaited is silent: it either ends at once, inside the enter that submits it, or fails there with a
 // completion (MSG_DONTWAIT; with MSG_WAITALL a send cut short fails too). No completion after an enter that took
 // all submissions therefore means sent. It saves the turns that held nothing but the ends of the node's own sends: with 50
@@ -27,7 +23,9 @@ extension IORing {
         unsafe sockets[socket.slot].unsent = bytes.baseAddress
         sockets[socket.slot].unsentCount = bytes.count
         sockets[socket.slot].flags.insert(.sending)
+        registerIfBusy(socket.slot)
         if isAwaited || bytes.count > Self.silentBytesMax || !features.silentSends {
+            if zeroCopy != nil { unsafe takeZeroCopyOffer(socket.slot, bytes) }
             queueSend(socket.slot)
         } else {
             queueSilentSend(socket.slot)
@@ -42,6 +40,7 @@ extension IORing {
         unsafe io_uring_prep_send(
             entry, sockets[slot].descriptor, sockets[slot].unsent, sockets[slot].unsentCount,
             Int32(MSG_NOSIGNAL) | Int32(MSG_WAITALL) | Int32(MSG_DONTWAIT))
+        unsafe useRegisteredFile(slot, in: entry)
         unsafe entry.pointee.flags |= UInt8(coronet_submit_skip_success)
         unsafe entry.pointee.user_data = Self.token(.send, slot: slot, generation: sockets[slot].generation)
         sockets[slot].flags.insert(.silent)
@@ -49,13 +48,15 @@ extension IORing {
     }
 
     private mutating func queueSend(_ slot: UInt32) {
-        let entry = unsafe nextSubmission()
         let count = min(sockets[slot].unsentCount, sendPieceBytes)
+        if sockets[slot].flags.contains(.zeroCopy) { return queueZeroCopySend(slot, count: count) }
+        let entry = unsafe nextSubmission()
         // NOSIGNAL: a peer that has gone is an error value, not SIGPIPE. WAITALL: the kernel itself continues a
         // send that found the socket buffer full, so that a short one is rare; but not never.
         unsafe io_uring_prep_send(
             entry, sockets[slot].descriptor, sockets[slot].unsent, count,
             Int32(MSG_NOSIGNAL) | Int32(MSG_WAITALL))
+        unsafe useRegisteredFile(slot, in: entry)
         unsafe entry.pointee.user_data = Self.token(.send, slot: slot, generation: sockets[slot].generation)
     }
 

@@ -139,7 +139,9 @@ extension IORing {
         let tail = unsafe queues.completionTail.pointee.load(ordering: .acquiring)
         var next = completionNext
         while next != tail && !events.isFull {
-            let completion = unsafe queues.completions[Int(next & queues.completionMask)]
+            let entry = unsafe queues.completions + Int(next & queues.completionMask)
+            if buffers.tracksOrder, unsafe splitBundle(entry, &events) { continue }
+            let completion = unsafe entry.pointee
             next &+= 1
             handle(token: completion.user_data, result: completion.res, flags: completion.flags, &events)
         }
@@ -155,6 +157,7 @@ extension IORing {
         switch Operation(rawValue: UInt8(truncatingIfNeeded: token &>> 56)) {
         case .receive: received(slot, generation, result, flags, &events)
         case .send: sendEnded(slot, generation, result, &events)
+        case .zeroCopySend: zeroCopySendEnded(Int(slot), result, flags, &events)
         case .accept: accepted(Int(slot), generation, result, flags, &events)
         case .close: closeEnded(slot, generation, result, &events)
         case .connect: connectEnded(slot, generation, result, &events)

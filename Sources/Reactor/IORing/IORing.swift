@@ -24,6 +24,8 @@ public struct IORing: RingDriver, ~Copyable {
         case wake, wakeFailed
         /// An operation on a file; `slot` is its place in the table of operations.
         case file
+        /// `slot` is a region of `ZeroCopyBuffers`.
+        case zeroCopySend
     }
 
     let queues: RingQueues
@@ -40,6 +42,10 @@ public struct IORing: RingDriver, ~Copyable {
     var files = FileTable()
     /// Nil until a listener or a connection is encrypted.
     var secure: SecureSockets?
+    /// Nil unless zero-copy sends are enabled.
+    package internal(set) var zeroCopy: ZeroCopyBuffers?
+    /// Entries in the kernel's table of registered descriptors; 0 without one.
+    var fileTableSize: UInt32 = 0
     /// Slots whose sends report only failures, submitted or about to be, until they have been seen to be through.
     var silentSends = UniqueArray<UInt32>()
     /// Some of them could not be told in the last turn.
@@ -149,6 +155,14 @@ public struct RingCounters: Sendable {
     public var wakesFailed: UInt64 = 0
     /// Wake-ups received.
     public var wakesReceived: UInt64 = 0
+    /// Sockets that have a registered descriptor now.
+    package var registeredSockets: UInt64 = 0
+    /// Receive buffers that were filled without a completion of their own.
+    package var bundledBuffers: UInt64 = 0
+    /// Sends from registered buffers.
+    package var zeroCopySends: UInt64 = 0
+    /// Those that the kernel copied anyway, as it does on loopback.
+    package var zeroCopySendsCopied: UInt64 = 0
 
     /// Nothing has happened yet.
     public init() {}

@@ -38,6 +38,12 @@ struct ReceiveBuffers: ~Copyable {
     private var restedCount = 0
     /// Buffers from `count` on, which the kernel never gets, that are not on loan: one bit each.
     private var freeExtras = UInt32.max
+    /// Whether `order` is kept, which receive bundles need.
+    private(set) var tracksOrder = false
+    /// For each buffer that the kernel has: its place in the ring, and the buffer published after it. The ring alone does not
+    /// tell, because an entry can be reused before a late completion for it is read.
+    private var order = UniqueArray<(place: UInt16, next: UInt16)>()
+    private var lastPublished = 0
 
     // Unsafe because the kernel writes into `memory` and reads `ring`: both are mapped for the ring's life.
     // Every index is checked against `count`, every length against `size`.
@@ -172,7 +178,31 @@ struct ReceiveBuffers: ~Copyable {
         unsafe entry.pointee.addr = UInt64(UInt(bitPattern: memory + index &* size))
         unsafe entry.pointee.len = UInt32(size)
         unsafe entry.pointee.bid = UInt16(index)
+        if tracksOrder { noteOrder(of: index, place: Int(tail) & mask) }
         tail &+= 1
+    }
+
+    /// Starts to keep the order of the buffers. The kernel must not have taken any yet.
+    mutating func trackOrder() {
+        precondition(Int(tail) == published, "bundles are enabled before the first receive")
+        tracksOrder = true
+        for _ in 0..<count { order.append((0, 0)) }
+        for index in 0..<published { noteOrder(of: index, place: index) }
+    }
+
+    @inline(never)
+    private mutating func noteOrder(of index: Int, place: Int) {
+        order[index].place = UInt16(place)
+        order[lastPublished].next = UInt16(index)
+        lastPublished = index
+    }
+
+    /// How many bytes of a bundle fit into `buffer`, and which buffer holds those that follow.
+    func bundlePart(_ buffer: BufferID) -> (length: Int32, next: BufferID) {
+        let (place, next) = order[Int(buffer.rawValue)]
+        // The kernel may shorten an entry to the bytes that wait on a socket, and then leave it for a later receive.
+        let entry = unsafe ring[Int(place)]
+        return (entry.bid == buffer.rawValue ? Int32(entry.len) : Int32(size), BufferID(rawValue: next))
     }
 
     /// The bytes that the kernel wrote into a buffer.

@@ -64,6 +64,11 @@ public struct RingFeatures: Sendable, CustomStringConvertible {
     /// A send may report nothing but its failure; see `IORing+Send`.
     public internal(set) var silentSends = true
 
+    /// The options that were asked for, and whether each is active.
+    private var options: [(name: String, present: Bool)] = []
+
+    mutating func note(_ option: String, isActive: Bool) { options.append((option, isActive)) }
+
     init(kernel: String, setup: RingSetup, backend: IOBackend = .ioUring) {
         self.backend = backend
         self.kernel = kernel
@@ -95,7 +100,7 @@ public struct RingFeatures: Sendable, CustomStringConvertible {
 
     /// Every feature by name with whether it is there, in a fixed order.
     public var vector: [(name: String, present: Bool)] {
-        if backend == .epoll { return [("file I/O on worker threads", true)] }
+        if backend == .epoll { return [("file I/O on worker threads", true)] + options }
         return RingSetup.peelOrder.reversed().map { (name: $0.name, present: setup.contains($0.0)) } + [
             ("registered ring", registeredRing), ("no iowait", noIOWait),
             ("absolute timeouts", absoluteTimeouts), ("minimum waits", minimumWaits),
@@ -104,7 +109,7 @@ public struct RingFeatures: Sendable, CustomStringConvertible {
             // Without these a ring is refused, so a ring that is there has them.
             ("buffer ring", true), ("multishot accept", true), ("multishot receive", true),
             ("ring messages", true),
-        ]
+        ] + options
     }
 
     /// One line: `io_uring on Linux 6.18: submit all, single issuer, ...; without: silent sends`.

@@ -1,7 +1,7 @@
 /// What a ring knows about one socket: 40 bytes in a dense array, found by slot.
 ///
-///      0           8          16   20       24      28      32      40
-///      | unsent    | its size | fd | gen/24 | next  | prev  | flags |
+///      0           8          16   20       24      28      32      34       36          40
+///      | unsent    | its size | fd | gen/24 | next  | prev  | flags | region | sendCount |
 ///
 /// `next` and `previous` link the sockets that wait for a receive buffer.
 @safe
@@ -30,6 +30,10 @@ struct SocketEntry {
         static let silent = Flags(rawValue: 1 << 9)
         /// Its bytes pass through a `SecureChannel`.
         static let secure = Flags(rawValue: 1 << 10)
+        /// It is in the ring's table of registered descriptors.
+        static let registered = Flags(rawValue: 1 << 11)
+        /// The send in flight reads from `region` without copying.
+        static let zeroCopy = Flags(rawValue: 1 << 12)
     }
 
     /// The first byte not yet sent, while a send is in flight. Borrowed from the loop until the send ends.
@@ -41,6 +45,10 @@ struct SocketEntry {
     var next: UInt32
     var previous: UInt32
     var flags: Flags
+    /// A region of `ZeroCopyBuffers`.
+    var region: UInt16 = 0
+    /// Sends before it was registered.
+    var sendCount: UInt8 = 0
 
     /// The end of a list.
     static var end: UInt32 { .max }
@@ -131,6 +139,7 @@ struct SocketTable: ~Copyable {
         }
         self[slot].descriptor = descriptor
         self[slot].flags = .open
+        self[slot].sendCount = 0
         self[slot].next = SocketEntry.end
         self[slot].previous = SocketEntry.end
         openCount += 1

@@ -52,6 +52,10 @@ extension InfoText {
         field("ring_rearms", report.sum(\.ring.rearms))
         field("ring_short_sends", report.sum(\.ring.shortSends))
         field("ring_fixed_writes", report.sum(\.ring.fixedWrites))
+        field("ring_registered_sockets", report.sum(\.ring.registeredSockets))
+        field("ring_bundled_buffers", report.sum(\.ring.bundledBuffers))
+        field("ring_zero_copy_sends", report.sum(\.ring.zeroCopySends))
+        field("ring_zero_copy_copied", report.sum(\.ring.zeroCopySendsCopied))
         field("ring_refused", report.sum(\.ring.connectionsRefused))
         field("ring_wakes_failed", report.sum(\.ring.wakesFailed))
     }

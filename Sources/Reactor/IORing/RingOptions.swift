@@ -1,0 +1,13 @@
+/// The optional io_uring features that a ring should use. Each is used only if the kernel has it; `RingFeatures` tells.
+package struct RingOptions: Sendable {
+    /// Sockets with many sends get a registered descriptor.
+    package var registeredFiles = false
+    /// One receive may fill several buffers.
+    package var receiveBundles = false
+    /// Memory that may be registered for zero-copy sends; 0: no zero-copy sends.
+    package var zeroCopyBytesMax = 0
+    /// How long a wait polls the NIC queues of the ring's sockets before it sleeps; 0: no polling.
+    package var busyPollMicros: UInt32 = 0
+
+    package init() {}
+}
