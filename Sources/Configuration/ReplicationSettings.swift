@@ -18,6 +18,7 @@ package struct ReplicationSettings: Sendable, Equatable {
     package var backlogSeconds: Int64
     /// `repl-diskless-load`
     package var loadMode: LoadMode
+    package var usesConnectionPerCore: Bool
     /// 0 where either of the `min-replicas-*` directives is.
     package var replicasMin: Int
     package var lagSecondsMax: Int64
@@ -57,6 +58,7 @@ package struct ReplicationSettings: Sendable, Equatable {
             case "flushdb": .flushFirst
             default: .memoryThenFile
             }
+        usesConnectionPerCore = store.flag("repl-connection-per-core")
         lagSecondsMax = store.integer("min-replicas-max-lag")
         replicasMin = lagSecondsMax == 0 ? 0 : store.integer("min-replicas-to-write")
         syncReplicas = store.integer("sync-replicas")

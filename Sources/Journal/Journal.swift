@@ -113,6 +113,12 @@ package final class Journal: Sendable {
         store.withLock { $0.read(cursor.index, into: &buffer, bytesMax: bytesMax, upTo: limit) }
     }
 
+    /// Moves a replica's cursor past its next whole commands: `bytesMin` or somewhat more, or all that there are. Returns
+    /// their offsets, and unless there are none, a new cursor at their start.
+    package func split(_ cursor: Cursor, bytesMin: Int) -> (cursor: Cursor?, offsets: Range<Int64>) {
+        store.withLock { $0.split(cursor.index, bytesMin: Int64(bytesMin)) }
+    }
+
     /// Bytes that are kept because this cursor has not passed them.
     package func lag(of cursor: Cursor) -> Int { store.withLock { $0.lag(of: cursor.index) } }
 

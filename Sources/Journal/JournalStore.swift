@@ -22,6 +22,9 @@ struct JournalStore: ~Copyable, Sendable {
     private var historyStart: Int64 = 0
     private var cursors: [(position: Int64, audience: Journal.Audience)?] = []
     private var selectBuffer = ByteBuffer()
+    /// Positions at which an append has ended, `boundaryGapMin` apart at least.
+    private var boundaries: [Int64] = []
+    private static var boundaryGapMin: Int64 { 8 << 10 }
 
     var end: Int64 { bytes.end }
 
@@ -42,6 +45,7 @@ struct JournalStore: ~Copyable, Sendable {
         let segments = bytes.segmentCount
         account(new.byteCount, for: audience)
         bytes.append(new)
+        if end - (boundaries.last ?? 0) >= Self.boundaryGapMin { boundaries.append(end) }
         if bytes.segmentCount != segments { trim() }
     }
 
@@ -110,13 +114,40 @@ struct JournalStore: ~Copyable, Sendable {
         return position
     }
 
+    mutating func split(_ index: Int, bytesMin: Int64) -> (cursor: Journal.Cursor?, offsets: Range<Int64>) {
+        guard let start = cursors[index]?.position else {
+            preconditionFailure("a closed journal cursor is split")
+        }
+        let first = offset(at: start)
+        let wanted = position(ofOffset: min(offset, first + bytesMin)) ?? end
+        let boundary = firstBoundary(from: wanted)
+        var stop = boundary < boundaries.count ? boundaries[boundary] : end
+        let last = offset(at: stop)
+        // Bytes that are not meant for replicas are not kept for them.
+        if last == offset { stop = end }
+        cursors[index]?.position = stop
+        return (first < last ? open(at: start, for: .replicas) : nil, first..<last)
+    }
+
+    /// The index of the first boundary at or after a position.
+    private func firstBoundary(from position: Int64) -> Int {
+        var (low, high) = (0, boundaries.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if boundaries[middle] < position { low = middle + 1 } else { high = middle }
+        }
+        return low
+    }
+
     // MARK: Offsets
 
     private var firstPosition: Int64 { max(bytes.start, historyStart) }
 
-    var firstOffset: Int64 {
-        let run = runs[runIndex(at: firstPosition)]
-        return run.offset + (run.audience.contains(.replicas) ? firstPosition - run.position : 0)
+    var firstOffset: Int64 { offset(at: firstPosition) }
+
+    private func offset(at position: Int64) -> Int64 {
+        let run = runs[runIndex(at: position)]
+        return run.offset + (run.audience.contains(.replicas) ? position - run.position : 0)
     }
 
     func position(ofOffset wanted: Int64) -> Int64? {
@@ -145,5 +176,7 @@ struct JournalStore: ~Copyable, Sendable {
         bytes.discard(before: min(backlog, slowestPosition ?? end))
         let first = runIndex(at: bytes.start)
         if first > runs.count / 2 { runs.removeFirst(first) }
+        let boundary = firstBoundary(from: bytes.start)
+        if boundary > boundaries.count / 2 { boundaries.removeFirst(boundary) }
     }
 }

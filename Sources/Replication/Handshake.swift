@@ -12,6 +12,8 @@ package struct Handshake {
         package var position: (id: String, offset: Int64)?
         /// Asks the other side, its replica so far, to take over.
         package var isFailover = false
+        /// It can take the stream over several connections.
+        package var acceptsFlows = false
 
         package init() {}
     }
@@ -26,6 +28,8 @@ package struct Handshake {
     /// The first has been sent.
     private var commands: ArraySlice<[String]>
     private let knownID: String?
+    /// Set if the stream will come in frames.
+    package private(set) var flowOffer: FlowOffer?
 
     package static var firstCommand: [String] { ["PING"] }
 
@@ -40,7 +44,8 @@ package struct Handshake {
         if !replica.announcedHost.isEmpty {
             commands.append(["REPLCONF", "ip-address", replica.announcedHost])
         }
-        commands.append(["REPLCONF", "capa", "eof", "capa", "psync2"])
+        commands.append(
+            ["REPLCONF", "capa", "eof", "capa", "psync2"] + (replica.acceptsFlows ? ["capa", "flows"] : []))
         // PSYNC names the first byte that is wanted, counting from 1.
         let psync = ["PSYNC", knownID ?? "?", replica.position.map { "\($0.offset + 1)" } ?? "-1"]
         commands.append(replica.isFailover ? psync + ["FAILOVER"] : psync)
@@ -49,7 +54,7 @@ package struct Handshake {
     /// Takes the next reply off `input`; nil until all of it is there.
     package mutating func next(from input: inout ByteBuffer) throws(ReplicationError) -> Action? {
         guard let command = commands.first?.first, let line = try input.takeLine() else { return nil }
-        commands.removeFirst()
+        if commands.removeFirst().suffix(2) == ["capa", "flows"] { flowOffer = try FlowOffer(reply: line) }
         guard let following = commands.first else { return try outcome(line) }
         let isTolerated =
             switch command {
@@ -76,7 +81,7 @@ package struct Handshake {
         throw Self.refusal(of: "PSYNC", line)
     }
 
-    private static func refusal(of command: String, _ line: String) -> ReplicationError {
+    static func refusal(of command: String, _ line: String) -> ReplicationError {
         let hint = command == "AUTH" || line.hasPrefix("-NOAUTH") ? " (check masterauth)" : ""
         return ReplicationError("the primary answered \(command) with '\(line.prefix(200))'\(hint)")
     }

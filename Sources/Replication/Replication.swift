@@ -3,3 +3,8 @@
 //
 //   on a replica   Handshake ─▶ SnapshotTransfer (full sync only) ─▶ StreamScanner
 //   on a primary   ReplicationHistory decides on PSYNC; ReplicaRoster counts acknowledgements
+//
+// Between Coronet nodes the stream is cut into frames and sent over a connection per core (Flows/):
+//
+//   on a primary   FlowSchedule says which connection sends the next frame
+//   on a replica   FlowHandshake ─▶ FrameReader on every core ─▶ FrameMerger ─▶ an ApplyRound for the cores

@@ -6,6 +6,10 @@ package struct ReplicaOptions: Sendable {
     package private(set) var acceptsEndMark = false
     /// It accepts a new replication ID with `+CONTINUE`.
     package private(set) var acceptsNewID = false
+    /// It can take the stream over several connections.
+    package private(set) var acceptsFlows = false
+    /// The primary's answer to that, if it agrees.
+    package var flowOffer: FlowOffer?
     package private(set) var wantsStream = true
     package private(set) var wantsKeys = true
 
@@ -25,6 +29,7 @@ package struct ReplicaOptions: Sendable {
         case "capa":
             if value.lowercased() == "eof" { acceptsEndMark = true }
             if value.lowercased() == "psync2" { acceptsNewID = true }
+            if value.lowercased() == "flows" { acceptsFlows = true }
         case "rdb-only":
             guard value == "0" || value == "1" else { throw .notInteger }
             wantsStream = value == "0"

@@ -35,13 +35,14 @@ package struct StreamScanner: ~Copyable {
 
     /// The batch at the start of `bytes`; nil if there is no whole command yet. The next call's bytes start after the
     /// batch. What precedes a malformed or refused command is returned before that is thrown.
-    package mutating func next(_ bytes: RawSpan, judge: (Arguments) -> Verdict) throws(ReplicationError)
-        -> Batch?
-    {
+    /// - Parameter found: is shown each command to execute, and where it lies.
+    package mutating func next(
+        _ bytes: RawSpan, judge: (Arguments) -> Verdict, found: (Range<Int>, Arguments) -> Void = { _, _ in }
+    ) throws(ReplicationError) -> Batch? {
         var batch = Batch()
         do throws(ReplicationError) {
             while failure == nil, position < bytes.byteCount,
-                let length = try scan(bytes.from(position), &batch, judge)
+                let length = try scan(bytes.from(position), &batch, judge, found)
             {
                 position += length
                 if !isInBlock { batch.length = position }
@@ -69,7 +70,10 @@ package struct StreamScanner: ~Copyable {
     }
 
     /// The length of the command at the start of `rest`; nil if it is incomplete.
-    private mutating func scan(_ rest: RawSpan, _ batch: inout Batch, _ judge: (Arguments) -> Verdict)
+    private mutating func scan(
+        _ rest: RawSpan, _ batch: inout Batch, _ judge: (Arguments) -> Verdict,
+        _ show: (Range<Int>, Arguments) -> Void
+    )
         throws(ReplicationError) -> Int?
     {
         guard rest.byte(at: 0) == UInt8(ascii: "*") else {
@@ -92,7 +96,7 @@ package struct StreamScanner: ~Copyable {
                 }
             }
             switch try verdict(on: found, of: rest, &batch, judge) {
-            case .apply: break
+            case .apply: show(position..<position + length, Arguments(bytes: rest, ranges: found.span))
             case .skip: skipped.append(position..<position + length)
             case .refuse(let reason): throw ReplicationError(reason)
             }
@@ -118,7 +122,7 @@ package struct StreamScanner: ~Copyable {
         return .skip
     }
 
-    private static func malformed(_ reason: String) -> ReplicationError {
+    static func malformed(_ reason: String) -> ReplicationError {
         ReplicationError("malformed replication stream: \(reason)")
     }
 }

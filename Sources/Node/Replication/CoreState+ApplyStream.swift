@@ -7,6 +7,7 @@ import Wire
 // promoted.
 extension CoreState {
     mutating func advanceStream(_ session: PrimarySession) throws(ReplicationError) {
+        if let flows = session.flows { return try advanceFlows(flows, of: session) }
         guard let applier = session.applier else { return }
         let (index, link) = (Int(applier.slot), session.link)
         if let batch = session.batch, hasExecutedAll(index) { try complete(batch, of: session, index) }
@@ -16,10 +17,14 @@ extension CoreState {
         // A command that is larger than the limit must still arrive whole.
         links.setReceiving(
             isReady && session.batch == nil || link.input.count < PrimarySession.inputBytesMax, on: link)
+        acknowledgeIfDue(session)
+    }
+
+    mutating func acknowledgeIfDue(_ session: PrimarySession) {
         if replicationClock >= session.nextAck(offset: node.journal.offset) { acknowledge(session) }
     }
 
-    private func mayApply(_ session: PrimarySession) -> Bool {
+    func mayApply(_ session: PrimarySession) -> Bool {
         if replication.coordinator.isBusy || session.failure != nil || isStopping || pause.isForGood
             || conditions.contains(.loading)
         {
@@ -42,7 +47,7 @@ extension CoreState {
     }
 
     /// Only writes and messages are taken from a primary. Skipping one that is not known would lose data silently.
-    private static func judge(_ arguments: Arguments, databases: Int) -> StreamScanner.Verdict {
+    static func judge(_ arguments: Arguments, databases: Int) -> StreamScanner.Verdict {
         if let command = CommandTable.find(arguments[0]) {
             let profile = CommandTable.profile(of: command)
             if profile.accepts(argumentCount: arguments.count) {
@@ -65,7 +70,7 @@ extension CoreState {
         return .refuse(reason: "the primary sent the unsupported command '\(arguments[0].text.prefix(64))'")
     }
 
-    private func hasExecutedAll(_ index: Int) -> Bool {
+    func hasExecutedAll(_ index: Int) -> Bool {
         connections[index].flags.isDisjoint(with: [.waiting, .executing]) && !connections[index].hasWaiting
             && connections[index].order.isEmpty
     }
@@ -74,18 +79,20 @@ extension CoreState {
         throws(ReplicationError)
     {
         session.batch = nil
-        if let error = connections[index].takeFirstError() {
-            // On a writable replica, local writes may be the cause, and differences are expected.
-            guard !tuning.replication.isReadOnly, !error.hasPrefix("OOM") else {
-                forgetHistory()
-                throw ReplicationError(
-                    "a command of the primary failed here (\(error)), so a full sync is needed")
-            }
-            logger.warning("replication: a command of the primary failed on this writable replica: \(error)")
-        }
+        if let error = connections[index].takeFirstError() { try commandFailed(error) }
         relay(batch.length, of: &session.link.input)
         replication.coordinator.streamDatabase = connections[index].database
         if batch.wantsAck { acknowledge(session) }
+    }
+
+    mutating func commandFailed(_ error: String) throws(ReplicationError) {
+        // On a writable replica, local writes may be the cause, and differences are expected.
+        guard !tuning.replication.isReadOnly, !error.hasPrefix("OOM") else {
+            forgetHistory()
+            throw ReplicationError(
+                "a command of the primary failed here (\(error)), so a full sync is needed")
+        }
+        logger.warning("replication: a command of the primary failed on this writable replica: \(error)")
     }
 
     private func relay(_ length: Int, of input: inout ByteBuffer) {
@@ -96,7 +103,7 @@ extension CoreState {
         }
     }
 
-    private mutating func acknowledge(_ session: PrimarySession) {
+    mutating func acknowledge(_ session: PrimarySession) {
         (session.ackedAt, session.ackedOffset) = (replicationClock, node.journal.offset)
         sendToPrimary(["REPLCONF", "ACK", "\(session.ackedOffset)"], session.link)
     }
@@ -104,7 +111,7 @@ extension CoreState {
 
 extension Connection {
     /// Discards the replies so far, and returns the first error among them.
-    fileprivate mutating func takeFirstError() -> String? {
+    mutating func takeFirstError() -> String? {
         let error = ReplyScan.firstError(in: reply.buffer.bytes)
         reply.buffer.removeAll(keepingCapacity: reply.buffer.capacity <= 1 << 20)
         return error

@@ -74,6 +74,9 @@ extension CoreState {
         guard connections[index].flags.isDisjoint(with: [.monitor, .subscribed]) else {
             throw ReplicationError("ERR A monitor or subscriber cannot become a replica")
         }
+        if call.arguments.count > 3, call.arguments[3].spells("flow") {
+            return try joinFlowGroup(index, call)
+        }
         var position: (id: String, offset: Int64)?
         if call.command == .psync {
             guard let next = Decimal.parse(call.arguments[2]) else { throw .notInteger }
@@ -115,8 +118,12 @@ extension CoreState {
         for option in stride(from: 1, to: call.arguments.count, by: 2) {
             try identity.replicaOptions.set(call.arguments[option].text, to: call.arguments[option + 1].text)
         }
+        let isOffering =
+            identity.replicaOptions.acceptsFlows && usesFlows && identity.replicaOptions.flowOffer == nil
+        let offer = isOffering ? FlowOffer(coreCount: coreCount) : nil
+        if isOffering { identity.replicaOptions.flowOffer = offer }
         connections[index].identity = identity
-        connections[index].reply.ok()
+        connections[index].reply.status(offer?.status ?? "OK")
         return .goOn
     }
 

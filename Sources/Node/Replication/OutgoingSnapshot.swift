@@ -53,7 +53,7 @@ extension CoreState {
         guard let first = coordinator.syncRequests.first, !coordinator.isBusy, snapshots.director.job == nil,
             !isStopping, !pause.isForGood,
             !replication.isReplica
-                || replication.isLinkUp && coordinator.hasHistory && coordinator.session?.batch == nil,
+                || replication.isLinkUp && coordinator.hasHistory && coordinator.session?.isApplying != true,
             node.persistence.load.withLock({ $0 == nil })
         else { return }
         let isAlike = { (request: SyncRequest) in

@@ -20,6 +20,8 @@ final class PrimarySession {
     var applier: SocketID?
     /// The batch being applied. Its bytes stay at the start of the link's input until then.
     var batch: StreamScanner.Batch?
+    /// Set if the stream comes in frames. This connection is then the first of several.
+    var flows: FlowCoordinator?
     /// What the primary sent cannot be used: the rest of the input is dropped, and the next attempt waits longer.
     var failure: String?
     var heardAt: Int64
@@ -35,6 +37,9 @@ final class PrimarySession {
         (self.address, self.link, self.handshake, heardAt) = (address, link, handshake, now)
     }
 
+    /// While set, the cores stand somewhere between the journal's offset and the end of a batch.
+    var isApplying: Bool { batch != nil || flows?.batch != nil }
+
     /// Progress is acknowledged within 10 ms, which is the resolution of the lag that the primary reports.
     func nextAck(offset: Int64) -> Int64 { ackedAt + (offset == ackedOffset ? 1000 : 10) }
 
@@ -42,12 +47,16 @@ final class PrimarySession {
         switch stage {
         case .handshake: .max
         case .fullSync: now + 1
-        case .streaming: batch == nil ? max(now + 1, nextAck(offset: offset)) : now + 1
+        case .streaming where flows?.hasNews == true: 0
+        case .streaming: isApplying ? now + 1 : max(now + 1, nextAck(offset: offset))
         }
     }
 }
 
 extension CoreState {
+    /// Whether this node offers, and asks for, a connection per core.
+    var usesFlows: Bool { coreCount > 1 && tuning.replication.usesConnectionPerCore }
+
     mutating func connect(toPrimary address: ServerAddress) {
         let (coordinator, settings) = (replication.coordinator, tuning.replication)
         var introduction = Handshake.Introduction()
@@ -57,6 +66,7 @@ extension CoreState {
         )
         if coordinator.hasHistory { introduction.position = (coordinator.history.id, node.journal.offset) }
         introduction.isFailover = coordinator.failover != nil
+        introduction.acceptsFlows = usesFlows
         let link = openLink(host: address.host, port: address.port, usesTLS: tuning.tls.coversReplication)
         link.keepsSocket = true
         coordinator.session = PrimarySession(
@@ -67,6 +77,7 @@ extension CoreState {
     /// Works off what the primary has sent. Called before and after a turn's commands.
     @inline(never)
     mutating func advancePrimarySession() {
+        advanceIncomingFlows()
         guard let session = replication.coordinator.session else { return }
         watch(session)
         do throws(ReplicationError) {
@@ -74,28 +85,42 @@ extension CoreState {
             if case .fullSync(let receiver) = session.stage { try advanceFullSync(receiver, of: session) }
             if case .streaming = session.stage { try advanceStream(session) }
         } catch {
-            session.failure = session.failure ?? error.text
-            links.close(session.link, reason: error.text)
+            fail(session, error)
         }
-        guard session.link.isClosed, session.batch == nil, !replication.coordinator.isBusy else { return }
+        guard session.link.isClosed, !session.isApplying, !replication.coordinator.isBusy else { return }
+        if let flows = session.flows, flows.coresClosing != 0 { return }
         if case .fullSync(let receiver) = session.stage, !abandon(receiver) { return }
         end(session)
+    }
+
+    mutating func fail(_ session: PrimarySession, _ error: ReplicationError) {
+        session.failure = session.failure ?? error.text
+        links.close(session.link, reason: error.text)
     }
 
     private mutating func watch(_ session: PrimarySession) {
         let link = session.link
         if link.receivedBytes != session.bytesSeen {
             node.replication.bytesReceived.add(link.receivedBytes - session.bytesSeen, ordering: .relaxed)
-            (session.bytesSeen, session.heardAt) = (link.receivedBytes, replicationClock)
-            if replication.isLinkUp { replication.coordinator.lastContact = replicationClock }
+            session.bytesSeen = link.receivedBytes
+            if session.flows == nil { noteContact(session) }
         }
-        if !link.wantsInput { session.heardAt = replicationClock }
+        if let flows = session.flows {
+            noteProgress(of: flows, session)
+        } else if !link.wantsInput {
+            session.heardAt = replicationClock
+        }
         if replicationClock - session.heardAt > tuning.replication.timeoutMillis {
             links.close(link, reason: "nothing received within repl-timeout")
         }
         if link.unsentBytes > 1 << 20 { links.close(link, reason: "the primary reads no acknowledgements") }
         if isStopping { links.close(link, reason: "this node is stopping") }
         if link.isClosed { setLinkUp(false) }
+    }
+
+    func noteContact(_ session: PrimarySession) {
+        session.heardAt = replicationClock
+        if replication.isLinkUp { replication.coordinator.lastContact = replicationClock }
     }
 
     private mutating func advanceHandshake(_ session: PrimarySession) {
@@ -145,6 +170,7 @@ extension CoreState {
         (session.applier, session.stage, session.heardAt, session.ackedAt) = (
             socket, .streaming, replicationClock, 0
         )
+        if let offer = session.handshake.flowOffer { beginFlows(offer, of: session) }
         guard session.address == replication.coordinator.target else { return }
         replication.coordinator.lastContact = replicationClock
         setLinkUp(true)
@@ -166,6 +192,10 @@ extension CoreState {
     private mutating func end(_ session: PrimarySession) {
         let coordinator = replication.coordinator
         if let applier = session.applier { closed(applier) }
+        if session.flows != nil {
+            releaseIncomingFlows()
+            for core in 1..<coreCount { tell(CoreID(core)) { $0.releaseIncomingFlows() } }
+        }
         session.link.keepsSocket = false
         links.queue(session.link)
         coordinator.session = nil
@@ -189,8 +219,11 @@ extension CoreState {
 
     /// CLIENT KILL has named the primary's connection. The batch under way is still applied.
     mutating func dropPrimaryLink() {
-        guard let session = replication.coordinator.session else { return }
-        links.close(session.link, reason: "closed by this node")
+        guard let link = replication.coordinator.session?.link ?? replication.incoming?.applierLink else {
+            return
+        }
+        links.close(link, reason: "closed by this node")
+        slice.hasLeftWork = true
     }
 
     mutating func sendToPrimary(_ command: [String], _ link: Link) {

@@ -13,6 +13,8 @@ final class ReplicaFeed {
     var preamble = ""
     var snapshot: (pipe: SnapshotPipe, reader: Journal.Cursor)?
     var cursor: Journal.Cursor?
+    /// Takes the cursor's place if the stream goes over a connection per core.
+    var group: FlowGroup?
     var stage = ReplicaRoster.Stage.awaitingSnapshot
     /// A replica finds a snapshot's end mark only at the end of what it has received, so the stream waits for its ACK.
     var awaitsAck = false
@@ -46,7 +48,7 @@ extension CoreState {
         node.replication.acknowledgements.withLock {
             $0.roster.add(request.clientID, address: request.address, streamOffset: offset, now: now)
         }
-        if replication.feeds.count == 1 { announceFeeds() }
+        announceFeeds()
     }
 
     /// Gives a feed what it sends. It owns the cursors from now on.
@@ -60,7 +62,12 @@ extension CoreState {
             return
         }
         feed.preamble += preamble
-        (feed.snapshot, feed.cursor) = (snapshot, cursor)
+        feed.snapshot = snapshot
+        if let cursor, let offer = feed.request.options.flowOffer {
+            openFlowGroup(for: feed, token: offer.token, cursor: cursor)
+        } else {
+            feed.cursor = cursor
+        }
         feed.awaitsAck = snapshot != nil && feed.request.options.acceptsEndMark
         if snapshot == nil { set(feed, to: .online) }
     }
@@ -73,7 +80,7 @@ extension CoreState {
     }
 
     private mutating func announceFeeds() {
-        let (core, hasFeeds) = (id, !replication.feeds.isEmpty)
+        let (core, hasFeeds) = (id, replication.feeds.contains { $0.request.options.flowOffer == nil })
         tellAllCores { state in
             state.replication.isInUse = true
             state.replication.feedCores.removeAll { $0 == core }
@@ -85,14 +92,15 @@ extension CoreState {
 
     /// A replica's connection is being closed.
     mutating func closeFeed(on socket: SocketID) {
-        guard let feed = feed(on: socket) else { return }
+        guard let feed = feed(on: socket) else { return closeFurtherFlow(on: socket) }
         replication.feeds.removeAll { $0 === feed }
+        if let group = feed.group { closeFlowGroup(group) }
         if let snapshot = feed.snapshot.take() { snapshot.pipe.close(snapshot.reader) }
         if let cursor = feed.cursor.take() { node.journal.close(cursor) }
         let client = feed.request.clientID
         node.replication.acknowledgements.withLock { $0.roster.remove(client) }
         logger.notice("replication: replica \(feed.request.address) disconnected")
-        if replication.feeds.isEmpty { announceFeeds() }
+        announceFeeds()
         tellAllCores { state in
             state.replication.coordinator.syncRequests.removeAll { $0.clientID == client }
             state.updateReplicationConditions()
@@ -116,6 +124,7 @@ extension CoreState {
             feed.request.clientID, replicationClock, min(offset, node.journal.offset)
         )
         (feed.awaitsAck, feed.acknowledgedOffset) = (false, offset)
+        feed.group?.acknowledgedOffset.store(offset, ordering: .relaxed)
         let waiting = node.replication.acknowledgements.withLock { shared in
             shared.roster.acknowledge(client, offset: offset, now: now)
             defer { shared.waitingCores.removeAll() }
@@ -153,9 +162,20 @@ extension CoreState {
                 $0.stage != .online || $0.request.position == nil
                     || $0.acknowledgedOffset >= node.journal.offset
             }
+                && replication.senders.allSatisfy {
+                    $0.group.acknowledgedOffset.load(ordering: .relaxed) >= node.journal.offset
+                }
     }
 
     // MARK: Sending
+
+    /// For the lag that INFO reports, which has a resolution of a millisecond.
+    mutating func noteStream(at offset: Int64) {
+        let now = replicationClock
+        guard now != replication.streamNotedAt || !replication.feeds.isEmpty else { return }
+        replication.streamNotedAt = now
+        node.replication.acknowledgements.withLock { $0.roster.noteStream(at: offset, now: now) }
+    }
 
     /// A core that batches its clients' requests batches the stream too, unless somebody waits for an acknowledgement.
     fileprivate var delaysStream: Bool {
@@ -166,7 +186,7 @@ extension CoreState {
 
     private mutating func exceedsLimit(_ feed: ReplicaFeed) -> Bool {
         let limit = tuning.outputLimits.replica
-        var bytes = feed.cursor.map { node.journal.lag(of: $0) } ?? 0
+        var bytes = feed.cursor.map { node.journal.lag(of: $0) } ?? feed.group?.lag ?? 0
         // Writes add to the snapshot even while its walk waits.
         if let snapshot = feed.snapshot {
             bytes += max(0, snapshot.pipe.unread(by: snapshot.reader) - 32 << 20)
@@ -216,12 +236,18 @@ extension CoreState {
             case .complete:
                 snapshot.pipe.close(snapshot.reader)
                 feed.snapshot = nil
-                if feed.cursor == nil { closeAfterReply(slot: index) } else { set(feed, to: .online) }
+                if feed.cursor == nil, feed.group == nil {
+                    closeAfterReply(slot: index)
+                } else {
+                    set(feed, to: .online)
+                }
                 slice.hasLeftWork = true
             }
         } else if let cursor = feed.cursor, !feed.awaitsAck {
             let journal = node.journal
             journal.read(cursor, into: &connections[index].reply.buffer, bytesMax: ReplicaFeed.sendBytesMax)
+        } else if let group = feed.group, !feed.awaitsAck {
+            startFirstFlow(of: group)
         }
         return !connections[index].reply.buffer.isEmpty
     }
@@ -233,29 +259,30 @@ extension Core where Ring: ~Copyable {
     mutating func flushFeeds() {
         if state.delaysStream { return }
         state.requestAcksIfWanted()
-        let (offset, now) = (state.node.journal.offset, state.replicationClock)
-        if offset != state.replication.servedOffset {
+        let offset = state.node.journal.offset
+        let isNew = offset != state.replication.servedOffset
+        if isNew {
             state.replication.servedOffset = offset
             state.replication.nextSend =
                 state.pacing.chosen == .none ? .past : state.instant.advanced(byMicros: 500)
             for core in state.replication.feedCores where state.office.mustWake(core) {
                 ring.wake(state.peers[core.index])
             }
-            if !state.replication.feeds.isEmpty {
-                state.node.replication.acknowledgements.withLock {
-                    $0.roster.noteStream(at: offset, now: now)
-                }
-            }
+            if !state.replication.feeds.isEmpty { state.noteStream(at: offset) }
         }
         for feed in state.replication.feeds where state.fill(feed) {
-            let count = state.connections[feed.index].reply.buffer.count
-            state.node.replication.bytesSent.add(count, ordering: .relaxed)
-            feed.isBehind = count >= ReplicaFeed.sendBytesMax
-            state.connections[feed.index].beginSend()
-            // The buffer belongs to the connection and is not touched before `.sent`, `.sendFailed` or `.closed`.
-            unsafe ring.send(
-                feed.request.socket, state.connections[feed.index].inFlight.unsafeBytes,
-                isAwaited: feed.isBehind)
+            feed.isBehind = state.connections[feed.index].reply.buffer.count >= ReplicaFeed.sendBytesMax
+            sendStream(on: feed.request.socket, isAwaited: feed.isBehind || feed.group != nil)
         }
+        flushFlows(upTo: offset, isNew: isNew)
+    }
+
+    /// Sends what has been put into the reply buffer of a replica's connection.
+    mutating func sendStream(on socket: SocketID, isAwaited: Bool) {
+        let index = Int(socket.slot)
+        state.node.replication.bytesSent.add(state.connections[index].reply.buffer.count, ordering: .relaxed)
+        state.connections[index].beginSend()
+        // The buffer belongs to the connection and is not touched before `.sent`, `.sendFailed` or `.closed`.
+        unsafe ring.send(socket, state.connections[index].inFlight.unsafeBytes, isAwaited: isAwaited)
     }
 }

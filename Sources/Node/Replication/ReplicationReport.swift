@@ -14,6 +14,9 @@ struct ReplicationReport: Sendable {
     var downSince: Int64?
     var lastError = ""
     var unappliedBytes = 0
+    /// Stream bytes by connection, of links that have one per core: from the primary, and to each replica by client ID.
+    var flowBytes: [Int]?
+    var replicaFlowBytes: [UInt64: [Int]] = [:]
     var snapshotBytes: (received: Int, total: Int?) = (0, nil)
     var roster = ReplicaRoster()
     var failoverState = "no-failover"
@@ -69,6 +72,9 @@ extension CoreState {
                 report.snapshotBytes = (receiver.transfer.receivedBytes, receiver.transfer.totalBytes)
             case .streaming:
                 (report.linkState, report.unappliedBytes) = (.connected, session.link.input.count)
+                guard let flows = session.flows else { break }
+                report.unappliedBytes = Int(flows.merger.receivedOffset - node.journal.offset)
+                report.flowBytes = flows.shared.receivedBytes
             }
         }
         if let failover = coordinator.failover {
@@ -78,6 +84,7 @@ extension CoreState {
         (report.roster, report.history, report.syncCounts) = (
             node.replication.roster, coordinator.history, coordinator.syncCounts
         )
+        report.replicaFlowBytes = node.replication.flowGroups.withLock { $0 }.mapValues(\.sentBytes)
         // Sentinel ranks replicas by offset: one that has dropped its data must come last.
         report.offset = replication.isReplica && !coordinator.hasHistory ? 0 : node.journal.offset
         if coordinator.hasHistory {
@@ -118,13 +125,16 @@ extension InfoText {
         }
         for (number, replica) in status.roster.replicas.enumerated() {
             let offset = replica.offset ?? 0
-            let parts = [
+            var parts = [
                 "ip=\(replica.address.host)", "port=\(replica.address.port)",
                 "state=\(replica.stage.rawValue)", "offset=\(offset)",
                 "lag=\(max(0, status.now - replica.acknowledgedAt) / 1000)",
                 "lag_bytes=\(max(0, status.offset - offset))",
                 "lag_ms=\(status.roster.lagMillis(of: replica, now: status.now))",
             ]
+            if let bytes = status.replicaFlowBytes[replica.id] {
+                parts.append("connection_bytes=\(Self.list(bytes))")
+            }
             field("slave\(number)", parts.joined(separator: ","))
         }
         field("master_failover_state", status.failoverState)
@@ -138,6 +148,8 @@ extension InfoText {
         field("repl_backlog_histlen", status.backlog.map { $0.upperBound - $0.lowerBound } ?? 0)
     }
 
+    private static func list(_ bytes: [Int]) -> String { bytes.map { "\($0)" }.joined(separator: "/") }
+
     private mutating func writeLink(
         to primary: ServerAddress, _ status: ReplicationReport, _ settings: ReplicationSettings
     ) {
@@ -149,6 +161,7 @@ extension InfoText {
         field("master_sync_in_progress", status.linkState == .sync ? 1 : 0)
         field("slave_read_repl_offset", status.offset + Int64(status.unappliedBytes))
         field("slave_repl_offset", status.offset)
+        if let bytes = status.flowBytes { field("master_connection_bytes", Self.list(bytes)) }
         if status.linkState == .sync {
             field("master_sync_total_bytes", status.snapshotBytes.total ?? -1)
             field("master_sync_read_bytes", status.snapshotBytes.received)

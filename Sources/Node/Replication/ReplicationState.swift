@@ -7,7 +7,7 @@ import Replication
 
 /// What one core keeps for replication. Lives on that core.
 ///
-/// A replica is fed by the core that accepted its connection. Everything that exists once per node (the role, the
+/// A replica is fed by the cores that accepted its connections. Everything that exists once per node (the role, the
 /// history, the link to the primary) belongs to the coordinator on the first core.
 struct ReplicationState {
     /// False until the node has had to do with replication: the loop then skips all of it.
@@ -23,7 +23,14 @@ struct ReplicationState {
     var configuredMaxMemory = 0
 
     var feeds: [ReplicaFeed] = []
-    /// The other cores that have feeds.
+    /// The node's replicas that have a connection per core, and this core's connections to them.
+    var flowGroups: [FlowGroup] = []
+    var senders: [FlowSender] = []
+    /// On a replica: this core's connections to the primary.
+    var incoming: IncomingFlows?
+    /// When this core last told the roster how far the stream has grown.
+    var streamNotedAt: Int64 = 0
+    /// The other cores that have feeds with a plain stream.
     var feedCores: [CoreID] = []
     /// The journal's offset when the feeds were last served.
     var servedOffset: Int64 = 0
@@ -91,6 +98,8 @@ final class SharedReplication: Sendable {
     }
 
     let acknowledgements = Mutex(Acknowledgements())
+    /// By the client ID of the replica's first connection.
+    let flowGroups = Mutex<[UInt64: FlowGroup]>([:])
     /// SHUTDOWN NOW: the stop does not wait for replicas.
     let stopsAtOnce = Atomic<Bool>(false)
     let bytesReceived = Atomic<Int>(0)
@@ -123,7 +132,7 @@ extension CoreState {
             for feed in replication.feeds { checkTimeouts(of: feed) }
             if id == Self.director { lookAfterReplicas() }
         }
-        if id == Self.director { coordinateReplication() }
+        if id == Self.director { coordinateReplication() } else { advanceIncomingFlows() }
         if !replication.waits.isEmpty || !replication.heldWrites.isEmpty { settleReplicaWaits() }
     }
 
@@ -131,7 +140,7 @@ extension CoreState {
     /// appends later wakes this one.
     @inline(never)
     func replicationDeadline() -> Instant {
-        if !replication.feeds.isEmpty, node.journal.offset != replication.servedOffset {
+        if !replication.feeds.isEmpty && node.journal.offset != replication.servedOffset || hasFramesToSend {
             return replication.nextSend
         }
         var due = replication.nextTick
@@ -141,6 +150,9 @@ extension CoreState {
         }
         if let session = replication.coordinator.session {
             due = min(due, session.deadline(at: replicationClock, offset: node.journal.offset))
+        }
+        if let incoming = replication.incoming, incoming.isPaused || incoming.isApplying {
+            due = min(due, replicationClock + 1)
         }
         // Snapshot bytes pass between cores without a wake-up.
         if loading != nil || replication.feeds.contains(where: { $0.snapshot != nil })

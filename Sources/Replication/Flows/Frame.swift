@@ -1,0 +1,103 @@
+import Wire
+
+/// A piece of the stream that consists of whole commands and whole MULTI/EXEC blocks, parsed and sorted by core. Made by
+/// the replica's core that has received it; read by all.
+///
+///     | offset 8 | length 8 | the stream's bytes |        little-endian
+package final class Frame: Sendable {
+    /// A command to apply. SELECT is none: it has become the database of those after it.
+    package struct Record: Sendable {
+        package let bytes: Range<Int>
+        /// Indices into the frame's `arguments`.
+        package let arguments: Range<Int>
+        /// Nil before the frame's first SELECT: the database that the previous frame has ended in.
+        package let database: Int?
+        /// The next record of the same step and core.
+        package internal(set) var next: Int?
+    }
+
+    /// Consecutive records.
+    package struct Step: Sendable {
+        package let records: Range<Int>
+        /// By core, its first record. Empty if the step has to be applied in order by one core.
+        package let firstRecords: [Int?]
+        /// The cores that have one.
+        let cores: [Int]
+    }
+
+    package let offset: Int64
+    package let bytes: [UInt8]
+    /// The number of the connection that brought it, and the core that received it.
+    package let flow: Int
+    package let core: Int
+    package let records: [Record]
+    /// Relative to the start of their record.
+    package let arguments: [ArgumentRange]
+    package let wantsAck: Bool
+    let steps: [Step]
+    let lastDatabase: Int?
+
+    package static var headerBytes: Int { 16 }
+    package static var bytesMax: Int { 4 << 30 }
+
+    init(offset: Int64, bytes: [UInt8], flow: Int, core: Int, plan: FramePlan, wantsAck: Bool) {
+        (self.offset, self.bytes, self.flow, self.core, self.wantsAck) = (offset, bytes, flow, core, wantsAck)
+        (records, arguments, steps, lastDatabase) = (plan.records, plan.arguments, plan.steps, plan.database)
+    }
+
+    package var end: Int64 { offset + Int64(bytes.count) }
+
+    package static func appendHeader(for offsets: Range<Int64>, to buffer: inout ByteBuffer) {
+        buffer.append(word: UInt64(offsets.lowerBound), length: 8)
+        buffer.append(word: UInt64(offsets.count), length: 8)
+    }
+}
+
+/// Turns what one connection receives into frames.
+package struct FrameReader: ~Copyable {
+    private let flow: Int
+    private let core: Int
+    private let coreCount: Int
+    private var scanner = StreamScanner()
+
+    package init(flow: Int, core: Int, coreCount: Int) {
+        (self.flow, self.core, self.coreCount) = (flow, core, coreCount)
+    }
+
+    /// Takes all whole frames off `input`.
+    /// - Parameter owner: the core that has all of a command's keys; nil if there is none.
+    package mutating func take(
+        from input: inout ByteBuffer, judge: (Arguments) -> StreamScanner.Verdict, owner: (Arguments) -> Int?
+    ) throws(ReplicationError) -> [Frame] {
+        var (frames, position): ([Frame], Int) = ([], 0)
+        while input.count - position >= Frame.headerBytes {
+            let (offset, length) = (input.bytes.word(at: position), input.bytes.word(at: position + 8))
+            guard offset < 1 << 62, (1...UInt64(Frame.bytesMax)).contains(length) else {
+                throw StreamScanner.malformed("a frame of \(length) bytes at offset \(offset)")
+            }
+            let start = position + Frame.headerBytes
+            guard input.count - start >= Int(length) else { break }
+            position = start + Int(length)
+            let bytes = input.bytes.extracting(start..<position).copied()
+            frames.append(try parse(bytes, at: Int64(offset), judge, owner))
+        }
+        if position > 0 { input.removePrefix(position) }
+        return frames
+    }
+
+    private mutating func parse(
+        _ bytes: [UInt8], at offset: Int64, _ judge: (Arguments) -> StreamScanner.Verdict,
+        _ owner: (Arguments) -> Int?
+    ) throws(ReplicationError) -> Frame {
+        var plan = FramePlan()
+        let batch = try scanner.next(bytes.span.raw, judge: judge) { plan.add($1, at: $0, owner: owner) }
+        guard let batch, batch.length == bytes.count else {
+            // The scanner throws its reason, if it has one, at the call after the last whole command.
+            if let batch { _ = try scanner.next(bytes.span.raw.from(batch.length), judge: judge) }
+            throw StreamScanner.malformed("a frame ends inside a command or transaction")
+        }
+        plan.finish(coreCount: coreCount)
+        return Frame(
+            offset: offset, bytes: bytes, flow: flow, core: core, plan: plan, wantsAck: batch.wantsAck)
+    }
+}

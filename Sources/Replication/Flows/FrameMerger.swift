@@ -1,0 +1,94 @@
+/// Steps that the cores of a replica apply at the same time. The next round begins when all are done.
+package struct ApplyRound: Sendable {
+    package struct Part: Sendable {
+        package let frame: Frame
+        package let step: Frame.Step
+        /// The database that the frame starts in.
+        package let database: Int
+    }
+
+    package fileprivate(set) var parts: [Part] = []
+    /// Whether one core dispatches all records in their order, whoever owns their keys.
+    package let isSerial: Bool
+    /// The cores that have work.
+    package fileprivate(set) var cores: Set<Int> = []
+
+    /// A core's records of one part, in their order.
+    package func records(of part: Part, on core: Int) -> [Int] {
+        if isSerial { return Array(part.step.records) }
+        var records: [Int] = []
+        var next = part.step.firstRecords[core]
+        while let index = next {
+            records.append(index)
+            next = part.frame.records[index].next
+        }
+        return records
+    }
+}
+
+/// Puts the frames of all connections back into the stream's order. On a replica; it never looks into a frame's bytes.
+///
+/// Bound: each connection limits the bytes of its frames that are not applied yet.
+package struct FrameMerger {
+    /// Consecutive frames. When all rounds are done, every core stands at the end of the last frame.
+    package struct Batch {
+        package fileprivate(set) var frames: [Frame] = []
+        package fileprivate(set) var rounds: [ApplyRound] = []
+        /// The database that the stream has selected by then.
+        package fileprivate(set) var database: Int
+    }
+
+    /// The end of the gap-free prefix that has been received.
+    package private(set) var receivedOffset: Int64
+    private var database: Int
+    private var ready: ArraySlice<Frame> = []
+    /// Frames behind a gap, by offset.
+    private var early: [Int64: Frame] = [:]
+
+    package init(offset: Int64, database: Int) { (receivedOffset, self.database) = (offset, database) }
+
+    package var hasFramesToApply: Bool { !ready.isEmpty }
+
+    package mutating func add(_ frame: Frame) throws(ReplicationError) {
+        guard frame.offset >= receivedOffset, early.updateValue(frame, forKey: frame.offset) == nil else {
+            throw StreamScanner.malformed("offset \(frame.offset) was sent twice")
+        }
+        while let next = early.removeValue(forKey: receivedOffset) {
+            ready.append(next)
+            receivedOffset = next.end
+        }
+    }
+
+    /// The next frames before the first gap: one at least, and no more once they have `bytesMax`.
+    /// - Parameter serialCore: if set, that core applies everything in the stream's order.
+    package mutating func nextBatch(bytesMax: Int, serialCore: Int? = nil) -> Batch? {
+        guard hasFramesToApply else { return nil }
+        var (batch, bytes) = (Batch(database: database), 0)
+        while bytes < bytesMax, let frame = ready.popFirst() {
+            batch.frames.append(frame)
+            bytes += frame.bytes.count
+            for step in frame.steps {
+                Self.add(.init(frame: frame, step: step, database: database), to: &batch.rounds, serialCore)
+            }
+            database = frame.lastDatabase ?? database
+        }
+        // A slice keeps the frames that it has dropped.
+        ready = ArraySlice(Array(ready))
+        batch.database = database
+        return batch
+    }
+
+    private static func add(_ part: ApplyRound.Part, to rounds: inout [ApplyRound], _ serialCore: Int?) {
+        let isShort = part.step.records.count < FramePlan.parallelRecordsMin
+        let isSerial =
+            serialCore != nil || part.step.cores.isEmpty || isShort && rounds.last?.isSerial == true
+        if rounds.last?.isSerial != isSerial {
+            rounds.append(
+                ApplyRound(isSerial: isSerial, cores: isSerial ? [serialCore ?? part.frame.core] : []))
+        }
+        let last = rounds.count - 1
+        rounds[last].parts.append(part)
+        guard !isSerial, rounds[last].cores.count < part.step.firstRecords.count else { return }
+        rounds[last].cores.formUnion(part.step.cores)
+    }
+}
