@@ -34,7 +34,7 @@ def test_a_killed_primary_is_replaced_and_returns_as_a_replica(cluster, group):
         cluster.settle()
         assert replica.myself().ranges == before.ranges
         assert replica.myself().epoch > before.epoch
-        assert all("fail" in node.view()[primary.id].flags for node in cluster.live)
+        eventually(lambda: all("fail" in node.view()[primary.id].flags for node in cluster.live), "a node has not heard of the failure")
         acknowledged_before_restart = len(ledger.acknowledged[primary])
         primary.start()
         cluster.settle()

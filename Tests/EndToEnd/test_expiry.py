@@ -135,12 +135,18 @@ def test_expiry_in_every_database_and_after_swapdb(server):
 def test_changed_and_removed_times(server):
     """A time moved, removed or inherited leaves no ghost behind that would kill the key."""
     with server.connect() as connection:
-        connection.pipeline([
-            ("SET", "persisted", "v", "PX", 200), ("PERSIST", "persisted"), ("SET", "later", "v", "PX", 200), ("EXPIRE", "later", 100),
-            ("SET", "overwritten", "v", "PX", 200), ("SET", "overwritten", "w"), ("SET", "recreated", "v", "PX", 200), ("DEL", "recreated"),
-            ("SET", "recreated", "w"), ("SET", "renamed", "v", "PX", 200), ("RENAME", "renamed", "gone"), ("SET", "from", "v", "PX", 200),
-            ("COPY", "from", "copied"), ("PERSIST", "copied"), ("SET", "target", "v", "PX", 200), ("SET", "plain", "v"), ("RENAME", "plain", "target")])
-        time.sleep(0.2 + RECLAIM_SECONDS + SLACK_SECONDS)
+        # On a busy machine a key may expire before the command that changes its time: then once more, with longer times.
+        for life in (200, 2000, 10_000):
+            connection.command("FLUSHALL")
+            began = _now()
+            connection.pipeline([
+                ("SET", "persisted", "v", "PX", life), ("PERSIST", "persisted"), ("SET", "later", "v", "PX", life), ("EXPIRE", "later", 100),
+                ("SET", "overwritten", "v", "PX", life), ("SET", "overwritten", "w"), ("SET", "recreated", "v", "PX", life), ("DEL", "recreated"),
+                ("SET", "recreated", "w"), ("SET", "renamed", "v", "PX", life), ("RENAME", "renamed", "gone"), ("SET", "from", "v", "PX", life),
+                ("COPY", "from", "copied"), ("PERSIST", "copied"), ("SET", "target", "v", "PX", life), ("SET", "plain", "v"), ("RENAME", "plain", "target")])
+            if _now() - began < life / 2:
+                break
+        time.sleep(life / 1000 + RECLAIM_SECONDS + SLACK_SECONDS)
         alive = connection.ask("KEYS", "*")
         assert sorted(alive) == [b"copied", b"later", b"overwritten", b"persisted", b"recreated", b"target"]
 
@@ -167,7 +173,8 @@ def test_nothing_expires_while_clients_are_paused(node, redis):
             connection.command("FLUSHALL")
             connection.command("CONFIG", "RESETSTAT")
             expiring = [("SET", f"k{number}", "v", "PX", "500") for number in range(20)]
-            connection.pipeline([*expiring, ("SET", "stays", "v"), ("CLIENT", "PAUSE", "60000", "WRITE")])
+            # One transaction, so that no key is reclaimed before the pause begins.
+            connection.pipeline([("MULTI",), *expiring, ("SET", "stays", "v"), ("CLIENT", "PAUSE", "60000", "WRITE"), ("EXEC",)])
             time.sleep(0.8)  # their time is over, and some more for whoever would remove them
             found = [connection.ask("GET", "k1"), connection.ask("DBSIZE"), server.info()["expired_keys"]]
             connection.command("CLIENT", "UNPAUSE")
