@@ -21,7 +21,7 @@ import Wire
             zone: "east-1")
         let bodies: [(BusMessage.Kind, BusMessage.Body)] = [
             (.ping, .heartbeat(.init(gossip: [gossip], hostname: "cache-01", layout: layout))),
-            (.fail, .fail(b)),
+            (.fail, .fail(b)), (.fail, .failures([a, b])),
             (.publish, .publish(channel: [], payload: [0, 255])), (.update, .update(b, configEpoch: 9, .all)),
             (.vote, .empty),
         ]
@@ -58,6 +58,20 @@ import Wire
         #expect(refused > 120)
     }
 
+    @Test func nodeIDsAreCheckedAndOrderedLikeTheirText() throws {
+        let middle = try #require(NodeID(Self.b))
+        for position in [0, 7, 8, 23, 39] {
+            for byte in UInt8.min...UInt8.max {
+                var bytes = Array(Self.b.utf8)
+                bytes[position] = byte
+                let (id, text) = (NodeID(in: bytes.span.raw, at: 0), String(decoding: bytes, as: UTF8.self))
+                let isValid = "0123456789abcdefghijklmnopqrstuvwxyz".utf8.contains(byte)
+                #expect(id?.description == (isValid ? text : nil))
+                if let id { #expect((id < middle) == (text < Self.b) && (id == middle) == (text == Self.b)) }
+            }
+        }
+    }
+
     @Test func slotSetsAgreeWithAModel() {
         var random = SimulatedRandom(seed: 1)
         var (slots, model) = (SlotSet(16383...16383), Set([16383]))
@@ -84,6 +98,22 @@ import Wire
         #expect(try NodesFile(parsing: Self.file).text == Self.file)
         let newer = Self.file.replacing("17001", with: "17001,,tls-port=0,shard-id=\(Self.a)")
         #expect(try NodesFile(parsing: newer).text == Self.file)
+    }
+
+    @Test func everyChangeReachesTheNextSave() throws {
+        let (file, id) = (try NodesFile(parsing: Self.file), NodeID(String(repeating: "c", count: 40)))
+        let member = file.members[1]
+        let changes: [() -> Void] = [
+            { member.address.port = 9 }, { member.hostname = "h" }, { member.flags = .replica },
+            { member.primaryID = file.members[0].id }, { member.configEpoch = 9 },
+            { member.isConnected = true },
+            { member.slots.insert(999) }, { member.id = id ?? member.id },
+        ]
+        for change in changes {
+            let before = file.text
+            change()
+            #expect(file.text != before)
+        }
     }
 
     @Test func everyTruncatedNodesFileIsRefused() {

@@ -66,6 +66,18 @@ private final class Fixture {
         try hear(.fail, from: "c") { $0.body = .fail(id) }
     }
 
+    /// What has been sent on a member's present links.
+    func bodies(_ kind: BusMessage.Kind, to letter: Character) throws -> [BusMessage.Body] {
+        let member = try member(letter)
+        return try actions.compactMap { action in
+            guard case .send(let link, let frame, _) = action,
+                link == member.outbound || link == member.inbound,
+                let message = try BusMessage.parse(frame.span.raw)?.message, message.kind == kind
+            else { return nil }
+            return message.body
+        }
+    }
+
     func sent(_ kind: BusMessage.Kind) -> Int { machine.sentCounts[kind] ?? 0 }
 }
 
@@ -104,6 +116,67 @@ private final class Fixture {
         #expect(
             replica.actions.contains(.becomePrimary)
                 && replica.machine.routingTable().served == SlotSet(0...99))
+    }
+
+    @Test func groupsThatFailTogetherStandInTurn() throws {
+        let replica = try Fixture("f")
+        let ids = try "ab".map { try replica.member($0).id }
+        try replica.hear(.fail, from: "c") { $0.body = .failures(ids) }
+        replica.run(millis: 300)
+        #expect(replica.sent(.voteRequest) == 0)
+        try replica.hear(.pong, from: "d") { ($0.primaryID, $0.configEpoch, $0.currentEpoch) = (nil, 4, 4) }
+        #expect(replica.machine.election?.epoch == 5)
+    }
+
+    @Test(arguments: [("f", true), ("e", false)] as [(Character, Bool)])
+    func anElectionIsRepeatedEarlyOnlyIfAnotherGroupSplitTheVotes(rival: Character, isRepeated: Bool) throws {
+        let replica = try Fixture("d")
+        try replica.fail("a")
+        replica.run(millis: 300)
+        try replica.hear(.voteRequest, from: rival)
+        replica.run(millis: 1500)
+        #expect(replica.machine.election?.epoch == (isRepeated ? 5 : 4))
+    }
+
+    @Test func onlyTheSameReplicaGetsASecondVoteAtOnce() throws {
+        let voter = try Fixture("b")
+        try voter.fail("a")
+        try voter.hear(.voteRequest, from: "d") { $0.currentEpoch = 4 }
+        try voter.hear(.voteRequest, from: "e") { $0.currentEpoch = 5 }
+        #expect(voter.sent(.vote) == 1)
+        try voter.hear(.voteRequest, from: "d") { $0.currentEpoch = 6 }
+        #expect(voter.sent(.vote) == 2)
+    }
+
+    @Test func aRedisMemberGetsOneFailMessageForEachFailure() throws {
+        let node = try Fixture("a")
+        try node.hear(.pong, from: "b")
+        try node.hear(.pong, from: "c") { $0.isCoronet = false }
+        let ids = try "ef".map { try node.member($0).id }
+        node.machine.undeclaredFailures = Set(ids)
+        node.run(millis: 100)
+        #expect(try node.bodies(.fail, to: "b") == [.failures(ids)])
+        #expect(try node.bodies(.fail, to: "c") == ids.map { .fail($0) })
+    }
+
+    @Test func gossipInALargeClusterIsShortButNamesMissedFailures() throws {
+        let names = (0..<300).map { String(repeating: "0", count: 36) + "\(1000 + $0)" }
+        let more = names.map { "\($0) x:1@2 slave \(Fixture.name("c")) 0 0 0 connected\n" }.joined()
+        let node = try Fixture("a", file: more + Fixture.file(of: "a"))
+        try node.fail("f")
+        let failed = try node.member("f")
+        let suspicion = BusMessage.Gossip(
+            id: failed.id, pingSentSeconds: 0, pongReceivedSeconds: 0, address: failed.address,
+            flags: .suspected)
+        for (isCoronet, count) in [(true, 11), (false, 30)] {
+            try node.hear(.ping, from: "b") {
+                ($0.isCoronet, $0.body) = (isCoronet, .heartbeat(.init(gossip: [suspicion])))
+            }
+            var gossip: [BusMessage.Gossip] = []
+            if case .heartbeat(let reply) = try node.bodies(.pong, to: "b").last { gossip = reply.gossip }
+            #expect(gossip.count == count)
+            #expect(!isCoronet || gossip.contains { $0.id == failed.id && $0.flags.has(.failed) })
+        }
     }
 
     @Test(arguments: [nil, 200_000] as [Int64?])

@@ -64,9 +64,9 @@ private struct FrameReader {
     }
 
     mutating func optionalID(_ bytes: RawSpan) throws(FrameError) -> NodeID? {
-        let name = try text(bytes, NodeID.length)
-        if name.isEmpty { return nil }
-        guard let id = NodeID(name) else { throw FrameError(reason: "invalid node ID") }
+        let start = try take(NodeID.length).lowerBound
+        if bytes.byte(at: start) == 0 { return nil }
+        guard let id = NodeID(in: bytes, at: start) else { throw FrameError(reason: "invalid node ID") }
         return id
     }
 
@@ -131,10 +131,14 @@ private struct FrameReader {
         switch kind {
         case .ping, .pong, .meet:
             var heartbeat = BusMessage.Heartbeat()
+            heartbeat.gossip.reserveCapacity(min(gossipCount, ClusterMachine.membersMax))
             for _ in 0..<gossipCount { heartbeat.gossip.append(try gossip(bytes)) }
             for _ in 0..<extensions { try readExtension(bytes, into: &heartbeat) }
             return .heartbeat(heartbeat)
-        case .fail: return .fail(try id(bytes))
+        case .fail:
+            var ids = [try id(bytes)]
+            while end - offset >= NodeID.length { ids.append(try id(bytes)) }
+            return ids.count == 1 ? .fail(ids[0]) : .failures(ids)
         case .publish, .publishShard:
             let (channelBytes, payloadBytes) = (Int(try number(bytes, 4)), Int(try number(bytes, 4)))
             let (channel, payload) = (try take(channelBytes), try take(payloadBytes))

@@ -43,6 +43,8 @@ package struct BusMessage: Equatable, Sendable {
         case empty
         case heartbeat(Heartbeat)
         case fail(NodeID)
+        /// A FAIL that names two or more members. Only for Coronet members.
+        case failures([NodeID])
         case publish(channel: [UInt8], payload: [UInt8])
         case update(NodeID, configEpoch: UInt64, SlotSet)
     }
@@ -90,9 +92,9 @@ package struct BusMessage: Equatable, Sendable {
         frame.number(currentEpoch, 8)
         frame.number(configEpoch, 8)
         frame.number(UInt64(bitPattern: offset), 8)
-        frame.append(sender.description)
+        sender.write(into: &frame)
         frame.bitmap(slots)
-        frame.padded(primaryID?.description ?? "", NodeID.length)
+        if let primaryID { primaryID.write(into: &frame) } else { frame.padded("", NodeID.length) }
         frame.padded(address.ip, MemberAddress.ipFieldBytes)
         frame.number(UInt64(counts.extensions), 2)
         frame.padded("", 25)
@@ -116,9 +118,12 @@ package struct BusMessage: Equatable, Sendable {
         switch body {
         case .empty: break
         case .heartbeat(let heartbeat):
+            bytes.reserve(104 * heartbeat.gossip.count + 64)
             for entry in heartbeat.gossip { bytes.gossip(entry) }
             return (heartbeat.gossip.count, bytes.extensions(of: heartbeat))
-        case .fail(let id): bytes.append(id.description)
+        case .fail(let id): id.write(into: &bytes)
+        case .failures(let ids):
+            for id in ids { id.write(into: &bytes) }
         case .publish(let channel, let payload):
             bytes.number(UInt64(channel.count), 4)
             bytes.number(UInt64(payload.count), 4)
@@ -126,7 +131,7 @@ package struct BusMessage: Equatable, Sendable {
             bytes.append(payload)
         case .update(let id, let epoch, let slots):
             bytes.number(epoch, 8)
-            bytes.append(id.description)
+            id.write(into: &bytes)
             bytes.bitmap(slots)
         }
         return (0, 0)
@@ -144,11 +149,15 @@ extension ByteBuffer {
     }
 
     fileprivate mutating func bitmap(_ slots: SlotSet) {
-        for word in slots.words { append(word: word, length: 8) }
+        var index = 0
+        while index < SlotSet.wordCount {
+            append(word: slots.words[index], length: 8)
+            index += 1
+        }
     }
 
     fileprivate mutating func gossip(_ entry: BusMessage.Gossip) {
-        append(entry.id.description)
+        entry.id.write(into: &self)
         number(UInt64(entry.pingSentSeconds), 4)
         number(UInt64(entry.pongReceivedSeconds), 4)
         padded(entry.address.ip, MemberAddress.ipFieldBytes)

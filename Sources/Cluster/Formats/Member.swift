@@ -1,29 +1,3 @@
-/// A cluster member's name: 40 lower-case letters and digits.
-package struct NodeID: Hashable, Comparable, Sendable, CustomStringConvertible {
-    static let length = 40
-    package let description: String
-
-    package init?(_ text: String) {
-        guard text.utf8.count == Self.length,
-            text.utf8.allSatisfy({ $0 &- 0x30 < 10 || $0 &- 0x61 < 26 })
-        else { return nil }
-        description = text
-    }
-
-    package init(using random: inout some RandomNumberGenerator) {
-        description = (0..<Self.length).map { _ in String(random.next() & 15, radix: 16) }.joined()
-    }
-
-    /// The name under which a core of `member` appears in the core-port view.
-    init(core: Int, of member: NodeID) {
-        let head = Int(member.description.prefix(4), radix: 16) ?? 0
-        let digits = String(0x10000 | (head + core + 1), radix: 16)
-        description = String(digits.suffix(4)) + String(member.description.dropFirst(4))
-    }
-
-    package static func < (left: NodeID, right: NodeID) -> Bool { left.description < right.description }
-}
-
 /// A member's role and health, with the bit values of the bus.
 struct MemberFlags: OptionSet, Sendable {
     let rawValue: UInt16
@@ -66,7 +40,7 @@ package struct MemberAddress: Equatable, Sendable {
     static func isValid(hostname: String) -> Bool {
         hostname.utf8.count <= 256
             && hostname.utf8.allSatisfy {
-                $0 &- 0x30 < 10 || ($0 | 0x20) &- 0x61 < 26 || ".:-_%".utf8.contains($0)
+                $0 &- 0x30 < 10 || $0 == 0x2E || ($0 | 0x20) &- 0x61 < 26 || ":-_%".utf8.contains($0)
             }
     }
 }
@@ -117,6 +91,10 @@ final class Member {
     var inbound: LinkID?
     var isConnected = false
     var createdAt: Int64 = 0
+    /// When this node last tried to connect to it.
+    var dialledAt: Int64?
+    /// How much earlier than usual the next PING is sent.
+    var pingAdvance: Int64 = 0
     /// When the oldest unanswered PING or connection attempt was made.
     var pingSentAt: Int64?
     var pongReceivedAt: Int64?
@@ -125,9 +103,11 @@ final class Member {
     var promotedAt: Int64?
     /// When this node last voted for one of its replicas.
     var votedAt: Int64?
+    var votedFor: NodeID?
     var orphanedAt: Int64?
     /// When each primary last reported it unreachable.
-    var failureReports: [NodeID: Int64] = [:]
+    var failureReports: [ObjectIdentifier: Int64] = [:]
+    var savedLine: NodesFile.SavedLine?
 
     init(id: NodeID, flags: MemberFlags, address: MemberAddress = MemberAddress()) {
         self.id = id

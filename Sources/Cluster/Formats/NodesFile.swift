@@ -8,6 +8,27 @@ package struct NodesFile {
         package let reason: String
     }
 
+    /// A member's line with all that it shows. Formatting every line for each save would stall a core of a large cluster for
+    /// milliseconds.
+    final class SavedLine {
+        let text: String
+        private let identity: (NodeID, MemberAddress, hostname: String)
+        private let state: (MemberFlags, primary: NodeID?, epoch: UInt64, isConnected: Bool, SlotSet)
+
+        init(of member: Member) {
+            text = NodesFile.line(of: member, configEpoch: member.configEpoch, wallOffset: nil)
+            identity = (member.id, member.address, member.hostname)
+            state = (member.flags, member.primaryID, member.configEpoch, member.isConnected, member.slots)
+        }
+
+        func describes(_ member: Member) -> Bool {
+            identity == (member.id, member.address, member.hostname)
+                && state == (
+                    member.flags, member.primaryID, member.configEpoch, member.isConnected, member.slots
+                )
+        }
+    }
+
     /// This node comes first.
     var members: [Member] = []
     var currentEpoch: UInt64 = 0
@@ -22,7 +43,9 @@ package struct NodesFile {
     package var text: String {
         var text = ""
         for member in members where !member.flags.has(.handshake) {
-            text += Self.line(of: member, configEpoch: member.configEpoch, wallOffset: nil)
+            let line = member.savedLine.flatMap { $0.describes(member) ? $0 : nil } ?? SavedLine(of: member)
+            member.savedLine = line
+            text += line.text
             text += member.flags.has(.myself) ? openSlots + "\n" : "\n"
         }
         text += "vars currentEpoch \(currentEpoch) lastVoteEpoch \(lastVoteEpoch)"

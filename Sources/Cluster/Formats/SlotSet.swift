@@ -52,11 +52,21 @@ package struct SlotSet: Equatable, Sendable {
     }
 
     package func intersection(_ other: SlotSet) -> SlotSet {
-        isEmpty || other.isEmpty ? .empty : combined(other) { $0 & $1 }
+        isDisjoint(with: other) ? .empty : combined(other) { $0 & $1 }
     }
 
     package func subtracting(_ other: SlotSet) -> SlotSet {
-        isEmpty || other.isEmpty ? self : combined(other) { $0 & ~$1 }
+        isDisjoint(with: other) ? self : combined(other) { $0 & ~$1 }
+    }
+
+    func isDisjoint(with other: SlotSet) -> Bool {
+        if isEmpty || other.isEmpty { return true }
+        var index = 0
+        while index < Self.wordCount {
+            if words[index] & other.words[index] != 0 { return false }
+            index += 1
+        }
+        return true
     }
 
     private func combined(_ other: SlotSet, _ operation: (UInt64, UInt64) -> UInt64) -> SlotSet {
@@ -85,6 +95,23 @@ package struct SlotSet: Equatable, Sendable {
         }
         if let start { ranges.append(start...Slot.count - 1) }
         return ranges
+    }
+}
+
+/// The non-zero words of a slot set, for comparing it with the slots of every member without reading their whole bitmaps.
+struct SlotProbe {
+    private var words: [(index: Int, bits: UInt64)] = []
+
+    init(_ slots: SlotSet) {
+        var index = 0
+        while index < SlotSet.wordCount {
+            if slots.words[index] != 0 { words.append((index, slots.words[index])) }
+            index += 1
+        }
+    }
+
+    func overlaps(_ slots: SlotSet) -> Bool {
+        !slots.isEmpty && words.contains { slots.words[$0.index] & $0.bits != 0 }
     }
 }
 

@@ -2,6 +2,13 @@
 struct Election {
     var startAt: Int64
     var rank: Int
+    /// The groups that `startAt` leaves time for, and the earliest start if there were none.
+    var groupsAhead = 0
+    var earliestStart: Int64 = 0
+    /// A replica of another group has asked for votes in this epoch or a later one.
+    var isContested = false
+    /// How long a contested election waits for its votes. It doubles with each attempt, in case the voters are merely slow.
+    var patience: Int64 = 1000
     /// Nil until votes have been requested.
     var epoch: UInt64?
     var askedAt: Int64?
@@ -31,8 +38,15 @@ extension ClusterMachine {
             return
         }
         if age(election?.startAt) > electionRetryTime { scheduleElection(against: head, isManual: isManual) }
+        if !isManual, let lost = election, lost.isContested, lost.voters.count < quorum,
+            age(lost.startAt) > lost.patience
+        {
+            scheduleElection(against: head, isManual: false)
+            election?.patience = min(2 * lost.patience, electionRetryTime)
+        }
         guard var current = election else { return }
         if current.epoch == nil {
+            if !isManual { keepPlace(of: &current) }
             let newRank = isManual ? 0 : rank(under: head)
             current.startAt += Int64(newRank - current.rank) * Self.rankDelay
             current.rank = newRank
@@ -59,13 +73,34 @@ extension ClusterMachine {
 
     private static var rankDelay: Int64 { 1000 }
 
-    /// The delay lets FAIL reach the voters and the replicas compare offsets. Groups that failed together go one after the other,
-    /// so that they do not split the votes of one epoch.
+    private static var groupDelay: Int64 { 400 }
+
+    /// The delay lets FAIL reach the voters and the replicas compare offsets.
     private func scheduleElection(against head: Member, isManual: Bool) {
-        let groupsAhead = members.count { $0.isVoter && $0.hasFailed && $0.id < head.id }
-        let delay = isManual ? 0 : 200 + randomNumber(below: 100) + 400 * groupsAhead
-        election = Election(startAt: now + Int64(delay), rank: 0)
+        let start = now + Int64(isManual ? 0 : 200 + randomNumber(below: 100))
+        election = Election(startAt: start, rank: 0, earliestStart: start)
         announce(to: rivals(under: head))
+    }
+
+    /// Groups that failed together go one after the other, so that they do not split the votes of one epoch. Each starts as soon as
+    /// those ahead have a new primary, and allows `groupDelay` for each that has none.
+    private func keepPlace(of election: inout Election) {
+        let ahead = census.groupsAhead
+        if ahead > election.groupsAhead {
+            election.startAt += Int64(ahead - election.groupsAhead) * Self.groupDelay
+        } else if ahead < election.groupsAhead {
+            let turn = max(now, election.earliestStart) + Int64(ahead) * Self.groupDelay
+            election.startAt = min(election.startAt, turn + Int64(election.rank) * Self.rankDelay)
+        }
+        election.groupsAhead = ahead
+    }
+
+    /// A primary votes once per epoch and never in a past one, so another group's request may have cost this replica its majority.
+    func noteRivalElection(_ request: BusMessage) {
+        guard let epoch = election?.epoch, request.currentEpoch >= epoch,
+            request.primaryID != myself.primaryID
+        else { return }
+        election?.isContested = true
     }
 
     private func rivals(under head: Member) -> [Member] {
@@ -114,15 +149,18 @@ extension ClusterMachine {
         else { return }
         if !request.isForced {
             let hasFailed = head === myself ? recovery?.yieldedAt != nil : head.hasFailed
-            guard hasFailed, age(head.votedAt) >= 2 * options.nodeTimeout else { return }
+            // The pause keeps a second replica from replacing the winner. The same replica may try again.
+            guard hasFailed, head.votedFor == candidate.id || age(head.votedAt) >= 2 * options.nodeTimeout
+            else { return }
         }
-        for owner in members where owner.configEpoch > request.configEpoch {
+        let probe = SlotProbe(request.slots)
+        for owner in members where owner.configEpoch > request.configEpoch && probe.overlaps(owner.slots) {
             let owned = owner.slots.subtracting(owner.disowned)
             if owned.intersection(request.slots).isEmpty { continue }
             return send(message(.update, .update(owner.id, configEpoch: owner.configEpoch, owned)), on: link)
         }
         config.lastVoteEpoch = config.currentEpoch
-        head.votedAt = now
+        (head.votedAt, head.votedFor) = (now, candidate.id)
         changed(isDurable: true)
         notice("voted for node \(candidate.id) in epoch \(config.currentEpoch)")
         send(message(.vote), on: link)

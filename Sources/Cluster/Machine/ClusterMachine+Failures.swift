@@ -20,31 +20,68 @@ extension ClusterMachine {
     }
 
     func detectFailures() {
-        var hasNewSuspect = false
-        for member in peers where !member.flags.isUnreachable {
+        var suspects: [Member] = []
+        for member in members.dropFirst() {
             // A member that sends but never answers gets twice the time.
-            guard let asked = member.pingSentAt, age(asked) > pongTimeout,
+            guard let asked = member.pingSentAt, !member.flags.isUnreachable, !member.flags.has(.handshake),
+                age(asked) > pongTimeout,
                 age(member.heardAt ?? asked) > options.nodeTimeout || age(asked) > 2 * options.nodeTimeout
             else { continue }
             member.flags.insert(.suspected)
-            hasNewSuspect = true
-            failIfAgreed(member)
+            suspects.append(member)
         }
-        if hasNewSuspect, myself.isVoter { announce(to: peers.filter { $0.isVoter }) }
+        guard !suspects.isEmpty else { return }
+        lastCensus = nil
+        if myself.isVoter { hasNewSuspect = true }
+        failIfAgreed(suspects)
     }
 
     /// The primaries that have recently reported a member unreachable.
     func reporters(of member: Member) -> [Member] {
-        member.failureReports = member.failureReports.filter { age($0.value) <= 2 * options.nodeTimeout }
-        return member.failureReports.keys.compactMap { byID[$0] }
+        let oldest = now - 2 * options.nodeTimeout
+        if member.failureReports.values.contains(where: { $0 < oldest }) {
+            member.failureReports = member.failureReports.filter { $0.value >= oldest }
+        }
+        return members.filter { $0.isPrimary && member.failureReports[ObjectIdentifier($0)] != nil }
     }
 
-    func failIfAgreed(_ member: Member) {
-        guard member.flags.has(.suspected),
-            (reporters(of: member) + [myself]).count(where: { $0.isVoter }) >= quorum
-        else { return }
-        markFailed(member, because: "a majority of the primaries cannot reach it")
-        send(message(.fail, .fail(member.id)), to: peers)
+    func failIfAgreed(_ candidates: [Member]) {
+        let needed = quorum - (myself.isVoter ? 1 : 0)
+        for member in candidates where member.flags.has(.suspected) && member.failureReports.count >= needed {
+            guard reporters(of: member).count(where: { $0.isVoter }) >= needed else { continue }
+            markFailed(member, because: "a majority of the primaries cannot reach it")
+            undeclaredFailures.insert(member.id)
+        }
+    }
+
+    /// Sends FAIL to everybody. All primaries see a majority at about the same time, so in a large cluster each waits for its next
+    /// tick, and the first spares the others from sending.
+    func declareFailures() {
+        guard !undeclaredFailures.isEmpty else { return }
+        let ids = undeclaredFailures.sorted()
+        undeclaredFailures = []
+        guard ids.count > 1 else { return send(message(.fail, .fail(ids[0])), to: peers) }
+        send(message(.fail, .failures(ids)), to: peers.filter { $0.isCoronet })
+        let others = peers.filter { !$0.isCoronet }
+        for id in ids { send(message(.fail, .fail(id)), to: others) }
+    }
+
+    /// A FAIL message has named the member.
+    func learnFailure(of id: NodeID, from sender: Member) {
+        undeclaredFailures.remove(id)
+        guard let member = byID[id], member !== myself, !member.hasFailed else { return }
+        markFailed(member, because: "reported by node \(sender.id)")
+    }
+
+    /// The failed members that the sender of a heartbeat only suspects.
+    func failuresMissed(in message: BusMessage) -> [Member] {
+        guard message.isCoronet, case .heartbeat(let heartbeat) = message.body else { return [] }
+        return heartbeat.gossip.prefix(members.count).compactMap { entry in
+            guard entry.flags.has(.suspected), let member = byID[entry.id], member.hasFailed else {
+                return nil
+            }
+            return member
+        }
     }
 
     func markFailed(_ member: Member, because reason: String) {
@@ -57,11 +94,13 @@ extension ClusterMachine {
 
     /// The member has answered. A failed primary stays failed while one of its replicas may be in an election.
     func clearFailure(of member: Member) {
-        member.flags.remove(.suspected)
+        if member.flags.remove(.suspected) != nil { lastCensus = nil }
         guard member.hasFailed,
             !member.isVoter || replicas(of: member).isEmpty || age(member.failedAt) > electionTimeout
         else { return }
         member.flags.remove(.failed)
+        member.failureReports = [:]
+        undeclaredFailures.remove(member.id)
         notice("node \(member.id) is reachable again")
         changed()
     }

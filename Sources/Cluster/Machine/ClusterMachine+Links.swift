@@ -17,6 +17,8 @@ extension ClusterMachine {
         guard let member = links[link]?.member else { return }
         member.isConnected = true
         ping(member)
+        // Links that were opened together would otherwise be pinged in the same tick for ever.
+        if isLarge { member.pingAdvance = Int64(randomNumber(below: Int(pingInterval(for: member)))) }
     }
 
     package func disconnected(_ link: LinkID) {
@@ -38,11 +40,19 @@ extension ClusterMachine {
         return id
     }
 
+    /// At most about 50 PINGs a second, unless the timeout demands more.
+    private var primaryPingInterval: Int64 {
+        min(options.nodeTimeout / 2, max(Self.primaryPingMillis, 40 * Int64(quorum)))
+    }
+
+    private func pingInterval(for member: Member) -> Int64 {
+        myself.isVoter && member.isVoter ? primaryPingInterval : options.nodeTimeout / 2
+    }
+
     /// Connects, pings, and replaces connections that have gone silent.
     func maintainLinks() {
         let half = options.nodeTimeout / 2
-        // At most about 50 PINGs a second, unless the timeout demands more.
-        let amongPrimaries = min(half, max(Self.primaryPingMillis, 40 * Int64(quorum)))
+        let (isVoter, amongPrimaries) = (myself.isVoter, primaryPingInterval)
         let handshakeTimeout = max(options.nodeTimeout, 5000)
         for member in members.dropFirst() {
             if member.flags.has(.handshake), age(member.createdAt) > handshakeTimeout {
@@ -50,7 +60,7 @@ extension ClusterMachine {
                 remove(member)
             } else if let link = member.outbound {
                 if member.pingSentAt == nil {
-                    let interval = myself.isVoter && member.isVoter ? amongPrimaries : half
+                    let interval = (isVoter && member.isVoter ? amongPrimaries : half) - member.pingAdvance
                     if age(member.pongReceivedAt) >= interval - Self.tickMillis { ping(member) }
                 } else if age(member.pingSentAt) > half / 2, age(links[link]?.createdAt) > max(half, 1000) {
                     close(link)
@@ -61,8 +71,12 @@ extension ClusterMachine {
         }
         guard ticks % 10 == 0 else { return }
         // One more PING a second keeps gossip moving when the timeout is long.
-        let idle = peers.filter { $0.isConnected && $0.pingSentAt == nil }
-        if let stalest = idle.max(by: { age($0.pongReceivedAt) < age($1.pongReceivedAt) }) { ping(stalest) }
+        if !isLarge {
+            let idle = peers.filter { $0.isConnected && $0.pingSentAt == nil }
+            if let stalest = idle.max(by: { age($0.pongReceivedAt) < age($1.pongReceivedAt) }) {
+                ping(stalest)
+            }
+        }
         let strangers = links.filter {
             $0.value.member == nil && age($0.value.createdAt) > 2 * handshakeTimeout
         }
@@ -72,7 +86,9 @@ extension ClusterMachine {
     private func connect(_ member: Member) {
         // A member that cannot even be dialled must time out too.
         if member.pingSentAt == nil { member.pingSentAt = now }
-        guard !member.flags.has(.noAddress), !member.address.ip.isEmpty else { return }
+        guard !member.flags.has(.noAddress), !member.address.ip.isEmpty, age(member.dialledAt) >= roundMillis
+        else { return }
+        member.dialledAt = now
         let link = register(BusLink(isInbound: false, createdAt: now, member: member))
         member.outbound = link
         actions.append(.connect(link, host: member.address.ip, port: member.address.busPort))
@@ -101,6 +117,7 @@ extension ClusterMachine {
     }
 
     func send(_ message: BusMessage, to recipients: [Member]) {
+        guard !recipients.isEmpty else { return }
         let frame = message.encoded()
         for link in recipients.compactMap({ $0.outbound }) {
             sentCounts[message.kind, default: 0] += 1
@@ -111,6 +128,7 @@ extension ClusterMachine {
     func ping(_ member: Member) {
         guard member.isConnected, let link = member.outbound else { return }
         if member.pingSentAt == nil { member.pingSentAt = now }
+        member.pingAdvance = 0
         send(heartbeat(member.flags.has(.meet) ? .meet : .ping, forCoronet: member.isCoronet), on: link)
     }
 
@@ -123,14 +141,27 @@ extension ClusterMachine {
         }
     }
 
-    /// Gossips about a random tenth of the members, at least five, and about all that are suspected.
-    func heartbeat(_ kind: BusMessage.Kind, forCoronet: Bool) -> BusMessage {
-        let known = peers
-        var chosen = known.filter { $0.flags.has(.suspected) }
-        var others = known.filter { !$0.flags.has(.suspected) }
-        for _ in 0..<min(others.count, max(5, known.count / 10)) {
-            others.swapAt(randomNumber(below: others.count), others.count - 1)
-            chosen.append(others.removeLast())
+    func announceIfDue() {
+        if census.suspects.isEmpty { hasNewSuspect = false }
+        guard hasNews || hasNewSuspect, age(announcedAt) >= roundMillis else { return }
+        announce(to: hasNews ? nil : peers.filter { $0.isVoter })
+        (hasNewSuspect, announcedAt) = (false, now)
+    }
+
+    /// Gossips about all suspected members, and about a random tenth of the others, at least five.
+    ///
+    /// A Redis member needs that tenth to hear of a failure from a majority. A Coronet member gets at most ten, because it is told
+    /// about the failures that it has missed.
+    /// - Parameter missed: failed members that the recipient only suspects.
+    func heartbeat(_ kind: BusMessage.Kind, forCoronet: Bool, missed: [Member] = []) -> BusMessage {
+        let all = members
+        var chosen = census.suspects + missed
+        let wanted = chosen.count + max(5, forCoronet ? min(10, all.count / 10) : all.count / 10)
+        let start = randomNumber(below: all.count)
+        for step in all.indices {
+            let member = all[(start + step) % all.count]
+            if member !== myself, !member.flags.has([.handshake, .suspected]) { chosen.append(member) }
+            if chosen.count == wanted { break }
         }
         func seconds(_ time: Int64?) -> UInt32 {
             time.map { UInt32(clamping: ($0 + wallOffset) / 1000) } ?? 0

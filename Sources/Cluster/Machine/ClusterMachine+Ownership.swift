@@ -50,7 +50,8 @@ extension ClusterMachine {
         claimant.disowned = claimant.slots.subtracting(claimed)
         // An import is ended by its operator.
         var won = claimed.subtracting(claimant.slots).subtracting(SlotSet(slots: config.importing.keys))
-        for owner in members where owner.configEpoch >= epoch {
+        let probe = SlotProbe(won)
+        for owner in members where owner.configEpoch >= epoch && probe.overlaps(owner.slots) {
             won = won.subtracting(owner.slots.subtracting(owner.disowned))
         }
         guard !won.isEmpty else { return }
@@ -71,7 +72,8 @@ extension ClusterMachine {
         if let owner, owner.slots.isEmpty, members.contains(where: { $0.isReplica }) {
             owner.flags.insert(.wantsReplica)
         }
-        for member in members {
+        let probe = SlotProbe(slots)
+        for member in members where member === owner || probe.overlaps(member.slots) {
             member.slots = member === owner ? member.slots.union(slots) : member.slots.subtracting(slots)
             member.disowned = member.disowned.subtracting(slots)
         }
@@ -173,22 +175,34 @@ extension ClusterMachine {
     /// has had none for five seconds.
     func migrateIfSpare() {
         guard let mine = myself.primaryID, ticks % 5 == 0 else { return }
-        let working = members.filter { !$0.flags.isUnreachable && primary(of: $0)?.isVoter == true }
-        let groups = Dictionary(grouping: working) { $0.primaryID }
+        let survey = census.migration ?? surveyGroups(mine: mine)
+        census.migration = survey
+        guard survey.isSpare, isUp, options.allowsReplicaMigration, manualFailover == nil,
+            let orphan = survey.orphans.first(where: { age($0.orphanedAt ?? now) > 5000 })
+        else { return }
+        replicate(orphan)
+    }
+
+    private func surveyGroups(mine: NodeID) -> (orphans: [Member], isSpare: Bool) {
+        var groups: [NodeID: (working: Int, hasSmallerID: Bool)] = [:]
+        for member in members where !member.hasFailed {
+            guard let head = primary(of: member), head.isVoter else { continue }
+            var group = groups[head.id] ?? (0, false)
+            if !member.flags.isUnreachable {
+                group = (group.working + 1, group.hasSmallerID || member.id < myself.id)
+            }
+            groups[head.id] = group
+        }
         for member in members {
             let isOrphan =
                 member.isVoter && !member.flags.isUnreachable && member.flags.has(.wantsReplica)
-                && groups[member.id] == nil && replicas(of: member).allSatisfy { $0.hasFailed }
+                && groups[member.id] == nil
             member.orphanedAt = isOrphan ? member.orphanedAt ?? now : nil
         }
-        let size = groups[mine]?.count ?? 0
-        guard isUp, options.allowsReplicaMigration, manualFailover == nil,
-            size > max(1, options.migrationBarrier),
-            groups.values.allSatisfy({
-                $0.count < size || $0.count == size && $0.allSatisfy { $0.id >= myself.id }
-            }),
-            let orphan = members.first(where: { age($0.orphanedAt ?? now) > 5000 })
-        else { return }
-        replicate(orphan)
+        let size = groups[mine]?.working ?? 0
+        let isSpare =
+            size > max(1, options.migrationBarrier)
+            && groups.values.allSatisfy { $0.working < size || $0.working == size && !$0.hasSmallerID }
+        return (members.filter { $0.orphanedAt != nil }, isSpare)
     }
 }

@@ -28,7 +28,7 @@ extension ClusterMachine {
         }
         knowsOwnAddress = true
         // After any UPDATE, so that an outdated primary is corrected before it counts this node as reachable.
-        send(heartbeat(.pong, forCoronet: message.isCoronet), on: id)
+        send(heartbeat(.pong, forCoronet: message.isCoronet, missed: failuresMissed(in: message)), on: id)
     }
 
     func beginHandshake(with address: MemberAddress, flags: MemberFlags) {
@@ -74,6 +74,7 @@ extension ClusterMachine {
         guard member.address != address, !address.ip.isEmpty else { return }
         member.address = address
         member.flags.remove(.noAddress)
+        member.dialledAt = nil
         close(member.outbound)
         notice("node \(member.id) is now at \(address.ip):\(address.port)")
         changed()
@@ -94,10 +95,10 @@ extension ClusterMachine {
         case .heartbeat(let heartbeat):
             learnAttributes(of: sender, message, heartbeat)
             learnRoleAndSlots(of: sender, message, on: link)
-            for entry in heartbeat.gossip { learn(entry, from: sender) }
-        case .fail(let id):
-            guard let member = byID[id], member !== myself, !member.hasFailed else { return }
-            markFailed(member, because: "reported by node \(sender.id)")
+            failIfAgreed(heartbeat.gossip.compactMap { learn($0, from: sender) })
+        case .fail(let id): learnFailure(of: id, from: sender)
+        case .failures(let ids):
+            for id in ids { learnFailure(of: id, from: sender) }
         case .update(let id, let epoch, let slots):
             guard let member = byID[id], member !== myself, member.configEpoch < epoch else { return }
             applyClaim(of: member, to: slots, epoch: epoch)
@@ -105,7 +106,10 @@ extension ClusterMachine {
             actions.append(
                 .deliver(channel: channel, payload: payload, isSharded: message.kind == .publishShard))
         case .empty:
-            if message.kind == .voteRequest { considerVote(for: sender, message, on: link) }
+            if message.kind == .voteRequest {
+                noteRivalElection(message)
+                considerVote(for: sender, message, on: link)
+            }
             if message.kind == .vote { countVote(of: sender, epoch: message.currentEpoch) }
             if message.kind == .manualFailover { beginHandover(to: sender) }
         }
@@ -128,24 +132,26 @@ extension ClusterMachine {
         }
     }
 
-    private func learn(_ entry: BusMessage.Gossip, from sender: Member) {
+    /// Returns the member if the entry reports it unreachable.
+    private func learn(_ entry: BusMessage.Gossip, from sender: Member) -> Member? {
         let hasAddress = !entry.flags.has(.noAddress) && !entry.address.ip.isEmpty
         guard let member = byID[entry.id] else {
-            guard hasAddress, !entry.flags.has(.handshake), bannedUntil[entry.id] == nil else { return }
-            hasNews = true
-            return add(
+            guard hasAddress, !entry.flags.has(.handshake), bannedUntil[entry.id] == nil else { return nil }
+            if !isLarge { hasNews = true }
+            add(
                 Member(
                     id: entry.id, flags: entry.flags.has(.replica) ? .replica : .primary,
                     address: entry.address))
+            return nil
         }
-        guard member !== myself else { return }
+        guard member !== myself else { return nil }
         if entry.flags.isUnreachable {
-            if sender.isPrimary { member.failureReports[sender.id] = now }
-            failIfAgreed(member)
-        } else {
-            member.failureReports[sender.id] = nil
-            // The sender reaches it and this node does not: perhaps it has moved.
-            if member.flags.isUnreachable, hasAddress { move(member, to: entry.address) }
+            if sender.isPrimary { member.failureReports[ObjectIdentifier(sender)] = now }
+            return member
         }
+        if !member.failureReports.isEmpty { member.failureReports[ObjectIdentifier(sender)] = nil }
+        // The sender reaches it and this node does not: perhaps it has moved.
+        if member.flags.isUnreachable, hasAddress { move(member, to: entry.address) }
+        return nil
     }
 }

@@ -41,6 +41,14 @@ package final class ClusterMachine {
     var rejoinAt = Int64.min
     /// Every member gets a PONG at the next tick.
     var hasNews = false
+    /// Every primary does.
+    var hasNewSuspect = false
+    /// When a tick last sent either.
+    var announcedAt: Int64?
+    /// Members that this node has found to have failed, and that no FAIL message has named yet.
+    var undeclaredFailures: Set<NodeID> = []
+    /// Nil after a change; see `census`.
+    var lastCensus: Census?
     var election: Election?
     var manualFailover: ManualFailover?
     var handover: Handover?
@@ -90,6 +98,7 @@ package final class ClusterMachine {
 
     /// To be called every `tickMillis`, once `start` has been.
     package func tick() {
+        assert(census.agrees(with: Census(of: members)), "every change to a member discards the census")
         allowForStall()
         tickedAt = now
         ticks += 1
@@ -99,12 +108,14 @@ package final class ClusterMachine {
         continueHandover()
         continueRecovery()
         migrateIfSpare()
-        if hasNews { announce() }
+        declareFailures()
+        announceIfDue()
     }
 
     /// Draws the conclusions from the events since the last call, and returns what is to be done, in order.
     package func takeActions() -> [ClusterAction] {
         if hasStarted {
+            if !isLarge { declareFailures() }
             followPrimary()
             continueElection()
             updateState()
@@ -126,10 +137,12 @@ package final class ClusterMachine {
 
     var members: [Member] { config.members }
     var peers: [Member] { members.filter { $0 !== myself && !$0.flags.has(.handshake) } }
-    var quorum: Int { members.count { $0.isVoter } / 2 + 1 }
+    var quorum: Int { census.voters / 2 + 1 }
 
     func primary(of member: Member) -> Member? { member.primaryID.flatMap { byID[$0] } }
-    func replicas(of member: Member) -> [Member] { members.filter { $0.primaryID == member.id } }
+    func replicas(of member: Member) -> [Member] {
+        member.id == census.headID ? census.groupReplicas : members.filter { $0.primaryID == member.id }
+    }
     func owner(of slot: Int) -> Member? { members.first { $0.slots.contains(slot) } }
 
     func add(_ member: Member) {
@@ -145,10 +158,12 @@ package final class ClusterMachine {
         close(member.inbound)
         byID[member.id] = nil
         config.members.removeAll { $0 === member }
+        undeclaredFailures.remove(member.id)
+        lastCensus = nil
         config.migrating = config.migrating.filter { $0.value != member.id }
         config.importing = config.importing.filter { $0.value != member.id }
         for other in members {
-            other.failureReports[member.id] = nil
+            other.failureReports[ObjectIdentifier(member)] = nil
             if other.primaryID == member.id { other.primaryID = nil }
         }
         if !member.flags.has(.handshake) { changed() }
@@ -158,12 +173,14 @@ package final class ClusterMachine {
         byID[member.id] = nil
         member.id = id
         byID[id] = member
+        lastCensus = nil
     }
 
     // MARK: State
 
     /// - Parameter isDurable: later messages wait until the change is on disk.
     func changed(isDurable: Bool = false) {
+        lastCensus = nil
         fileVersion += 1
         viewVersion += 1
         if isDurable { durableVersion = fileVersion }
@@ -177,13 +194,13 @@ package final class ClusterMachine {
 
     func randomNumber(below bound: Int) -> Int { Int(random.next() % UInt64(bound)) }
 
-    var reachesMajority: Bool { members.count { $0.isVoter && !$0.flags.isUnreachable } >= quorum }
+    var reachesMajority: Bool { census.reachableVoters >= quorum }
     var mayBeReplaced: Bool { myself.isVoter && (recovery != nil || now < rejoinAt) }
 
     func updateState() {
         let hasMajority = reachesMajority
         if !hasMajority, myself.isVoter { rejoinAt = now + min(max(options.nodeTimeout, 500), 5000) }
-        let covered = members.reduce(0) { $0 + ($1.hasFailed ? 0 : $1.slots.count) }
+        let covered = census.coveredSlots
         let isNowUp =
             hasMajority && !mayBeReplaced && (covered == Slot.count || !options.requiresFullCoverage)
         guard isNowUp != isUp else { return }

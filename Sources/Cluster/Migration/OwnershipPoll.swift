@@ -4,9 +4,13 @@ struct OwnershipPoll {
     private var epoch: UInt64?
     private var askedAt: [NodeID: Int64] = [:]
     private var answered: Set<NodeID> = []
+    private var countedAt: Int64?
 
     /// Sends the missing PINGs. True once a majority and all reachable members of the job's two groups have answered.
     mutating func isComplete(on machine: ClusterMachine, groups: [NodeID]) -> Bool {
+        // Counting visits every member, so a large cluster does not count after each PONG.
+        guard machine.age(countedAt) >= machine.members.count / 200 else { return false }
+        countedAt = machine.now
         if epoch != machine.myself.configEpoch {
             (epoch, askedAt, answered) = (machine.myself.configEpoch, [:], [machine.id])
         }
