@@ -69,6 +69,15 @@ private func failure(_ body: () throws -> Void) -> String {
         #expect(throws: AdminError.self) { try node(1, info: ["cores": "0"]) }
     }
 
+    @Test(arguments: [16, 8]) func stripesTooWideForTheCoresAreAWarning(width: Int) throws {
+        let nodes = try (1...4).map {
+            try node($0, info: ["cores": "128"], settings: ["cluster-stripe-width": "\(width)"])
+        }
+        let warnings = try CreationPlan(nodes, replicas: 0).warnings
+        #expect(
+            warnings.contains { $0.hasPrefix("4 primaries would own fewer than 4 stripes") } == (width == 16))
+    }
+
     @Test func warningsNameWhatTheClusterWouldNotSurvive() throws {
         func warnings(zones: String) throws -> [String] {
             let nodes = try zones.enumerated().map {

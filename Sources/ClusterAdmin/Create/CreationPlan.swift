@@ -59,10 +59,19 @@ struct CreationPlan {
         return tableLines(rows)
     }
 
-    /// Failures that the cluster would not survive, and settings that could not be read.
+    /// Failures that the cluster would not survive, uneven load, and settings that could not be read.
     var warnings: [String] {
         var warnings = nodes.filter { $0.state.settings == nil }.map {
             "\($0.address) does not allow CONFIG GET; assuming the default zone, weight and stripe width"
+        }
+        let cramped = groups.count { group in
+            let node = group.primary.capacity
+            return node.stripeWidth > 1 && group.slots.joined().count < 4 * node.stripeWidth * node.cores
+        }
+        if cramped > 0 {
+            warnings.append(
+                "\(counted(cramped, "primary", "primaries")) would own fewer than 4 stripes per core, which loads cores unevenly; lower cluster-stripe-width"
+            )
         }
         guard nodes.count > groups.count else {
             return warnings + ["there are no replicas, so a failed node cannot be replaced (see --replicas)"]
