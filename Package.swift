@@ -227,7 +227,8 @@ let package = Package(
             ],
             swiftSettings: house),
         .testTarget(
-            name: "ClusterTests", dependencies: ["Cluster", "Reactor", "Wire"], swiftSettings: house),
+            name: "ClusterTests", dependencies: ["Cluster", "ClusterAdmin", "Reactor", "Wire"],
+            swiftSettings: house),
         .testTarget(name: "ConfigurationTests", dependencies: ["Configuration"], swiftSettings: house),
         .testTarget(
             name: "JournalTests", dependencies: ["Journal", "TestSupport", "Wire"], swiftSettings: house),
