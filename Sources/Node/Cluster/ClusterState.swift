@@ -52,7 +52,6 @@ final class ClusterBus {
 
     var links: [LinkID: Link] = [:]
     var connecting: Set<LinkID> = []
-    var seenLinkEvents: UInt64 = 0
     var nextRefusalWarning = Instant.past
 
     /// Frames that wait for nodes.conf, oldest first, and their size. Bounded like a link.

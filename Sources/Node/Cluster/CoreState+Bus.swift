@@ -20,7 +20,7 @@ extension CoreState {
         if !cluster.importConnections.isEmpty { reportClosedImports() }
         if let bus = cluster.bus, let sender = bus.sender { continueSending(sender, bus) }
         guard let bus = cluster.bus,
-            bus.hasEvents || instant >= bus.nextTick || links.eventCount != bus.seenLinkEvents
+            bus.hasEvents || instant >= bus.nextTick || !links.changedBusLinks.isEmpty
         else { return }
         prepare(bus)
         if !bus.isStarting, node.isServing.load(ordering: .acquiring) { start(bus) }
@@ -30,7 +30,7 @@ extension CoreState {
             if bus.machine.hasStarted { bus.machine.tick() }
             bus.reportLinks()
         }
-        if links.eventCount != bus.seenLinkEvents { readLinks(bus) }
+        if !links.changedBusLinks.isEmpty { readLinks(bus) }
         act(bus)
     }
 
@@ -106,17 +106,19 @@ extension CoreState {
         let id = bus.machine.accepted(
             peerIP: hasPeer ? SocketAddress.host(of: peer) : "",
             localIP: hasPeer ? SocketAddress.host(of: SocketAddress.local(of: descriptor)) : "")
-        bus.links[id] = link
+        attach(link, as: id, to: bus)
+    }
+
+    private mutating func attach(_ link: Link, as id: LinkID, to bus: ClusterBus) {
+        (bus.links[id], link.busID) = (link, id)
+        // It may have failed already.
+        links.noteEvent(on: link)
     }
 
     private mutating func readLinks(_ bus: ClusterBus) {
-        bus.seenLinkEvents = links.eventCount
-        var ready: [LinkID] = []
-        for (id, link) in bus.links where !link.input.isEmpty || link.isClosed || bus.connecting.contains(id)
-        {
-            ready.append(id)
-        }
-        for id in ready.sorted() {
+        let ready = links.changedBusLinks.sorted()
+        links.changedBusLinks = []
+        for id in ready {
             guard let link = bus.links[id], link.state != .connecting else { continue }
             if bus.connecting.remove(id) != nil, link.state == .open { bus.machine.connected(id) }
             var input = ByteBuffer()
@@ -184,7 +186,7 @@ extension CoreState {
     private mutating func carryOut(_ action: ClusterAction, _ bus: ClusterBus) {
         switch action {
         case .connect(let id, let host, let port):
-            bus.links[id] = openLink(host: host, port: port, usesTLS: tuning.tls.coversCluster)
+            attach(openLink(host: host, port: port, usesTLS: tuning.tls.coversCluster), as: id, to: bus)
             bus.connecting.insert(id)
         case .send(let id, let frame, let version):
             // The protocol repeats what is lost.

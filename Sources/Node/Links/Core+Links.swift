@@ -68,7 +68,7 @@ extension Core where Ring: ~Copyable {
         // Files and listeners are numbered apart from sockets.
         default: return false
         }
-        state.links.eventCount += 1
+        state.links.noteEvent(on: link)
         return true
     }
 

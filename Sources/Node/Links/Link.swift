@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import Wire
 
@@ -21,6 +22,8 @@ final class Link {
     var keepsSocket = false
     /// For `SocketAddress`, while the link is open; -1 in a simulation.
     var descriptor: Int32 = -1
+    /// Set on a link of the cluster bus.
+    var busID: LinkID?
 
     // The loop's own.
     var address: RemoteAddress?
@@ -45,6 +48,13 @@ struct Links {
     var resolving: [ObjectIdentifier: Link] = [:]
     /// Grows whenever a link receives bytes or changes state: an owner that has seen this value has missed nothing.
     var eventCount: UInt64 = 0
+    /// The bus links among those, until the bus has read them. It has too many links to look at each.
+    var changedBusLinks: Set<LinkID> = []
+
+    mutating func noteEvent(on link: Link) {
+        eventCount += 1
+        if let id = link.busID { changedBusLinks.insert(id) }
+    }
 
     /// Queues bytes. They are sent once the link is open, and dropped if it is closed.
     mutating func send(_ bytes: RawSpan, on link: Link) {
@@ -64,7 +74,7 @@ struct Links {
     mutating func close(_ link: Link, reason: String) {
         guard !link.isClosed else { return }
         link.state = .closed(reason: reason)
-        eventCount += 1
+        noteEvent(on: link)
         queue(link)
     }
 
