@@ -2,11 +2,11 @@
 // were accepted on that core and the machines that connect it to the other cores. Everything in this module
 // lives on exactly one core, but for the few types whose first sentence says that they are shared.
 //
-//   Core/         the loop: one turn is wait, receive, execute, mailboxes, flush, background
+//   Core/         the loop: one turn is wait, receive, execute, mail, flush, background
 //   Connections/  what a core remembers of one client, and the order of its replies
 //   Links/        connections to other servers
 //   Dispatch/     from a parsed request to the code that answers it
-//   Hops/         requests that another core owns: batches, mailboxes, replies that come back
+//   Hops/         requests that another core owns: batches, inboxes, replies that come back
 //   Ordering/     commands that touch several shards and must look like one: numbers, locks, two steps
 //   Transactions/ MULTI and EXEC: takes all keys that way, then has the commands executed
 //   Gathering/    reads that several shards answer in part, and their one reply

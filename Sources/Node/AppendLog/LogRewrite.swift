@@ -349,7 +349,7 @@ extension CoreState {
         node.logFigures.isScheduled.store(false, ordering: .relaxed)
         closeAOFCursor()
         log.isEnding = true
-        // This core is the sequencer too, so these messages arrive before the step that begins another AOF.
+        // The step that begins another AOF comes from this core too, so these messages arrive before it.
         stopFeedingAOF()
         for core in 1..<coreCount { tell(CoreID(core)) { $0.stopFeedingAOF() } }
     }

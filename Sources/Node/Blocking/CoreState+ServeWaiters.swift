@@ -178,7 +178,7 @@ extension CoreState {
             let shared = MultiCall(
                 origin: id, asker: .none, ticket: 0, command: call.command, route: .multiKey, step: 1,
                 database: call.database, flags: call.flags, version: waiter.version, request: request,
-                parts: parts(of: call, profile).map { MultiPart(core: $0.core, keyIndices: $0.keyIndices) },
+                parts: parts(of: call, profile),
                 isWrite: waiter.isWrite, now: now)
             shared.plan = Plan(call, version: waiter.version)
             shared.retried = (waiter, hash)

@@ -8,8 +8,8 @@ import Wire
 //
 // 1. Every core enters it into its table, and from then on revokes it for the writes that it dispatches. Its acknowledgement
 //    travels behind what it has sent to the owner before, and ends its turn with a fence.
-// 2. Every core acknowledges once more. Because of those fences it has handled its older mail by then, so a call that was on its
-//    way through a third core, the sequencer, has reached the owner too.
+// 2. Every core acknowledges once more. Because of those fences it has handled its older mail by then, so a write that was on its
+//    way through a third core, as a script's is, has reached the owner too.
 //
 // So each write that was dispatched without knowledge of the copy has by now changed the key or locked it, and both revoke.
 extension CoreState {
@@ -105,7 +105,7 @@ extension CoreState {
         switch shard.observation.copied.acknowledge(copy) {
         case .wait: break
         case .confirm: tellOthers { $0.acknowledge(copy) }
-        // Behind the owner's mail to itself, which may hold a call that it has ordered as the sequencer.
+        // Behind the owner's mail to itself, which may hold a step of a call.
         case .activate: tell(id) { $0.isLocked(copy.hash) ? copy.revoke() : copy.activate() }
         }
     }

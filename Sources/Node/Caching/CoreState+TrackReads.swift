@@ -63,8 +63,6 @@ extension CoreState {
 
     /// On any core, before it routes a read for the client.
     mutating func track(_ call: borrowing Call, _ profile: CommandProfile, for client: ClientAddress) {
-        // A read of several shards may travel by way of the sequencer.
-        if coreCount > 1, profile.route != .firstKey { office.needsFence = true }
         for index in call.keyIndices {
             let (key, owner) = (call.arguments[index].copied(), owner(of: call.arguments[index]))
             guard owner != id else {

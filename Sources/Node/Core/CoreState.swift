@@ -14,7 +14,7 @@ struct CoreState: ~Copyable {
     let id: CoreID
     /// How many cores the node has.
     let coreCount: Int
-    /// What all cores share: read-only values, atomics, mailboxes.
+    /// What all cores share: read-only values, atomics, inboxes.
     let node: NodeContext
     /// What this core shows the others.
     let panel: CorePanel
@@ -65,8 +65,6 @@ struct CoreState: ~Copyable {
     var hopReplyBytes = 0
     /// Bytes of replies made for the core whose mail is being worked off.
     var servedBytes = 0
-    /// Whose mail comes first: the others had no time left for it.
-    var firstSender = 0
     /// Connections that are blocked until all they asked has been answered.
     var resumeWhenAnswered: [SocketID] = []
     /// Steps of SCAN that have gone on to another shard.

@@ -12,15 +12,14 @@ import Logging
 import Reactor
 import Synchronization
 
-/// What all cores share. Shared: everything in it is constant after the start, atomic, or a mailbox with one
-/// writer and one reader.
+/// What all cores share. Shared: everything in it is constant after the start, atomic, or an inbox.
 final class NodeContext: Sendable {
     static let coresMax = CPUList.coresMax
     let coreCount: Int
     let identity: NodeIdentity
     let mail: MailGrid
     let renames: CommandRenames
-    let multiWrites = MultiWrites()
+    let multiWrites: MultiWrites
     let memory = MemoryTotals()
     let clientMemory = ClientMemory()
     let journal = Journal()
@@ -98,6 +97,7 @@ final class NodeContext: Sendable {
         configuration = Mutex(store)
         renames = store.renames
         mail = MailGrid(coreCount: coreCount)
+        multiWrites = MultiWrites(coreCount: coreCount)
         aofStatus = AOFStatus(coreCount: coreCount)
         cores = (0..<coreCount).map { _ in CorePanel() }
     }

@@ -207,7 +207,7 @@ extension CoreState {
         }
     }
 
-    /// Whether all that the connection has under way goes by the sequencer. Not while a read may yet have to be done again: it
+    /// Whether all that the connection has under way is multi-shard calls. Not while a read may yet have to be done again: it
     /// would come behind what was asked after it.
     func isOrdered(_ slot: Int) -> Bool {
         connections[slot].flags.contains(.ordering)

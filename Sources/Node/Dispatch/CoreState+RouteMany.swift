@@ -50,7 +50,7 @@ extension CoreState {
     }
 
     /// Whether a command for several shards may be sent while earlier ones of the connection are on their way. A gathering
-    /// travels behind them; a multi-shard call goes by the sequencer, and could overtake all but its like.
+    /// travels behind them; a multi-shard call takes several steps, and stays in order only with its like.
     private func mayGoNow(_ slot: Int, _ profile: CommandProfile) -> Bool {
         let isGathering = !profile.isMultiShardCall && !profile.isShardByShard
         guard isGathering || connections[slot].flags.contains(.ordering) && !profile.isShardByShard else {
@@ -78,27 +78,6 @@ extension CoreState {
         let sole = owner(of: call.arguments[indices[0]])
         for index in indices.dropFirst() where owner(of: call.arguments[index]) != sole { return nil }
         return sole
-    }
-
-    /// Which shards a command involves, and with which keys: the positions among its arguments; nil for all of the shard.
-    func parts(of call: borrowing Call, _ profile: CommandProfile) -> [(core: CoreID, keyIndices: [Int]?)] {
-        if profile.isForEveryShard || call.command.readsUndeclaredKeys(call.arguments) {
-            return (0..<coreCount).map { (CoreID(rawValue: UInt16($0)), nil) }
-        }
-        let indices = call.keyIndices
-        var parts: [(core: CoreID, keyIndices: [Int]?)] = []
-        for (count, index) in indices.enumerated() {
-            let core = owner(of: call.arguments[index])
-            if let part = parts.firstIndex(where: { $0.core == core }) {
-                parts[part].keyIndices?.append(index)
-            } else {
-                var mine: [Int] = []
-                mine.reserveCapacity(indices.count - count)
-                mine.append(index)
-                parts.append((core, mine))
-            }
-        }
-        return parts
     }
 }
 

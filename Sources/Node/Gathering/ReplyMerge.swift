@@ -1,75 +1,104 @@
 import Commands
 import Wire
 
-/// Makes one reply of the replies of several shards. Pure.
-enum ReplyMerge {
-    /// One shard's answer: the positions of its keys among the arguments (nil: it answers for itself), and bytes.
-    typealias Part = (keyIndices: [Int]?, reply: [UInt8])
+/// Collects the replies of several shards and makes one of them. Reusable.
+struct ReplyMerge: ~Copyable {
+    /// Memory that it keeps for its next use.
+    static let bytesKept = 16 << 10
 
-    /// Writes the merged reply. An error of any shard is the reply.
-    static func write(_ merge: Merge, _ parts: [Part], into writer: inout ReplyWriter) {
-        if let failed = parts.first(where: { $0.reply.first == UInt8(ascii: "-") }) {
-            return writer.raw(failed.reply.span.raw)
+    /// For each key, in order: the part that answers for it. Only `Merge.gather` needs it.
+    var partOfKey: [UInt16] = []
+    /// All replies, in the order of their arrival.
+    private var bytes = ByteBuffer()
+    /// By part: what is left of its reply there.
+    private var places: [(start: Int, end: Int)] = []
+
+    mutating func begin(partCount: Int) {
+        places.append(contentsOf: repeatElement((start: 0, end: 0), count: partCount))
+    }
+
+    mutating func add(_ reply: RawSpan, of part: Int) {
+        places[part] = (bytes.count, bytes.count + reply.byteCount)
+        bytes.append(reply)
+    }
+
+    /// Forgets the replies.
+    mutating func reset() {
+        bytes.removeAll(keepingCapacity: bytes.capacity <= Self.bytesKept)
+        places.removeAll(keepingCapacity: true)
+        partOfKey.removeAll(keepingCapacity: partOfKey.count <= Self.bytesKept / 16)
+    }
+
+    /// Writes the merged reply and resets. An error of any shard is the reply.
+    mutating func write(_ merge: Merge, into writer: inout ReplyWriter) {
+        defer { reset() }
+        for place in places
+        where place.end > place.start && bytes.bytes.byte(at: place.start) == UInt8(ascii: "-") {
+            return writer.raw(bytes.bytes.extracting(place.start..<place.end))
         }
         switch merge {
-        case .sum: writer.integer(parts.reduce(Int64(0)) { $0 + integer($1.reply) })
+        case .sum: writer.integer(sum())
         case .ok: writer.ok()
-        case .gather: stitch(parts, into: &writer)
-        case .concatenate: concatenate(parts, into: &writer)
+        case .gather: stitch(into: &writer)
+        case .concatenate:
+            writer.array(skipArrayHeaders())
+            for place in places { writer.raw(bytes.bytes.extracting(place.start..<place.end)) }
         case .draw, .cursor: preconditionFailure("a reply of one shard has nothing to merge")
         }
     }
 
-    private static func integer(_ reply: [UInt8]) -> Int64 {
-        guard reply.count > 3, reply[0] == UInt8(ascii: ":"),
-            let value = Decimal.parse(reply.span.raw.extracting(1..<(reply.count - 2)))
-        else {
-            preconditionFailure("a shard answered something else than an integer where integers are added")
+    private func sum() -> Int64 {
+        var sum: Int64 = 0
+        for (start, end) in places {
+            guard end - start > 3, bytes.bytes.byte(at: start) == UInt8(ascii: ":"),
+                let value = Decimal.parse(bytes.bytes.extracting((start + 1)..<(end - 2)))
+            else {
+                preconditionFailure(
+                    "a shard answered something else than an integer where integers are added")
+            }
+            sum += value
         }
-        return value
+        return sum
     }
 
     /// One element a key, back in the order of the keys. Each part has its keys in that order.
-    private static func stitch(_ parts: [Part], into writer: inout ReplyWriter) {
-        let total = parts.reduce(0) { $0 + ($1.keyIndices?.count ?? 0) }
-        // Per part: how many elements of it are written, and where the next one begins.
-        var places = parts.map { (written: 0, position: startOfElements(of: $0.reply)) }
-        writer.array(total)
-        for _ in 0..<total {
-            var (part, least) = (0, Int.max)
-            for index in parts.indices {
-                guard let keys = parts[index].keyIndices, places[index].written < keys.count else { continue }
-                if keys[places[index].written] < least {
-                    (part, least) = (index, keys[places[index].written])
-                }
-            }
-            let start = places[part].position
-            let reply = parts[part].reply
-            let end = endOfReply(reply.span.raw, from: start)
-            writer.raw(reply.span.raw.extracting(start..<end))
-            places[part] = (places[part].written + 1, end)
+    private mutating func stitch(into writer: inout ReplyWriter) {
+        _ = skipArrayHeaders()
+        writer.array(partOfKey.count)
+        writer.buffer.reserve(bytes.count)
+        for key in partOfKey.indices {
+            let part = Int(partOfKey[key])
+            let start = places[part].start
+            let end = Self.endOfElement(bytes.bytes, from: start)
+            writer.raw(bytes.bytes.extracting(start..<end))
+            places[part].start = end
         }
     }
 
-    private static func startOfElements(of reply: [UInt8]) -> Int {
-        guard case .element(let array) = ReplyElement.read(reply.span.raw, at: 0) else {
-            preconditionFailure(
-                "a shard answered something else than an array where elements are put together")
-        }
-        return array.end
-    }
-
-    private static func concatenate(_ parts: [Part], into writer: inout ReplyWriter) {
+    /// Returns how many elements the arrays have together.
+    private mutating func skipArrayHeaders() -> Int {
         var count = 0
-        for part in parts {
-            guard case .element(let array) = ReplyElement.read(part.reply.span.raw, at: 0) else { continue }
+        for part in places.indices {
+            guard case .element(let array) = ReplyElement.read(bytes.bytes, at: places[part].start) else {
+                preconditionFailure(
+                    "a shard answered something else than an array where elements are put together")
+            }
             count += array.parts
+            places[part].start = array.end
         }
-        writer.array(count)
-        for part in parts { writer.raw(part.reply.span.raw.from(startOfElements(of: part.reply))) }
+        return count
     }
 
-    private static func endOfReply(_ bytes: RawSpan, from start: Int) -> Int {
+    private static func endOfElement(_ bytes: RawSpan, from start: Int) -> Int {
+        // A string is by far the most common, and a shard has written it: its length needs no checks.
+        if bytes.byte(at: start) == UInt8(ascii: "$"), bytes.byte(at: start + 1) != UInt8(ascii: "-") {
+            var (position, length) = (start + 1, 0)
+            while bytes.byte(at: position) != UInt8(ascii: "\r") {
+                length = 10 &* length &+ Int(bytes.byte(at: position) &- UInt8(ascii: "0"))
+                position &+= 1
+            }
+            return position + length + 4
+        }
         var awaited = 1
         var position = start
         while awaited > 0 {

@@ -6,26 +6,18 @@ import Wire
 extension CoreState {
     // MARK: Sending
 
-    /// Puts the turn's messages into the mailboxes. Returns the cores to wake: those that sleep over them.
+    /// Puts the turn's messages into the inboxes. Returns the cores to wake: those that sleep over them.
     mutating func publishMail() -> [CoreID] {
-        var recipients = outbox.takeRecipients()
-        let stamp = office.stamp
-        for recipient in recipients where recipient != id {
-            let messages = outbox.take(for: recipient)
-            statistics.counters.messagesSent &+= UInt64(messages.count)
-            office.post(consume messages, to: recipient, stamp: stamp)
-        }
-        office.completeFence()
-        recipients.removeAll { $0 == id || !office.mustWake($0) }
-        return recipients
+        statistics.counters.messagesSent &+= UInt64(outbox.publish(through: &office))
+        return outbox.sleepers
     }
 
     // MARK: Receiving
 
-    /// Handles the mail that must come before the requests received in this turn (`PostOffice`, rule 3).
+    /// Handles the mail that must come before the requests received in this turn (`PostOffice`, rule 4).
     mutating func drainOlderMail() {
-        let stamp = office.stamp
-        while let message = office.take(before: stamp) {
+        guard office.collect() else { return }
+        while let message = office.takeDue() {
             if awaitsStart { beginStartIfPrepared() }
             receive(message)
             followTime(to: Cycles.now())
@@ -36,14 +28,15 @@ extension CoreState {
     /// leave at the end of the turn; the rest has its turn after that. Nor does it take longer than a slice, but for a
     /// message or two: then whoever comes behind is the first next time.
     mutating func drainMail() {
-        if coreCount > 1 { slice.begin() }
-        let first = firstSender
-        for offset in 0..<coreCount {
-            let sender = CoreID((first + offset) % coreCount)
-            guard sender != id else { continue }
-            guard drainMail(of: sender) else {
-                firstSender = (sender.index + 1) % coreCount
-                break
+        if coreCount > 1 {
+            slice.begin()
+            if office.collect() {
+                var served = 0
+                while served < office.senderCount {
+                    served += 1
+                    guard drainMail(of: office.sender(served - 1)) else { break }
+                }
+                office.rotateSenders(by: served)
             }
         }
         deliverToSelf()
@@ -69,7 +62,12 @@ extension CoreState {
     /// Mail to oneself. Handling it may produce more; all of it is worked off.
     mutating func deliverToSelf() {
         while outbox.hasMail(for: id) {
-            for message in outbox.take(for: id) { receive(message) }
+            var messages: [Message] = []
+            swap(&messages, &outbox.spare)
+            outbox.takeOwn(into: &messages)
+            for message in messages { receive(message) }
+            messages.removeAll(keepingCapacity: messages.capacity <= HopBatch.requestsMax)
+            swap(&messages, &outbox.spare)
         }
         outbox.forgetSelf()
     }

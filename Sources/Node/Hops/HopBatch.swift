@@ -107,7 +107,7 @@ extension HopBatch.Body {
     ///
     /// - Parameter step: arguments from one key to the next.
     mutating func append(
-        _ call: borrowing Call, keyIndices: [Int], step: Int, hash: KeyHash, from asker: Asker,
+        _ call: borrowing Call, keyIndices: ArraySlice<Int>, step: Int, hash: KeyHash, from asker: Asker,
         version: RESPVersion
     ) {
         let base = bytes.count

@@ -19,11 +19,12 @@ enum Message {
     case monitorLines(MonitorMail)
     /// They are shown: the sender may fill the mail again.
     case monitorLinesShown(MonitorMail)
+
+    var isReplies: Bool { if case .replies = self { true } else { false } }
 }
 
 /// The steps of a multi-shard call, in the order of its life (see `MultiCall`).
 enum OrderingStep {
-    case order
     case lock
     case arrived
     case gather

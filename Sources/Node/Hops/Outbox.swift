@@ -6,7 +6,7 @@ import Wire
 /// What a core has to say to the others at the end of its turn. Lives on one core.
 ///
 /// Requests for one core gather in one open batch; everything else queues behind it, so that a receiver sees a
-/// sender's messages in the order in which they were meant. Mail to oneself goes the same way without a mailbox.
+/// sender's messages in the order in which they were meant. Mail to oneself goes the same way without an inbox.
 ///
 /// Bound: what the connections of this core may have outstanding.
 struct Outbox: ~Copyable {
@@ -14,12 +14,18 @@ struct Outbox: ~Copyable {
     /// Per core: the batch being filled.
     private var open: [HopBatch?]
     /// Per core: messages to post, oldest first.
-    private(set) var queued: [[Message]]
+    private var queued: [[Message]]
+    /// Mail to oneself that has to take its place among other cores' fenced mail.
+    private var ownOrdered: [Message] = []
+    /// An empty list with room, for `takeOwn`.
+    var spare: [Message] = []
     /// Batches that came back, to be filled again.
     private var pool: [HopBatch] = []
     /// Cores with something open or queued, each once.
-    private(set) var recipients: [CoreID] = []
+    private var recipients: [CoreID] = []
     private var isRecipient: [Bool]
+    /// The cores that slept over the mail that was published last.
+    private(set) var sleepers: [CoreID] = []
 
     /// Batches kept for reuse.
     static let pooledMax = 64
@@ -31,7 +37,7 @@ struct Outbox: ~Copyable {
         isRecipient = Array(repeating: false, count: coreCount)
     }
 
-    var isEmpty: Bool { recipients.isEmpty }
+    var isEmpty: Bool { recipients.isEmpty && ownOrdered.isEmpty }
 
     /// Adds a request to the batch for `owner`.
     mutating func request(_ call: borrowing Call, of asker: Asker, version: RESPVersion, from owner: CoreID) {
@@ -40,7 +46,7 @@ struct Outbox: ~Copyable {
 
     /// Adds a request with some of its keys only.
     mutating func request(
-        _ call: borrowing Call, keyIndices: [Int], step: Int, hash: KeyHash, of asker: Asker,
+        _ call: borrowing Call, keyIndices: ArraySlice<Int>, step: Int, hash: KeyHash, of asker: Asker,
         version: RESPVersion, from owner: CoreID
     ) {
         openBatch(for: owner, call).body.append(
@@ -102,12 +108,15 @@ struct Outbox: ~Copyable {
         queued[recipient.index].append(.requests(batch))
     }
 
-    /// Takes all that is queued for a core.
-    mutating func take(for recipient: CoreID) -> [Message] {
-        seal(recipient)
-        var messages: [Message] = []
-        swap(&messages, &queued[recipient.index])
-        return messages
+    /// Queues a message that all cores must see in one order with its like. The turn needs a fence.
+    mutating func postInOrder(_ message: Message, to recipient: CoreID) {
+        if recipient == id { ownOrdered.append(message) } else { post(message, to: recipient) }
+    }
+
+    /// Exchanges this core's mail to itself for an empty list.
+    mutating func takeOwn(into messages: inout [Message]) {
+        seal(id)
+        swap(&messages, &queued[id.index])
     }
 
     /// Whether something is queued for a core.
@@ -115,14 +124,30 @@ struct Outbox: ~Copyable {
         open[recipient.index] != nil || !queued[recipient.index].isEmpty
     }
 
-    /// Takes the list of cores that have something to get. Mail to oneself stays addressed: it is worked off in the next
-    /// turn, which must not sleep before.
-    mutating func takeRecipients() -> [CoreID] {
-        var list: [CoreID] = []
-        swap(&list, &recipients)
-        for core in list { isRecipient[core.index] = false }
+    /// Posts the turn's mail, fills `sleepers`, and returns the number of messages for other cores. Mail to oneself stays addressed:
+    /// it is worked off in the next turn, which must not sleep before.
+    mutating func publish(through office: inout PostOffice) -> Int {
+        var count = 0
+        for recipient in recipients where recipient != id {
+            seal(recipient)
+            count += queued[recipient.index].count
+            office.post(&queued[recipient.index], to: recipient)
+        }
+        if !ownOrdered.isEmpty {
+            // It must not overtake what this core has told itself before.
+            seal(id)
+            queued[id.index] += ownOrdered
+            ownOrdered.removeAll(keepingCapacity: true)
+            office.post(&queued[id.index], to: id)
+        }
+        office.completeFence()
+        sleepers.removeAll(keepingCapacity: true)
+        while let core = recipients.popLast() {
+            isRecipient[core.index] = false
+            if core != id, office.mustWake(core) { sleepers.append(core) }
+        }
         if hasMail(for: id) { address(id) }
-        return list
+        return count
     }
 
     /// All mail to oneself has been worked off.

@@ -86,7 +86,7 @@ final class OutputAccount: Sendable {
 /// owned by one core at a time.
 final class ReplyCharge {
     /// Stands in for an abandoned reply. An error, so that merging it with other cores' parts yields it again.
-    private static let placeholder = Array("-ERR reply too large\r\n".utf8)
+    static let placeholder = Array("-ERR reply too large\r\n".utf8)
 
     let account: OutputAccount
     private var charged = 0
@@ -121,15 +121,15 @@ final class ReplyCharge {
         reply.limit = .max
     }
 
-    /// Copies and counts one core's part of a reply, or abandons it if it does not fit.
-    func keep(_ part: RawSpan) -> [UInt8] {
+    /// Counts one core's part of a reply. Returns false if it does not fit: `placeholder` stands for it then.
+    func admit(_ byteCount: Int) -> Bool {
         let room = account.room
-        guard part.byteCount <= room.bytes else {
+        guard byteCount <= room.bytes else {
             account.mark(room.limit)
-            return Self.placeholder
+            return false
         }
-        add(part.byteCount)
-        return part.copied()
+        add(byteCount)
+        return true
     }
 
     /// The replies are about to be counted elsewhere.

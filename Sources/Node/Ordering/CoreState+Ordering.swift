@@ -4,25 +4,10 @@ import Keyspace
 import Reactor
 import Wire
 
-typealias Locks = LockTable<MultiCall, HopBatch>
-
-/// What a core keeps for the multi-shard calls it has begun or takes part in.
-struct OrderingState {
-    /// Who may touch this shard's keys, and in which order.
-    var locks = Locks()
-    /// When the keys of earlier calls became free.
-    var releases = ReleaseTimes()
-    /// Since when transactions hold keys here. For them nothing expires that had not then.
-    var heldSince: [UnixMillis] = []
-}
-
 extension CoreState {
-    /// The core that numbers multi-shard calls. Any would do; it must be the same for all.
-    static var sequencer: CoreID { CoreID(rawValue: 0) }
-
     // MARK: Origin
 
-    /// Begins a multi-shard call for a connection. More of them may follow at once: the sequencer keeps their order.
+    /// Begins a multi-shard call for a connection. More of them may follow at once: all shards see them in their order.
     mutating func beginMultiCall(slot: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Progress {
         let account = replyAccount(slot)
         let ticket = awaitPlace(slot: slot, for: call)
@@ -31,13 +16,13 @@ extension CoreState {
             command: call.command, route: profile.route, step: Int(profile.keys.step),
             database: call.database, flags: call.flags, version: connections[slot].reply.version,
             request: RequestCopy(call.arguments),
-            parts: parts(of: call, profile).map { MultiPart(core: $0.core, keyIndices: $0.keyIndices) },
+            parts: parts(of: call, profile),
             isWrite: profile.flags.contains(.write), now: call.now,
             storesForNow: call.command == .mset && tuning.ordersMultiShardCalls)
         if profile.route == .multiKey { shared.plan = Plan(call, version: shared.version) }
         connections[slot].flags.insert(.ordering)
         if call.flags.contains(.holdsKeys) { shared.parent = connections[slot].transaction?.call }
-        for part in shared.parts { part.charge(to: account) }
+        if account != nil { for part in shared.parts { part.charge(to: account) } }
         launch(shared)
         return .goOn
     }
@@ -71,13 +56,19 @@ extension CoreState {
     }
 
     /// Sends a call on its way.
-    /// - Parameter isDirect: it involves one shard only, which needs no sequencer to know where it stands.
+    /// - Parameter isDirect: it involves one shard only, and need not stay behind calls that involve more.
     mutating func launch(_ call: MultiCall, isDirect: Bool = false) {
         statistics.counters.multiShardCalls += 1
-        if call.isWrite { node.multiWrites.begin() }
+        if call.isWrite { node.multiWrites.begin(on: id) }
         // Here it takes its place at once: before the connection's next request is looked at.
         if isDirect { return call.parts[0].core == id ? announce(call) : tell(call, .lock) }
-        outbox.post(.ordering(.order, call), to: isOrdered(call) ? Self.sequencer : id)
+        guard coreCount > 1, isOrdered(call) else {
+            if call.isWrite { requestFence() }
+            return tell(call, .lock)
+        }
+        // The fence gives it the same place among other cores' calls on every shard.
+        office.needsFence = true
+        for part in call.parts { outbox.postInOrder(.ordering(.lock, call), to: part.core) }
     }
 
     /// Not what belongs to a transaction: that holds the keys already.
@@ -89,7 +80,6 @@ extension CoreState {
     /// A message about a multi-shard call.
     mutating func advance(_ call: MultiCall, _ step: OrderingStep) {
         switch step {
-        case .order: order(call)
         case .lock: announce(call)
         case .arrived: arrived(call)
         case .gather: gatherAgain(call)
@@ -101,35 +91,37 @@ extension CoreState {
         }
     }
 
-    // MARK: Sequencer
-
-    /// Tells the shards of a call, in the one order that this core gives to all calls.
-    private mutating func order(_ call: MultiCall) {
-        if call.isWrite { requestFence() }
-        for part in call.parts { outbox.post(.ordering(.lock, call), to: part.core) }
-    }
-
     // MARK: Shard
 
     private mutating func announce(_ call: MultiCall) {
         guard isOrdered(call) else { return arrive(call) }
-        let keys = lockKeys(of: call)
-        if call.endsOnArrival, !ordering.locks.areLocked(keys) {
+        let part = call.part(of: id)
+        var list = ordering.borrowKeys()
+        let hasKeys = listLockKeys(of: part, call, in: &list)
+        if call.endsOnArrival, !ordering.locks.areLocked(hasKeys ? list : nil) {
+            ordering.giveBack(&list)
             arrive(call)
             return serveWaiters()
         }
-        let (place, holds) = ordering.locks.announce(call, keys: keys)
-        call.part(of: id).place = place
+        let (place, holds) = ordering.locks.announce(call, keys: hasKeys ? list : nil)
+        ordering.giveBack(&list)
+        part.place = place
         guard holds else { return }
         arrive(call)
         if call.endsOnArrival { release(call) }
     }
 
-    /// The call's keys on this shard; nil when it takes the whole shard.
-    private func lockKeys(of call: MultiCall) -> [Locks.Key]? {
-        let (request, part) = (call.request, call.part(of: id))
-        if let transaction = call.transaction, part.commands != nil { return lockKeys(of: part, transaction) }
-        return part.keyIndices.map { lockKeys($0, of: request.arguments) }
+    /// Lists the call's keys on this shard. Returns false when it takes the whole shard.
+    private func listLockKeys(of part: MultiPart, _ call: MultiCall, in list: inout [Locks.Key]) -> Bool {
+        if let transaction = call.transaction, part.commands != nil {
+            guard let keys = lockKeys(of: part, transaction) else { return false }
+            list += keys
+            return true
+        }
+        guard let indices = part.keyIndices else { return false }
+        let request = call.request
+        for index in indices { list.append(.init(hash: shard.hash(request.arguments[index]).rawValue)) }
+        return true
     }
 
     /// The call holds its keys here: what it has to read is read now, and what depends on no other shard is done.
@@ -221,13 +213,15 @@ extension CoreState {
             ordering.heldSince.remove(at: index)
         }
         if call.storesForNow { settlePairs(call.part(of: id), of: call) }
-        var ended = [call]
-        while let call = ended.popLast() {
-            guard let place = call.part(of: id).place else { continue }
+        var ended: [MultiCall] = []
+        var first = Optional(call)
+        while let call = first.take() ?? ended.popLast() {
+            guard let place = call.part(of: id).place.take() else { continue }
             // Where a step has kept everybody away, all may have changed.
-            let hasWritten = call.isWrite || call.wholeNodeStep?.keepsShards == true
-            if hasWritten { ordering.releases.note(place.keys, at: node.multiWrites.tick()) }
-            if place.keys == nil {
+            if call.isWrite || call.wholeNodeStep?.keepsShards == true {
+                ordering.releases.note(ordering.locks.keys(of: place), at: node.multiWrites.tick(on: id))
+            }
+            if ordering.locks.keys(of: place) == nil {
                 // Both have waited, and the next call may take the whole shard again.
                 if effects.isOn { expireBetweenCalls() }
                 evictBetweenCalls()
@@ -249,8 +243,11 @@ extension CoreState {
     private mutating func arrived(_ call: MultiCall) {
         call.partsAwaited -= 1
         guard call.partsAwaited == 0 else { return }
-        call.isRefused = call.parts.contains(where: \.hasFailed)
-        for part in call.parts { call.audience.formUnion(part.audience) }
+        call.isRefused = false
+        for part in call.parts {
+            if part.hasFailed { call.isRefused = true }
+            call.audience.formUnion(part.audience)
+        }
         call.wholeNodeStep?.whileHeld(&self)
         if call.stopsExpiry { settleTime(of: call) }
         if call.storesForNow, call.isRefused {
@@ -293,7 +290,7 @@ extension CoreState {
     private mutating func finish(_ call: MultiCall) {
         publishBlock(of: call)
         if call.isWrite {
-            node.multiWrites.end()
+            node.multiWrites.end(on: id)
             noteWrite(of: call.asker)
         }
         replyToMultiCall(call)

@@ -85,7 +85,8 @@ extension CoreState {
     /// Stores the pairs of an MSET that are this shard's, until it is known whether the others have room for theirs.
     mutating func storePairs(_ part: MultiPart, of call: MultiCall) {
         let request = call.request
-        let ranges = request.ranges(of: part, step: call.step)
+        var ranges = ordering.borrowRanges(of: part, in: call)
+        defer { ordering.giveBack(&ranges) }
         let arguments = Arguments(bytes: request.bytes.span.raw, ranges: ranges.span)
         let mine = self.call(of: call, arguments, hash: shard.hash(arguments[1]))
         let replaced = MultiKey.storePairsForNow(mine, on: &shard)
@@ -99,26 +100,31 @@ extension CoreState {
     /// Keeps those pairs, or takes them back because another shard is full.
     mutating func settlePairs(_ part: MultiPart, of call: MultiCall) {
         guard !part.replaced.isEmpty else { return }
+        defer { part.replaced = [] }
+        if !call.isRefused {
+            for replaced in part.replaced { shard.settle(replaced) }
+            guard shard.eventClasses.rawValue != 0 else { return }
+        }
         let request = call.request
-        let ranges = request.ranges(of: part, step: call.step)
+        var ranges = ordering.borrowRanges(of: part, in: call)
+        defer { ordering.giveBack(&ranges) }
         let arguments = Arguments(bytes: request.bytes.span.raw, ranges: ranges.span)
         let mine = self.call(of: call, arguments, hash: shard.hash(arguments[1]))
         if call.isRefused {
             MultiKey.takeBackPairs(part.replaced, of: mine, on: &shard)
         } else {
-            for replaced in part.replaced { shard.settle(replaced) }
             shard.observation.isMuted = true
-            if shard.eventClasses.rawValue != 0 { shard.notifyWrite(mine) }
+            shard.notifyWrite(mine)
             shard.observation.isMuted = false
         }
-        part.replaced = []
     }
 
     /// Runs the command on this shard's keys alone, as an ordinary request.
     mutating func executePart(_ part: MultiPart, of call: MultiCall) {
         if let step = call.wholeNodeStep { return performStep(step.body) }
         let request = call.request
-        let ranges = request.ranges(of: part, step: call.step)
+        var ranges = ordering.borrowRanges(of: part, in: call)
+        defer { ordering.giveBack(&ranges) }
         let arguments = Arguments(bytes: request.bytes.span.raw, ranges: ranges.span)
         let hash = part.keyIndices == nil ? KeyHash.none : shard.hash(arguments[1])
         var reply = ReplyWriter(version: call.version)
@@ -148,7 +154,8 @@ extension CoreState {
     /// All parts are done: answers.
     mutating func replyToMultiCall(_ call: MultiCall) {
         if let step = call.wholeNodeStep { return step.finish(&self) }
-        var reply = ReplyWriter(version: call.version)
+        var reply = ordering.borrowWriter(version: call.version)
+        defer { ordering.giveBack(&reply) }
         if let transaction = call.transaction {
             transaction.write(call.parts, to: &reply)
             recycle(transaction, call.parts)
@@ -157,8 +164,10 @@ extension CoreState {
             MultiKey.refuseForMemory(self.call(of: call, request.arguments), reply: &reply)
         } else if case .multiKey = call.route {
             reply.raw(call.reply.span.raw)
+        } else if call.storesForNow {
+            reply.ok()
         } else {
-            ReplyMerge.write(call.route.merge, call.parts.map { ($0.keyIndices, $0.reply) }, into: &reply)
+            mergeReplies(of: call, into: &reply)
         }
         for part in call.parts { part.charge?.release() }
         if let (waiter, key) = call.retried {
@@ -166,6 +175,23 @@ extension CoreState {
         }
         noteMultiCall(call, reply: reply.buffer.bytes)
         fulfil(call.asker, ticket: call.ticket, with: reply.buffer.bytes)
+    }
+
+    private mutating func mergeReplies(of call: MultiCall, into reply: inout ReplyWriter) {
+        ordering.merge.begin(partCount: call.parts.count)
+        for (number, part) in call.parts.enumerated() {
+            let bytes = part.reply
+            part.reply = []
+            ordering.merge.add(bytes.span.raw, of: number)
+        }
+        if case .gather = call.route.merge {
+            // Each argument behind the name is a key.
+            ordering.merge.partOfKey += repeatElement(0, count: call.request.ranges.count - 1)
+            for (number, part) in call.parts.enumerated() {
+                for index in part.keyIndices ?? [] { ordering.merge.partOfKey[index - 1] = UInt16(number) }
+            }
+        }
+        ordering.merge.write(call.route.merge, into: &reply)
     }
 
     @_lifetime(copy arguments)

@@ -1,8 +1,8 @@
 /// Decides in which order the multi-shard calls and the ordinary requests of one core may touch the keys of its
 /// shard. A pure machine: it is told what arrives and what has finished, and answers what may run now.
 ///
-/// **Why this gives one order.** Every multi-shard call is announced to its shards by one core, the sequencer, in
-/// one order, and mailboxes keep it. So if two calls meet at two shards, they stand in both queues in the same
+/// **Why this gives one order.** Multi-shard calls are announced behind fences, which all cores open in
+/// one order (`PostOffice`). So if two calls meet at two shards, they stand in both queues in the same
 /// order: whoever is first at one shard is first at the other, and nobody can wait in a circle.
 ///
 /// **Why nobody sees half a call.** A call holds a key from its arrival at the shard until its writes are done
@@ -27,9 +27,6 @@ struct LockTable<Call, Request> {
     /// share a lock, which is safe.
     struct Key: Hashable {
         var hash: UInt64
-
-        /// The hash is a keyed one already.
-        func _rawHashValue(seed: Int) -> Int { Int(truncatingIfNeeded: hash) ^ seed }
     }
 
     /// What may run now, in this order.
@@ -41,78 +38,86 @@ struct LockTable<Call, Request> {
     }
 
     /// Where a call stands, until it has finished; or a request that waits for several keys.
-    final class Place {
-        fileprivate let who: Grant
-        /// Its keys on this shard, each once; nil for the whole shard.
-        let keys: [Key]?
+    struct Place {
+        fileprivate let index: Int
+    }
+
+    /// What a place stands for. Reused, with the memory of its keys.
+    private struct Entry {
+        var who: Grant?
+        /// Its keys on this shard; each once, from when it stands in their queues.
+        var keys: [Key] = []
+        var isWholeShard = false
         /// Keys whose queue it does not lead yet.
-        fileprivate var keysAwaited = 0
+        var keysAwaited = 0
 
-        fileprivate init(_ who: Grant, _ keys: [Key]?) {
-            self.who = who
-            self.keys = keys
-        }
-
-        fileprivate var isCall: Bool { if case .call = who { true } else { false } }
+        var isCall: Bool { if case .call = who { true } else { false } }
     }
 
     private enum Waiter {
-        case place(Place)
+        case place(Int)
         case request(Request)
     }
 
-    private struct Queue {
-        /// Holds the key if it is a call.
-        var head: Place
-        var others: [Waiter] = []
-        /// The first so many of the others have left.
+    /// Those behind the head of a key's queue.
+    private struct Line {
+        var waiters: [Waiter] = []
+        /// The first so many have left.
         var passed = 0
 
-        /// The next one behind the head; it leaves.
+        /// The next one; it leaves.
         mutating func next() -> Waiter? {
-            guard passed < others.count else { return nil }
+            guard passed < waiters.count else { return nil }
             defer { passed += 1 }
-            if passed > 64, passed > others.count / 2 {
-                others.removeFirst(passed)
+            if passed > 64, passed > waiters.count / 2 {
+                waiters.removeFirst(passed)
                 passed = 0
             }
-            return others[passed]
+            return waiters[passed]
         }
     }
 
     private enum Gated {
-        case place(Place)
+        case place(Int)
         case request(Request, Key)
     }
 
-    /// After a call with more keys than this the table does not keep its size.
-    private static var capacityKept: Int { 4096 }
-    private var queues: [Key: Queue] = [:]
-    private var gate: [Gated] = []
-    private var wholeShardHolder: Place?
+    /// An idle table keeps so many entries and lines, and an entry room for so many keys.
+    private static var entriesKept: Int { 1024 }
+    private static var keysKept: Int { 64 }
 
+    private var held = HeldKeys()
+    private var entries: [Entry] = []
+    private var freeEntries: [Int] = []
+    private var lines: [Line] = []
+    private var freeLines: [Int32] = []
+    private var gate: [Gated] = []
+    private var wholeShardHolder: Int?
     /// No call is here: requests need not ask.
-    var isIdle: Bool { queues.isEmpty && gate.isEmpty && wholeShardHolder == nil }
+    private(set) var isIdle = true
 
     private var isGateClosed: Bool { wholeShardHolder != nil || !gate.isEmpty }
 
     /// A call has been announced. Returns its place, and whether it holds its keys at once.
     /// - Parameter keys: its keys on this shard; nil for the whole shard.
     mutating func announce(_ call: Call, keys: [Key]?) -> (place: Place, holds: Bool) {
-        let place = Place(.call(call), keys.map(Self.unique))
-        guard place.keys != nil else {
-            if !isGateClosed && queues.isEmpty {
-                wholeShardHolder = place
-                return (place, true)
-            }
-            gate.append(.place(place))
-            return (place, false)
+        let index = makeEntry(.call(call), keys)
+        var holds = false
+        if isGateClosed || keys == nil && held.count > 0 {
+            gate.append(.place(index))
+        } else if keys == nil {
+            wholeShardHolder = index
+            holds = true
+        } else {
+            holds = enqueue(index)
         }
-        if isGateClosed {
-            gate.append(.place(place))
-            return (place, false)
-        }
-        return (place, enqueue(place))
+        isIdle = held.count == 0 && !isGateClosed
+        return (Place(index: index), holds)
+    }
+
+    /// The keys of a call that has not finished; nil for the whole shard.
+    func keys(of place: Place) -> [Key]? {
+        entries[place.index].isWholeShard ? nil : entries[place.index].keys
     }
 
     /// Whether one call holds all keys.
@@ -120,14 +125,16 @@ struct LockTable<Call, Request> {
 
     /// The call that holds a key, or the whole shard.
     func holder(of key: Key?) -> Call? {
-        guard case .call(let call)? = (wholeShardHolder ?? key.flatMap { queues[$0]?.head })?.who else {
-            return nil
-        }
+        guard
+            let index = wholeShardHolder
+                ?? key.flatMap({ held.index(of: $0.hash) }).map({ Int(held[$0].head) }),
+            case .call(let call) = entries[index].who
+        else { return nil }
         return call
     }
 
     /// Whether a request for `key` must wait.
-    func isLocked(_ key: Key) -> Bool { isGateClosed || queues[key] != nil }
+    func isLocked(_ key: Key) -> Bool { isGateClosed || held.index(of: key.hash) != nil }
 
     /// Whether a request for these keys must wait; nil for one that looks at the whole shard.
     func areLocked(_ keys: [Key]?) -> Bool { keys?.contains(where: isLocked) ?? !isIdle }
@@ -135,80 +142,129 @@ struct LockTable<Call, Request> {
     /// Puts a request behind the calls that hold one of its keys; a later `finish` returns it.
     mutating func wait(_ request: Request, for keys: [Key]?) {
         precondition(areLocked(keys), "a request waits for keys that nobody holds")
-        guard let keys else { return gate.append(.place(Place(.request(request), nil))) }
+        guard let keys else { return gate.append(.place(makeEntry(.request(request), nil))) }
         if keys.count > 1 {
-            let place = Place(.request(request), Self.unique(keys))
-            if isGateClosed { gate.append(.place(place)) } else { _ = enqueue(place) }
+            let index = makeEntry(.request(request), keys)
+            if isGateClosed { gate.append(.place(index)) } else { _ = enqueue(index) }
         } else if isGateClosed {
             gate.append(.request(request, keys[0]))
-        } else {
-            queues[keys[0]]?.others.append(.request(request))
+        } else if let slot = held.index(of: keys[0].hash) {
+            append(.request(request), behind: slot)
         }
     }
 
     /// The call's work on this shard is done. Returns what may run now, in order.
     mutating func finish(_ place: Place) -> [Grant] {
         var grants: [Grant] = []
-        if let keys = place.keys {
-            precondition(place.keysAwaited == 0, "a call finished before it held all its keys")
-            free(keys, &grants)
-        } else {
-            precondition(wholeShardHolder === place, "a call finished that does not hold the shard")
+        if entries[place.index].isWholeShard {
+            precondition(wholeShardHolder == place.index, "a call finished that does not hold the shard")
             wholeShardHolder = nil
+            freeEntry(place.index)
+        } else {
+            precondition(entries[place.index].keysAwaited == 0, "a call finished before it held all its keys")
+            free(place.index, &grants)
         }
         if !gate.isEmpty { openGate(&grants) }
-        if queues.isEmpty, queues.capacity > Self.capacityKept { queues = [:] }
+        isIdle = held.count == 0 && !isGateClosed
+        // A call without keys has an entry too.
+        if isIdle, entries.count > Self.entriesKept, freeEntries.count == entries.count {
+            (entries, freeEntries) = ([], [])
+        }
+        if isIdle, lines.count > Self.entriesKept { (lines, freeLines) = ([], []) }
         return grants
     }
 
-    private static func unique(_ keys: [Key]) -> [Key] {
-        guard keys.count > 1 else { return keys }
-        var sorted = keys.sorted { $0.hash < $1.hash }
-        var count = 1
-        for index in 1..<sorted.count where sorted[index] != sorted[count - 1] {
-            sorted[count] = sorted[index]
+    private mutating func makeEntry(_ who: Grant, _ keys: [Key]?) -> Int {
+        let index = freeEntries.popLast() ?? entries.count
+        if index == entries.count { entries.append(Entry()) }
+        entries[index].who = who
+        entries[index].isWholeShard = keys == nil
+        if let keys { entries[index].keys.append(contentsOf: keys) }
+        return index
+    }
+
+    private mutating func freeEntry(_ index: Int) {
+        entries[index].who = nil
+        entries[index].keys.removeAll(keepingCapacity: entries[index].keys.capacity <= Self.keysKept)
+        freeEntries.append(index)
+    }
+
+    private mutating func append(_ waiter: Waiter, behind slot: Int) {
+        if held[slot].line < 0 {
+            held[slot].line = freeLines.popLast() ?? Int32(lines.count)
+            if held[slot].line == lines.count { lines.append(Line()) }
+        }
+        lines[Int(held[slot].line)].waiters.append(waiter)
+    }
+
+    /// Stands in the queues of all its keys, and drops those that it has twice. Returns whether it leads them.
+    private mutating func enqueue(_ index: Int) -> Bool {
+        var keys: [Key] = []
+        swap(&keys, &entries[index].keys)
+        var count = 0
+        for position in keys.indices {
+            let key = keys[position]
+            if let slot = held.insert(key.hash, head: Int32(index)) {
+                guard !isLast(index, behind: slot) else { continue }
+                append(.place(index), behind: slot)
+                entries[index].keysAwaited += 1
+            }
+            if count < position { keys[count] = key }
             count += 1
         }
-        sorted.removeSubrange(count...)
-        return sorted
+        if count < keys.count { keys.removeLast(keys.count - count) }
+        swap(&keys, &entries[index].keys)
+        return entries[index].keysAwaited == 0
     }
 
-    /// Stands in the queues of all its keys. Returns whether it leads them.
-    private mutating func enqueue(_ place: Place) -> Bool {
-        for key in place.keys ?? [] {
-            if queues[key]?.others.append(.place(place)) == nil {
-                queues[key] = Queue(head: place)
-            } else {
-                place.keysAwaited += 1
+    private func isLast(_ index: Int, behind slot: Int) -> Bool {
+        if held[slot].head == index { return true }
+        guard held[slot].line >= 0 else { return false }
+        let line = lines[Int(held[slot].line)]
+        guard line.passed < line.waiters.count, case .place(index) = line.waiters.last else { return false }
+        return true
+    }
+
+    /// A place leaves the queues that it leads, and so do requests that have only waited for that.
+    private mutating func free(_ first: Int, _ grants: inout [Grant]) {
+        var more: [Int] = []
+        var next = Optional(first)
+        while let index = next.take() ?? more.popLast() {
+            for position in entries[index].keys.indices {
+                leave(entries[index].keys[position], &grants, &more)
             }
+            freeEntry(index)
         }
-        return place.keysAwaited == 0
-    }
-
-    /// The heads of these queues leave them, and so do requests that have only waited for that.
-    private mutating func free(_ keys: [Key], _ grants: inout [Grant]) {
-        var more: [Key] = []
-        for key in keys { leave(key, &grants, &more) }
-        while let key = more.popLast() { leave(key, &grants, &more) }
     }
 
     /// The head of the key's queue leaves it; the requests behind it run, up to the next place, which leads the queue now.
-    /// - Parameter freed: takes the keys of a request that had to wait for several and has run.
-    private mutating func leave(_ key: Key, _ grants: inout [Grant], _ freed: inout [Key]) {
-        precondition(queues[key] != nil, "a held key has a queue")
-        while let waiter = queues[key]?.next() {
+    /// - Parameter freed: takes the place of a request that had to wait for several keys and has run.
+    private mutating func leave(_ key: Key, _ grants: inout [Grant], _ freed: inout [Int]) {
+        guard let slot = held.index(of: key.hash) else { preconditionFailure("a held key has a queue") }
+        let line = held[slot].line
+        guard line >= 0 else { return held.remove(at: slot) }
+        while let waiter = lines[Int(line)].next() {
             switch waiter {
             case .request(let request): grants.append(.request(request))
             case .place(let next):
-                queues[key]?.head = next
-                next.keysAwaited -= 1
-                guard next.keysAwaited == 0 else { return }
-                grants.append(next.who)
-                if !next.isCall { freed += next.keys ?? [] }
+                held[slot].head = Int32(next)
+                entries[next].keysAwaited -= 1
+                guard entries[next].keysAwaited == 0 else { return }
+                grant(next, &grants)
+                if !entries[next].isCall { freed.append(next) }
                 return
             }
         }
-        queues[key] = nil
+        lines[Int(line)] = Line()
+        freeLines.append(line)
+        held.remove(at: slot)
+    }
+
+    private func grant(_ index: Int, _ grants: inout [Grant]) {
+        guard let who = entries[index].who else {
+            preconditionFailure("a place in a queue stands for somebody")
+        }
+        grants.append(who)
     }
 
     /// Lets in what waits at the gate, in order of arrival, up to the next call that wants the whole shard.
@@ -218,18 +274,22 @@ struct LockTable<Call, Request> {
         while passed < gate.count, wholeShardHolder == nil {
             switch gate[passed] {
             case .request(let request, let key):
-                if queues[key]?.others.append(.request(request)) == nil { grants.append(.request(request)) }
-            case .place(let place) where place.keys == nil:
-                guard queues.isEmpty else {
+                if let slot = held.index(of: key.hash) {
+                    append(.request(request), behind: slot)
+                } else {
+                    grants.append(.request(request))
+                }
+            case .place(let index) where entries[index].isWholeShard:
+                guard held.count == 0 else {
                     gate.removeFirst(passed)
                     return
                 }
-                if place.isCall { wholeShardHolder = place }
-                grants.append(place.who)
-            case .place(let place):
-                guard enqueue(place) else { break }
-                grants.append(place.who)
-                if !place.isCall { free(place.keys ?? [], &grants) }
+                grant(index, &grants)
+                if entries[index].isCall { wholeShardHolder = index } else { freeEntry(index) }
+            case .place(let index):
+                guard enqueue(index) else { break }
+                grant(index, &grants)
+                if !entries[index].isCall { free(index, &grants) }
             }
             passed += 1
         }

@@ -10,9 +10,8 @@ import Wire
 /// `MultiPart` is touched only by its own core between `lock` and `arrived` and between `apply` and `done`, and by
 /// the origin in between.
 ///
-///     origin            sequencer           shards involved
-///       │ ── order ──────▶ │                       │
-///       │                  │ ── lock (in order) ──▶│  queue the keys; when they are ours: gather
+///     origin                                shards involved
+///       │ ── lock (behind a fence) ───────────────▶│  queue the keys; when they are ours: gather
 ///       │ ◀─────────────────────────── arrived ────│
 ///       │ combine                                  │
 ///       │ ── gather ──────────────────────────────▶│  only if it needs another round, which ends like the first
@@ -49,6 +48,9 @@ final class MultiCall: @unchecked Sendable {
     /// The request, copied: its receive buffer goes back to the ring at once.
     let request: RequestCopy
     let parts: [MultiPart]
+    /// The cores of the first parts, and the parts of the other cores: a core finds its own without touching another's.
+    private let firstCores: SIMD16<UInt16>
+    private let laterParts: [CoreID: Int]?
     /// Changes something: readers that gather without locks must notice it.
     let isWrite: Bool
     /// When it was asked for, by the origin's clock: all parts use one time.
@@ -76,7 +78,7 @@ final class MultiCall: @unchecked Sendable {
     /// Who receives the block. Set by the origin when all parts have arrived.
     var audience: Journal.Audience = []
     var hasBlock: Bool { !audience.isEmpty }
-    /// The transaction that this call is a command of: it holds the keys, and its block takes the effects. Set before `order`.
+    /// The transaction that this call is a command of: it holds the keys, and its block takes the effects. Set before `lock`.
     var parent: MultiCall?
     /// Several shards write: they store before anything is removed. Set by the origin before `store`.
     var isStaged = false
@@ -106,6 +108,11 @@ final class MultiCall: @unchecked Sendable {
         self.version = version
         self.request = request
         self.parts = parts
+        var first = SIMD16<UInt16>(repeating: .max)
+        for index in 0..<min(parts.count, first.scalarCount) { first[index] = parts[index].core.rawValue }
+        firstCores = first
+        let later = parts.indices.dropFirst(first.scalarCount)
+        laterParts = later.isEmpty ? nil : Dictionary(later.map { (parts[$0].core, $0) }) { old, _ in old }
         self.isWrite = isWrite
         self.now = now
         self.wholeNodeStep = wholeNodeStep
@@ -129,10 +136,13 @@ final class MultiCall: @unchecked Sendable {
 
     /// The part of core `core`.
     func part(of core: CoreID) -> MultiPart {
-        guard let part = parts.first(where: { $0.core == core }) else {
+        for index in 0..<firstCores.scalarCount where firstCores[index] == core.rawValue {
+            return parts[index]
+        }
+        guard let index = laterParts?[core] else {
             preconditionFailure("a core was asked for a call that does not involve it")
         }
-        return part
+        return parts[index]
     }
 }
 
@@ -153,9 +163,8 @@ final class MultiPart: @unchecked Sendable {
     let core: CoreID
     /// Positions of its keys among the request's arguments; nil for the whole shard.
     let keyIndices: [Int]?
-    /// Where the call stands among those that want its keys; touched by this part's core only. Weak, since the place knows
-    /// the call: the lock table keeps it as long as it holds anything.
-    weak var place: Locks.Place?
+    /// Where the call stands among those that want its keys; touched by this part's core only.
+    var place: Locks.Place?
     /// Those commands of a transaction that are executed here, and their replies.
     let commands: HopBatch?
     /// A key that the transaction's client watches is not what it was.
@@ -227,15 +236,15 @@ struct RequestCopy: Sendable {
         self.ranges = ranges
     }
 
-    /// Where the command's name is, and the part's keys with what belongs to them; all there is for a whole shard.
+    /// Lists where the command's name is, and the part's keys with what belongs to them; all there is for a whole shard.
     /// - Parameter step: arguments from one key to the next.
-    func ranges(of part: MultiPart, step: Int) -> [ArgumentRange] {
-        guard let indices = part.keyIndices else { return ranges }
-        var list: [ArgumentRange] = []
+    func listRanges(of part: MultiPart, step: Int, in list: inout [ArgumentRange]) {
+        guard let indices = part.keyIndices else { return list += ranges }
         list.reserveCapacity(1 + indices.count * step)
         list.append(ranges[0])
-        for index in indices { list += ranges[index..<(index + step)] }
-        return list
+        for index in indices {
+            for offset in 0..<step { list.append(ranges[index + offset]) }
+        }
     }
 
     /// Its arguments.

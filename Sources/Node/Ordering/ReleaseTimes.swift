@@ -1,4 +1,4 @@
-/// When multi-shard writes last let go of keys of one shard, by the clock of `MultiWrites`. Keys share places: one may seem
+/// When multi-shard writes last let go of keys of one shard, by its time in `MultiWrites`. Keys share places: one may seem
 /// released when another one was, which costs a read a second time.
 struct ReleaseTimes {
     private static let placeCount = 1024
@@ -17,6 +17,9 @@ struct ReleaseTimes {
         if places.isEmpty { places = Array(repeating: 0, count: Self.placeCount) }
         for key in keys { places[Self.place(of: key.hash)] = time }
     }
+
+    /// Whether any key was released after `time`.
+    func hasReleased(since time: UInt64) -> Bool { latest > time }
 
     /// Whether one of the keys was released after `time`.
     /// - Parameter keys: nil: any key of the shard.

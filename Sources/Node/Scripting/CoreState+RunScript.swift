@@ -85,7 +85,7 @@ extension CoreState {
         precondition(holds, "a script without a lock runs only while nobody holds one")
         (part.place, part.looked) = (place, run.time)
         ordering.heldSince.append(run.time)
-        node.multiWrites.begin()
+        node.multiWrites.begin(on: id)
         joinBlock(of: call, part)
         call.audience = part.audience
         endCollecting(for: call)

@@ -213,7 +213,7 @@ extension CoreState {
         transaction.isOver = true
         publishBlock(of: call)
         if call.isWrite {
-            node.multiWrites.end()
+            node.multiWrites.end(on: id)
             noteWrite(of: call.asker)
         }
         tell(call, .release)

@@ -19,7 +19,7 @@ extension CoreState {
         return cores
     }
 
-    /// Whether it may overtake nothing that the connection has under way: what goes by the sequencer stays behind its like, and
+    /// Whether it may overtake nothing that the connection has under way: a multi-shard call stays behind its like, and
     /// what one core executes behind requests to that core.
     func mayExecute(on cores: [CoreID], _ slot: Int) -> Bool {
         if connections[slot].order.isEmpty { return true }

@@ -32,15 +32,17 @@ extension CoreState {
     mutating func split(_ index: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Progress {
         guard mayAwaitMore(index) else { return stopUntilAnswered(index) }
         let (account, version) = (replyAccount(index), connections[index].reply.version)
-        let (parts, step) = (parts(of: call, profile), Int(profile.keys.step))
-        let gathering = openGathering(slot: index, call, profile, parts, account)
-        for (number, part) in parts.enumerated() {
-            guard let keys = part.keyIndices else {
+        splitKeys(of: call, profile)
+        let gathering = openGathering(slot: index, call, profile, account)
+        let (parts, step) = (ordering.split, Int(profile.keys.step))
+        defer { ordering.split.trim() }
+        for (number, core) in parts.cores.enumerated() {
+            guard let keys = parts.keyIndices(of: number) else {
                 preconditionFailure("a command is split by keys that it does not have")
             }
             let asker = Asker.gathering(id: gathering, part: UInt16(number), began: .max)
-            let hash = shard.hash(call.arguments[keys[0]])
-            if part.core == id {
+            let hash = shard.hash(call.arguments[keys[keys.startIndex]])
+            if core == id {
                 let batch = outbox.emptyBatch()
                 batch.body.append(
                     call, keyIndices: keys, step: step, hash: hash, from: asker, version: version)
@@ -52,8 +54,8 @@ extension CoreState {
             } else {
                 outbox.request(
                     call, keyIndices: keys, step: step, hash: hash, of: asker, version: version,
-                    from: part.core)
-                outbox.chargeLast(from: part.core, to: account)
+                    from: core)
+                outbox.chargeLast(from: core, to: account)
                 statistics.counters.hops += 1
             }
         }

@@ -1,47 +1,171 @@
+import Reactor
 import Testing
 
 @testable import Node
 
 @Suite struct PostOfficeTests {
-    private func message(_ number: Int) -> Message {
-        .control(ControlCall(origin: CoreID(0), round: UInt64(number), core: CoreID(0)) { _ in true })
-    }
-
-    private func take(_ count: Int = .max, from sender: Int, at office: inout PostOffice) -> [Int] {
-        var numbers: [Int] = []
-        while numbers.count < count, case .control(let call)? = office.take(from: CoreID(sender)) {
-            numbers.append(Int(call.round))
-        }
-        return numbers
-    }
-
-    @Test func aFullMailboxLosesAndReordersNothing() {
-        let grid = MailGrid(coreCount: 2)
-        var sender = PostOffice(id: CoreID(0), grid: grid)
-        var recipient = PostOffice(id: CoreID(1), grid: grid)
-        let count = 3 * MailGrid.capacity(coreCount: 2)
+    /// One core, and the numbers that it has received.
+    private final class Member: @unchecked Sendable {
+        var office: PostOffice
         var received: [Int] = []
-        for number in 0..<count {
-            sender.post([message(2 * number), message(2 * number + 1)], to: CoreID(1), stamp: 0)
-            if number % 2 == 0 { received += take(1, from: 0, at: &recipient) }
+
+        init(_ index: Int, _ grid: MailGrid) { office = PostOffice(id: CoreID(index), grid: grid) }
+
+        func post(_ numbers: Int..., to core: Int) {
+            var messages: [Message] = numbers.map {
+                .control(ControlCall(origin: CoreID(0), round: UInt64($0), core: CoreID(0)) { _ in true })
+            }
+            office.post(&messages, to: CoreID(core))
         }
-        received += take(from: 0, at: &recipient)
-        #expect(received == Array(0..<2 * count))
+
+        /// Begins a fenced turn that sends a number to these cores.
+        func announce(_ number: Int, to cores: [Int]) {
+            office.needsFence = true
+            for core in cores { post(number, to: core) }
+        }
+
+        /// Opens what must come before its clients' requests.
+        func readDue() {
+            guard office.collect() else { return }
+            while case .control(let call)? = office.takeDue() { received.append(Int(call.round)) }
+        }
+
+        /// Opens all that it may, beginning with the last sender.
+        func read() {
+            guard office.collect() else { return }
+            for position in (0..<office.senderCount).reversed() {
+                while case .control(let call)? = office.take(from: office.sender(position)) {
+                    received.append(Int(call.round))
+                }
+            }
+            office.rotateSenders(by: office.senderCount)
+        }
+    }
+
+    private func members(_ count: Int) -> [Member] {
+        let grid = MailGrid(coreCount: count)
+        return (0..<count).map { Member($0, grid) }
+    }
+
+    /// Whether one order of all numbers agrees with every core's.
+    private func haveOneOrder(_ cores: [Member]) -> Bool {
+        var followers: [Int: [Int]] = [:]
+        var awaited: [Int: Int] = [:]
+        for core in cores {
+            for number in core.received { awaited[number, default: 0] += 0 }
+            for (earlier, later) in zip(core.received, core.received.dropFirst()) {
+                followers[earlier, default: []].append(later)
+                awaited[later, default: 0] += 1
+            }
+        }
+        var ready = awaited.filter { $0.value == 0 }.map(\.key)
+        var placed = 0
+        while let number = ready.popLast() {
+            placed += 1
+            for later in followers[number] ?? [] {
+                awaited[later, default: 0] -= 1
+                if awaited[later] == 0 { ready.append(later) }
+            }
+        }
+        return placed == awaited.count
+    }
+
+    @Test func oneSendersMailKeepsItsOrder() {
+        let cores = members(2)
+        for number in 0..<3000 {
+            cores[0].office.needsFence = number % 7 == 0
+            cores[0].post(2 * number, 2 * number + 1, to: 1)
+            cores[0].office.completeFence()
+            if number % 100 == 0 { cores[1].read() }
+        }
+        cores[1].read()
+        #expect(cores[1].received == Array(0..<6000))
     }
 
     @Test func mailBeforeAFenceComesBeforeMailAfterIt() {
-        let grid = MailGrid(coreCount: 3)
-        var reader = PostOffice(id: CoreID(0), grid: grid)
-        var writer = PostOffice(id: CoreID(1), grid: grid)
-        var owner = PostOffice(id: CoreID(2), grid: grid)
-        writer.needsFence = true
-        writer.post([message(1)], to: CoreID(2), stamp: 0)
-        let early = take(from: 1, at: &owner)
-        #expect(early == [])
-        writer.completeFence()
-        let stamp = reader.stamp
-        reader.post([message(2)], to: CoreID(2), stamp: stamp)
-        let received = take(from: 0, at: &owner)
-        #expect(received == [1, 2])
+        let cores = members(3)
+        cores[1].announce(1, to: [2])
+        cores[2].read()
+        #expect(cores[2].received == [])
+        let sleepsOverAnIncompleteFence = cores[2].office.mayFallAsleep()
+        #expect(sleepsOverAnIncompleteFence)
+        cores[1].office.completeFence()
+        let sleepsOverACompleteOne = cores[2].office.mayFallAsleep()
+        #expect(!sleepsOverACompleteOne)
+        cores[0].post(2, to: 2)
+        cores[2].read()
+        #expect(cores[2].received == [1, 2])
+    }
+
+    @Test func aFenceCoversWhatEarlierTurnsSentToOtherCores() {
+        let cores = members(3)
+        cores[0].post(1, to: 2)
+        cores[2].readDue()
+        #expect(cores[2].received == [])
+        cores[0].announce(2, to: [1])
+        cores[0].office.completeFence()
+        cores[2].readDue()
+        #expect(cores[2].received == [1])
+    }
+
+    @Test func aFenceLeavesOtherCoresAlone() {
+        let grid = MailGrid(coreCount: 4)
+        let sender = Member(1, grid)
+        sender.announce(1, to: [2, 3])
+        sender.office.completeFence()
+        #expect(grid.inboxes[0].isEmpty && grid.inboxes[0].clock == 0)
+        #expect(!grid.inboxes[2].isEmpty && grid.inboxes[2].clock == 1)
+    }
+
+    /// Senders are interrupted between any two envelopes, and before their fence.
+    @Test(arguments: 1...20 as ClosedRange<UInt64>)
+    func allCoresOpenFencedMailInOneOrder(seed: UInt64) {
+        var random = SimulatedRandom(seed: seed)
+        let cores = members(5)
+        var turns: [(number: Int, recipients: [Int])?] = Array(repeating: nil, count: cores.count)
+        var sent = 0
+        for step in 0..<2000 {
+            let index = random.below(cores.count)
+            if var turn = turns[index] {
+                if let recipient = turn.recipients.popLast() {
+                    cores[index].announce(turn.number, to: [recipient])
+                    sent += 1
+                    turns[index] = turn
+                } else {
+                    cores[index].office.completeFence()
+                    turns[index] = nil
+                }
+            } else if random.once(in: 2) {
+                cores[index].read()
+            } else {
+                turns[index] = (
+                    step, Array(cores.indices.shuffled(using: &random).prefix(2 + random.below(3)))
+                )
+            }
+        }
+        for core in cores { core.office.completeFence() }
+        for core in cores { core.read() }
+        #expect(cores.reduce(0) { $0 + $1.received.count } == sent)
+        #expect(haveOneOrder(cores))
+    }
+
+    @Test func theyDoSoOnThreadsToo() async {
+        let (cores, turnCount) = (members(4), 5000)
+        await withTaskGroup { group in
+            for (index, core) in cores.enumerated() {
+                group.addTask {
+                    var random = SimulatedRandom(seed: UInt64(index + 1))
+                    for turn in 0..<turnCount {
+                        core.announce(4 * turn + index, to: Array((0..<4).shuffled(using: &random).prefix(3)))
+                        core.office.completeFence()
+                        core.read()
+                        if turn % 64 == 0 { await Task.yield() }
+                    }
+                }
+            }
+        }
+        for core in cores { core.read() }
+        #expect(cores.reduce(0) { $0 + $1.received.count } == 4 * 3 * turnCount)
+        #expect(haveOneOrder(cores))
     }
 }

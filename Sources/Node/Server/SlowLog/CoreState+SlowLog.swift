@@ -39,8 +39,11 @@ extension CoreState {
     private mutating func logSlowGathering(_ id: UInt32, _ cycles: UInt64) {
         guard let gathering = gatherings.underWay[id], !gathering.isInSlowLog else { return }
         gathering.isInSlowLog = true
-        let request = gathering.request
-        logSlow(cycles, gathering.command, request.arguments, of: gathering.asker)
+        logSlow(cycles, gathering.request, of: gathering.asker)
+    }
+
+    private mutating func logSlow(_ cycles: UInt64, _ copy: borrowing HopBatch.Body, of socket: SocketID) {
+        logSlow(cycles, copy.requests[0].command, copy.arguments(of: copy.requests[0]), of: socket)
     }
 
     /// A command that several cores worked on is done; `cycles` is what they spent together.

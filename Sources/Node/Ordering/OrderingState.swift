@@ -1,0 +1,62 @@
+import Commands
+import Keyspace
+import Wire
+
+typealias Locks = LockTable<MultiCall, HopBatch>
+
+/// What a core keeps for the multi-shard calls it has begun or takes part in.
+struct OrderingState: ~Copyable {
+    /// Above this many elements a list that is lent out is not kept.
+    private static let elementsKept = 4096
+
+    /// Who may touch this shard's keys, and in which order.
+    var locks = Locks()
+    /// When the keys of earlier calls became free.
+    var releases = ReleaseTimes()
+    /// Since when transactions hold keys here. For them nothing expires that had not then.
+    var heldSince: [UnixMillis] = []
+
+    // The rest is memory that every call needs for a moment. What is lent out is missing here meanwhile, so calls may nest.
+    var split = KeySplit()
+    var merge = ReplyMerge()
+    private var keys: [Locks.Key] = []
+    private var ranges: [ArgumentRange] = []
+    private var writer = ReplyWriter(version: .v2)
+
+    /// An empty list.
+    mutating func borrowKeys() -> [Locks.Key] {
+        var list: [Locks.Key] = []
+        swap(&list, &keys)
+        return list
+    }
+
+    mutating func giveBack(_ list: inout [Locks.Key]) {
+        list.removeAll(keepingCapacity: list.capacity <= Self.elementsKept)
+        swap(&list, &keys)
+    }
+
+    /// The arguments of one part of a call.
+    mutating func borrowRanges(of part: MultiPart, in call: MultiCall) -> [ArgumentRange] {
+        var list: [ArgumentRange] = []
+        swap(&list, &ranges)
+        call.request.listRanges(of: part, step: call.step, in: &list)
+        return list
+    }
+
+    mutating func giveBack(_ list: inout [ArgumentRange]) {
+        list.removeAll(keepingCapacity: list.capacity <= Self.elementsKept)
+        swap(&list, &ranges)
+    }
+
+    /// An empty writer.
+    mutating func borrowWriter(version: RESPVersion) -> ReplyWriter {
+        var lent = ReplyWriter(version: version)
+        swap(&lent.buffer, &writer.buffer)
+        return lent
+    }
+
+    mutating func giveBack(_ lent: inout ReplyWriter) {
+        lent.buffer.removeAll(keepingCapacity: lent.buffer.capacity <= ReplyMerge.bytesKept)
+        swap(&lent.buffer, &writer.buffer)
+    }
+}
