@@ -1,5 +1,4 @@
 import Reactor
-import TestSupport
 import Testing
 
 @testable import Cluster
