@@ -27,19 +27,11 @@ package struct CopiedKeys {
         /// Nil between two copies.
         package fileprivate(set) var copy: ReadCopy?
         fileprivate var isWanted = true
-        /// Acknowledgements of the copy that are still to come, of all rounds.
+        /// Acknowledgements of the copy that are still to come.
         fileprivate var awaited = 0
         fileprivate var readsTaken = 0
         fileprivate var pauseMillis = CopiedKeys.pauseMillisMin
         fileprivate var nextCopyAt = 0
-    }
-
-    /// What follows an acknowledgement.
-    package enum Step: Equatable, Sendable {
-        case wait
-        /// All cores know the copy: ask them once more.
-        case confirm
-        case activate
     }
 
     package static var pauseMillisMin: Int { 1 }
@@ -100,20 +92,17 @@ package struct CopiedKeys {
     /// The key cannot be copied now.
     package mutating func postpone(_ index: Int, at now: Int) { pause(index, at: now, isLonger: true) }
 
-    /// The copy is sent to all other cores, which acknowledge it twice.
+    /// The copy is sent to all other cores, which acknowledge it.
     package mutating func begin(_ index: Int, _ copy: ReadCopy) {
         (items[index].copy, items[index].readsTaken) = (copy, 0)
-        items[index].awaited = 2 * (copy.flags.count - 1)
+        items[index].awaited = copy.flags.count - 1
     }
 
-    package mutating func acknowledge(_ copy: ReadCopy) -> Step {
-        guard let index = items.firstIndex(where: { $0.copy === copy }) else { return .wait }
+    /// Returns whether all cores know the copy now.
+    package mutating func acknowledge(_ copy: ReadCopy) -> Bool {
+        guard let index = items.firstIndex(where: { $0.copy === copy }) else { return false }
         items[index].awaited -= 1
-        if items[index].awaited == 0 { return .activate }
-        guard items[index].awaited == copy.flags.count - 1 else { return .wait }
-        guard copy.isRevoked else { return .confirm }
-        items[index].awaited = 0
-        return .wait
+        return items[index].awaited == 0
     }
 
     private mutating func pause(_ index: Int, at now: Int, isLonger: Bool) {

@@ -84,12 +84,12 @@ private func hot(_ hash: UInt64, writeRate: Int = 0) -> (key: HotKey, hash: UInt
 @Suite struct CopiedKeysTests {
     private let limits = CopyLimits(coreCount: 3, maxMemory: 0)
 
-    /// Makes a copy of the first key and takes it through both rounds.
+    /// Makes a copy of the first key and has the other cores acknowledge it.
     private func distribute(_ keys: inout CopiedKeys) -> ReadCopy {
         let shared = copy("k1", hash: 1)
         keys.begin(0, shared)
-        let steps = (0..<4).map { _ in keys.acknowledge(shared) }
-        #expect(steps == [.wait, .confirm, .wait, .activate])
+        let steps = (0..<2).map { _ in keys.acknowledge(shared) }
+        #expect(steps == [false, true])
         shared.activate()
         return shared
     }
@@ -139,7 +139,7 @@ private func hot(_ hash: UInt64, writeRate: Int = 0) -> (key: HotKey, hash: UInt
         let stalled = pause(&keys, from: &now)
         let steps = (0..<2).map { _ in keys.acknowledge(shared) }
         let next = pause(&keys, from: &now)
-        #expect(stalled == 10_000 && steps == [.wait, .wait] && next == 2)
+        #expect(stalled == 10_000 && steps == [false, true] && next == 2)
     }
 
     @Test(arguments: [2, 8, 32, 128]) func aCoreHoldsAtMostTwoMebibytes(cores: Int) {

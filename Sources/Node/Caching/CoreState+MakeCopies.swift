@@ -4,14 +4,10 @@ import Keyspace
 import Reactor
 import Wire
 
-// The owner's side of read copies. A copy becomes valid after two rounds of messages:
-//
-// 1. Every core enters it into its table, and from then on revokes it for the writes that it dispatches. Its acknowledgement
-//    travels behind what it has sent to the owner before, and ends its turn with a fence.
-// 2. Every core acknowledges once more. Because of those fences it has handled its older mail by then, so a write that was on its
-//    way through a third core, as a script's is, has reached the owner too.
-//
-// So each write that was dispatched without knowledge of the copy has by now changed the key or locked it, and both revoke.
+// The owner's side of read copies. Every core enters a new copy into its table, from then on revokes it for the writes that it
+// dispatches, and acknowledges it. The copy becomes valid after the last acknowledgement. Those travel behind what their cores have
+// sent to the owner before, so each write that was dispatched without knowledge of the copy has by then changed the key or locked
+// it, and both revoke.
 extension CoreState {
     /// How often a busy core tells the sketch and the eviction policy of the reads that copies have served.
     private static var countMillis: Int { 10 }
@@ -86,27 +82,17 @@ extension CoreState {
         shard.observation.copied.begin(index, copy)
         caching.copies.copiesMade += 1
         caching.copies.table.insert(copy, on: id.index)
-        tellOthers { state in
-            state.caching.copies.table.insert(copy, on: state.id.index)
-            state.requestFence()
-            state.acknowledge(copy)
+        for core in 0..<coreCount where core != id.index {
+            tell(CoreID(core)) { state in
+                state.caching.copies.table.insert(copy, on: state.id.index)
+                state.tell(CoreID(copy.owner)) { $0.takeAcknowledgement(of: copy) }
+            }
         }
-    }
-
-    private mutating func tellOthers(_ body: @escaping @Sendable (inout CoreState) -> Void) {
-        for core in 0..<coreCount where core != id.index { tell(CoreID(core), body) }
-    }
-
-    private mutating func acknowledge(_ copy: ReadCopy) {
-        tell(CoreID(copy.owner)) { $0.takeAcknowledgement(of: copy) }
     }
 
     private mutating func takeAcknowledgement(of copy: ReadCopy) {
-        switch shard.observation.copied.acknowledge(copy) {
-        case .wait: break
-        case .confirm: tellOthers { $0.acknowledge(copy) }
-        // Behind the owner's mail to itself, which may hold a step of a call.
-        case .activate: tell(id) { $0.isLocked(copy.hash) ? copy.revoke() : copy.activate() }
-        }
+        guard shard.observation.copied.acknowledge(copy) else { return }
+        // Behind the owner's mail to itself, which may hold a write of its own clients.
+        tell(id) { $0.isLocked(copy.hash) ? copy.revoke() : copy.activate() }
     }
 }
