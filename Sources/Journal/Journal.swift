@@ -13,8 +13,9 @@ import Wire
 /// A *position* counts every byte and never goes back. An *offset* counts the bytes that replicas receive: it is the
 /// replication offset of INFO and PSYNC, and a full sync sets it anew.
 ///
-/// A core appends once per turn, under a lock that is held for one copy. The stream therefore has no gaps, consumers
-/// read long contiguous ranges, and appending allocates nothing once there are segments to reuse.
+/// A core appends once per turn, under a lock. The stream therefore has no gaps, consumers read long contiguous ranges,
+/// and appending allocates nothing once there are segments to reuse. Nobody copies more than `lockedBytesMax` while
+/// holding the lock: a larger batch is copied beforehand, and a long read takes the lock several times.
 ///
 /// Bound: bytes are kept for the slowest cursor and for the backlog. Each consumer limits its own lag.
 package final class Journal: Sendable {
@@ -44,6 +45,8 @@ package final class Journal: Sendable {
     private let endOffset = Atomic<Int64>(0)
     private let endOfAOFBytes = Atomic<Int64>(0)
 
+    private static var lockedBytesMax: Int { 128 << 10 }
+
     package init() {}
 
     /// The position after the last byte. Takes no lock.
@@ -64,9 +67,22 @@ package final class Journal: Sendable {
     package func append(_ bytes: RawSpan, for audience: Audience, databases: (first: Int, last: Int)? = nil)
         -> Int64
     {
+        guard bytes.byteCount > Self.lockedBytesMax else {
+            return append(for: audience, databases: databases) { $0.append(bytes, for: audience) }
+        }
+        var loose = LooseSegments()
+        store.withLock { $0.lendSpare(to: &loose, byteCount: bytes.byteCount) }
+        loose.fill(with: bytes)
+        return append(for: audience, databases: databases) { $0.adopt(&loose, for: audience) }
+    }
+
+    @inline(__always)
+    private func append(
+        for audience: Audience, databases: (first: Int, last: Int)?, _ add: (inout JournalStore) -> Void
+    ) -> Int64 {
         store.withLock { store in
             if let databases { store.select(databases.first, thenEndIn: databases.last, for: audience) }
-            store.append(bytes, for: audience)
+            add(&store)
             endOffset.store(store.offset, ordering: .releasing)
             endPosition.store(store.end, ordering: .releasing)
             if audience.contains(.aof) { endOfAOFBytes.store(store.end, ordering: .releasing) }
@@ -110,7 +126,19 @@ package final class Journal: Sendable {
     package func read(
         _ cursor: Cursor, into buffer: inout ByteBuffer, bytesMax: Int = .max, upTo limit: Int64 = .max
     ) -> Int64 {
-        store.withLock { $0.read(cursor.index, into: &buffer, bytesMax: bytesMax, upTo: limit) }
+        var (limit, wanted) = (limit, bytesMax)
+        while true {
+            let (before, count) = (buffer.count, min(wanted, Self.lockedBytesMax))
+            let position = store.withLock { store in
+                // What is appended meanwhile is left for the next call, so that this one ends.
+                limit = min(limit, store.end)
+                return store.read(cursor.index, into: &buffer, bytesMax: count, upTo: limit)
+            }
+            wanted -= buffer.count - before
+            if position >= limit || wanted <= 0 { return position }
+            // A buffer that grows may be copied.
+            buffer.reserve(min(wanted, Self.lockedBytesMax))
+        }
     }
 
     /// Moves a replica's cursor past its next whole commands: `bytesMin` or somewhat more, or all that there are. Returns

@@ -45,6 +45,21 @@ struct JournalStore: ~Copyable, Sendable {
         let segments = bytes.segmentCount
         account(new.byteCount, for: audience)
         bytes.append(new)
+        finishAppend(segmentsBefore: segments)
+    }
+
+    mutating func lendSpare(to loose: inout LooseSegments, byteCount: Int) {
+        bytes.lendSpare(to: &loose, byteCount: byteCount)
+    }
+
+    mutating func adopt(_ loose: inout LooseSegments, for audience: Journal.Audience) {
+        let segments = bytes.segmentCount
+        account(loose.byteCount, for: audience)
+        bytes.adopt(&loose)
+        finishAppend(segmentsBefore: segments)
+    }
+
+    private mutating func finishAppend(segmentsBefore segments: Int) {
         if end - (boundaries.last ?? 0) >= Self.boundaryGapMin { boundaries.append(end) }
         if bytes.segmentCount != segments { trim() }
     }
@@ -120,23 +135,13 @@ struct JournalStore: ~Copyable, Sendable {
         }
         let first = offset(at: start)
         let wanted = position(ofOffset: min(offset, first + bytesMin)) ?? end
-        let boundary = firstBoundary(from: wanted)
+        let boundary = boundaries.firstIndex(atLeast: wanted)
         var stop = boundary < boundaries.count ? boundaries[boundary] : end
         let last = offset(at: stop)
         // Bytes that are not meant for replicas are not kept for them.
         if last == offset { stop = end }
         cursors[index]?.position = stop
         return (first < last ? open(at: start, for: .replicas) : nil, first..<last)
-    }
-
-    /// The index of the first boundary at or after a position.
-    private func firstBoundary(from position: Int64) -> Int {
-        var (low, high) = (0, boundaries.count)
-        while low < high {
-            let middle = (low + high) / 2
-            if boundaries[middle] < position { low = middle + 1 } else { high = middle }
-        }
-        return low
     }
 
     // MARK: Offsets
@@ -176,7 +181,7 @@ struct JournalStore: ~Copyable, Sendable {
         bytes.discard(before: min(backlog, slowestPosition ?? end))
         let first = runIndex(at: bytes.start)
         if first > runs.count / 2 { runs.removeFirst(first) }
-        let boundary = firstBoundary(from: bytes.start)
+        let boundary = boundaries.firstIndex(atLeast: bytes.start)
         if boundary > boundaries.count / 2 { boundaries.removeFirst(boundary) }
     }
 }

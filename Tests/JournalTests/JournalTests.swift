@@ -55,6 +55,45 @@ import Wire
         #expect(!isAdded)
     }
 
+    /// Large appends take another path than small ones, and leave segments that are not full.
+    @Test(arguments: 1...UInt64(6))
+    func splittingACursorGivesEveryByteOnceInWholeAppends(seed: UInt64) {
+        var dice = Dice(seed: seed)
+        let shared = journal.openCursor(for: .replicas).cursor
+        var (stream, ends, taken) = ([UInt8](), Set<Int64>([0]), Int64(0))
+        for round in 0..<60 {
+            for _ in 0..<dice.below(4) {
+                let count = [
+                    1 + dice.below(300), 1 + dice.below(30_000), 64 << 10, 192 << 10, 1 + dice.below(400_000),
+                ]
+                var bytes = [UInt8](repeating: UInt8(dice.below(256)), count: count[dice.below(5)])
+                for index in stride(from: 0, to: bytes.count, by: 997) {
+                    bytes[index] = UInt8(dice.below(256))
+                }
+                let isForReplicas = dice.below(4) > 0
+                journal.append(bytes.span.raw, for: isForReplicas ? .all : .aof)
+                if isForReplicas { stream += bytes }
+                ends.insert(Int64(stream.count))
+            }
+            for _ in 0..<(round == 59 ? 200 : dice.below(3)) {
+                let (cursor, offsets) = journal.split(shared, bytesMin: 20_000)
+                #expect(offsets.lowerBound == taken && ends.contains(offsets.upperBound))
+                #expect(offsets.count >= 20_000 || offsets.upperBound == journal.offset)
+                #expect((cursor == nil) == offsets.isEmpty)
+                taken = offsets.upperBound
+                guard let cursor else { continue }
+                let isEqual =
+                    read(cursor, bytesMax: offsets.count)
+                    == Array(stream[Int(offsets.lowerBound)..<Int(taken)])
+                #expect(isEqual)
+                journal.close(cursor)
+            }
+        }
+        #expect(taken == journal.offset && journal.lag(of: shared) == 0)
+        journal.close(shared)
+        #expect(journal.memoryBytes <= 64 << 10)
+    }
+
     @Test func memoryIsFreedWhenTheLastCursorCloses() {
         let cursor = journal.openCursor(for: .aof).cursor
         append(String(repeating: "x", count: 1 << 20), in: (0, 0))
