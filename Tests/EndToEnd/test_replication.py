@@ -28,6 +28,8 @@ def test_full_sync_under_load_replaces_old_keys_and_writes_no_file(pair):
 def test_links_cut_inside_commands_resume(pair):
     primary, replica = pair
     ask(primary, "CONFIG", "SET", "repl-backlog-size", "64mb")
+    # The relay carries one connection at a time.
+    ask(primary, "CONFIG", "SET", "repl-connection-per-core", "no")
     chance = random.Random(3)
     with CuttingRelay(primary, [2000] + [chance.randrange(200, 1500) for _ in range(7)]) as relay:
         follow(replica, relay)

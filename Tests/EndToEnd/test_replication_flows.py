@@ -127,8 +127,9 @@ def test_one_core_or_the_directive_keeps_the_plain_stream(start, counts, off):
 
 def test_losing_any_connection_leads_to_one_partial_resync(start):
     primary, replica = linked(start, 3, 3)
+    victims = [(primary, b"S", 0), (primary, b"S", 2), (replica, b"M", 0), (replica, b"M", 2)]
     with under_load(primary):
-        for resyncs, (server, flag, which) in enumerate([(primary, b"S", 0), (primary, b"S", 2), (replica, b"M", 0), (replica, b"M", 2)], 1):
+        for resyncs, (server, flag, which) in enumerate(victims, 1):
             wait_for(lambda server=server, flag=flag: len(client_ids(server, flag)) == 3)
             assert ask(server, "CLIENT", "KILL", "ID", sorted(client_ids(server, flag))[which]) == 1
             wait_for(lambda resyncs=resyncs: syncs(primary) == (1, resyncs))

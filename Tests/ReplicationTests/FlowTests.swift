@@ -1,7 +1,18 @@
 import Replication
-import TestSupport
 import Testing
 import Wire
+
+/// SplitMix64.
+private struct Dice: RandomNumberGenerator {
+    var seed: UInt64
+
+    mutating func next() -> UInt64 {
+        seed &+= 0x9E37_79B9_7F4A_7C15
+        let mixed = (seed ^ seed >> 30) &* 0xBF58_476D_1CE4_E5B9
+        let again = (mixed ^ mixed >> 27) &* 0x94D0_49BB_1331_11EB
+        return again ^ again >> 31
+    }
+}
 
 private func encoded(_ words: [String]) -> [UInt8] {
     Array(("*\(words.count)\r\n" + words.map { "$\($0.utf8.count)\r\n\($0)\r\n" }.joined()).utf8)
@@ -51,7 +62,9 @@ struct FlowSimulationTests {
     private func units(_ dice: inout Dice) -> [[[String]]] {
         let spanningOneIn = [3, 50, 1000][Int.random(in: 0..<3, using: &dice)]
         return (0..<500).map { id in
-            let (key, other) = ("\(Int.random(in: 0..<12, using: &dice))", "\(Int.random(in: 0..<12, using: &dice))")
+            let (key, other) = (
+                "\(Int.random(in: 0..<12, using: &dice))", "\(Int.random(in: 0..<12, using: &dice))"
+            )
             let select = ["SELECT", "\(Int.random(in: 0..<3, using: &dice))"]
             if Int.random(in: 0..<spanningOneIn, using: &dice) == 0 {
                 let block = [["MULTI"], ["ADD", "\(id)a", key], select, ["ADD", "\(id)b", other], ["EXEC"]]
@@ -86,7 +99,8 @@ struct FlowSimulationTests {
                     let record = part.frame.records[number]
                     let words = part.frame.arguments[record.arguments].map {
                         let start = record.bytes.lowerBound + Int($0.offset)
-                        return String(decoding: part.frame.bytes[start..<start + Int($0.length)], as: UTF8.self)
+                        return String(
+                            decoding: part.frame.bytes[start..<start + Int($0.length)], as: UTF8.self)
                     }
                     if words[0] != "ADD" {
                         #expect(words[0] == (isInBlock ? "EXEC" : "MULTI"))
@@ -94,7 +108,9 @@ struct FlowSimulationTests {
                         continue
                     }
                     #expect(words[1].last?.isLetter == isInBlock, "a command has left or entered a block")
-                    #expect(round.isSerial || words.dropFirst(2).allSatisfy { (Int($0) ?? 0) % coreCount == core })
+                    #expect(
+                        round.isSerial || words.dropFirst(2).allSatisfy { (Int($0) ?? 0) % coreCount == core }
+                    )
                     history.apply(words, in: record.database ?? part.database)
                 }
             }
@@ -109,7 +125,9 @@ struct FlowSimulationTests {
         let units = units(&dice)
         let pieces = units.map { $0.flatMap(encoded) }
         let stream = Array(pieces.joined())
-        let (primaryCores, replicaCores) = (Int.random(in: 2...5, using: &dice), Int.random(in: 2...5, using: &dice))
+        let (primaryCores, replicaCores) = (
+            Int.random(in: 2...5, using: &dice), Int.random(in: 2...5, using: &dice)
+        )
         let flowCount = FlowOffer(coreCount: primaryCores).flowCount(replicaCores: replicaCores)
         var (applied, relayed, database, cutsLeft) = (History(), [UInt8](), 0, 4)
         while relayed.count < stream.count {
@@ -127,12 +145,15 @@ struct FlowSimulationTests {
             var merger = FrameMerger(offset: Int64(relayed.count), database: database)
             var deliveries = cutsLeft > 0 ? Int.random(in: 0..<15, using: &dice) : .max
             cutsLeft -= 1
-            while deliveries > 0, let flow = wires.indices.filter({ !wires[$0].isEmpty }).randomElement(using: &dice) {
+            while deliveries > 0,
+                let flow = wires.indices.filter({ !wires[$0].isEmpty }).randomElement(using: &dice)
+            {
                 deliveries -= 1
                 let piece = Array(wires[flow].prefix(Int.random(in: 1...1500, using: &dice)))
                 wires[flow].removeFirst(piece.count)
                 for frame in try receivers[flow].receive(piece) { try merger.add(frame) }
-                while let batch = merger.nextBatch(bytesMax: 3000, serialCore: deliveries % 7 == 0 ? 0 : nil) {
+                while let batch = merger.nextBatch(bytesMax: 3000, serialCore: deliveries % 7 == 0 ? 0 : nil)
+                {
                     for round in batch.rounds { apply(round, to: &applied, coreCount: replicaCores, &dice) }
                     for frame in batch.frames { relayed += frame.bytes }
                     database = batch.database
@@ -190,7 +211,10 @@ struct FrameTests {
 struct FlowScheduleTests {
     @Test func connectionsAreDealtOutToTheCoresEvenly() {
         var schedule = FlowSchedule(coreCount: 3, firstCore: 1)
-        let requests = [(1, 1, false), (1, 0, false), (1, 2, false), (2, 0, false), (2, 0, true), (3, 2, false), (0, 2, true)]
+        let requests = [
+            (1, 1, false), (1, 0, false), (1, 2, false), (2, 0, false), (2, 0, true), (3, 2, false),
+            (0, 2, true),
+        ]
         let answers = requests.map { schedule.admit($0.0, on: $0.1, anywhere: $0.2) }
         #expect(answers == [.elsewhere, .joined, .badNumber, .elsewhere, .joined, .joined, .badNumber])
         #expect(!schedule.maySend(0) && schedule.maySend(1))
@@ -216,20 +240,24 @@ struct FlowHandshakeTests {
     func framesComeOnlyIfThePrimaryOffersThem(isOffered: Bool) throws {
         var introduction = Handshake.Introduction()
         introduction.acceptsFlows = true
-        var (handshake, input) = (Handshake(introduction), ByteBuffer())
+        var handshake = Handshake(introduction)
+        var input = ByteBuffer()
         input.append("+PONG\r\n+OK\r\n+\(isOffered ? offer.status : "OK")\r\n")
         while try handshake.next(from: &input) != nil {}
         #expect(handshake.flowOffer == (isOffered ? offer : nil))
     }
 
     @Test func aConnectionAuthenticatesAndThenJoins() throws {
-        var handshake = FlowHandshake(offer, number: 2, attempt: FlowHandshake.attemptsMax, user: "u", password: "p")
+        var handshake = FlowHandshake(
+            offer, number: 2, attempt: FlowHandshake.attemptsMax, user: "u", password: "p")
         var input = ByteBuffer()
         input.append(Array("+OK\r\n+JOINED\r\nframes".utf8))
         let actions = try (0..<3).map { _ in try handshake.next(from: &input) }
         let rest = input.bytes.text
         #expect(handshake.firstCommand == ["AUTH", "u", "p"])
-        #expect(actions == [.send(["PSYNC", offer.token, "2", "FLOW", "ANYWHERE"]), .joined, nil] && rest == "frames")
+        #expect(
+            actions == [.send(["PSYNC", offer.token, "2", "FLOW", "ANYWHERE"]), .joined, nil]
+                && rest == "frames")
     }
 
     @Test(arguments: ["+ELSEWHERE", "+OK", "-NOAUTH", "+FULLRESYNC"])

@@ -22,6 +22,7 @@ struct SimulatedReplicationTests {
         network.delayMillisMax = 15
         for index in 0..<3 {
             var directives = ["enable-debug-command": "yes", "protected-mode": "no"]
+            directives["repl-connection-per-core"] = seed % 4 == 0 ? "no" : "yes"
             if index > 0 {
                 directives["replicaof"] = "\(SimulatedNetwork.host(network.random.below(index))) 6379"
             }
