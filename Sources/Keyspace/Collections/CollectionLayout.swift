@@ -106,7 +106,7 @@ extension EntryHeader {
 }
 
 extension Entry {
-    var valueAddress: Address { unsafe Address(base + valueRange.lowerBound) }
+    var valueAddress: Address { @inline(__always) get { unsafe Address(base + valueRange.lowerBound) } }
     var keyRun: ByteRun { unsafe ByteRun(keyBytes) }
 
     var trees: Trees {

@@ -92,7 +92,12 @@ package struct CollectionView: ~Escapable {
     /// In a sorted set its prefix is the score.
     private func find(_ key: ByteRun) -> Record? {
         if let pack {
-            let position = kind == .hash ? pack.find(key, .pair) : pack.find(key, kind.packFormat)
+            let position =
+                switch kind {
+                case .hash: pack.find(key, .pair)
+                case .sortedSet: pack.find(key, .shortScored)
+                default: pack.find(key, .plain)
+                }
             return position.map { kind.packFormat.read(pack.bytes(at: $0)) }
         }
         guard let trees else { return nil }

@@ -1,4 +1,5 @@
 import Glibc
+import Memory
 
 /// A place in a block that the caller holds. Nothing is checked: whoever makes one vouches for the bytes around it.
 @safe struct Address {
@@ -13,6 +14,8 @@ import Glibc
         unsafe Address(address.pointer + offset)
     }
 
+    @inline(__always) func distance(from other: Address) -> Int { unsafe pointer - other.pointer }
+
     subscript(offset: Int) -> UInt8 {
         @inline(__always) get { unsafe pointer.load(fromByteOffset: offset, as: UInt8.self) }
         @inline(__always) nonmutating set { store(newValue, at: offset) }
@@ -25,6 +28,9 @@ import Glibc
     @inline(__always) func store<T: BitwiseCopyable>(_ value: T, at offset: Int = 0) {
         unsafe pointer.storeBytes(of: value, toByteOffset: offset, as: T.self)
     }
+
+    /// Any address will do.
+    @inline(__always) func prefetch() { unsafe Prefetch.line(pointer) }
 
     /// The source may overlap.
     @inline(__always) func copy(from source: Address, count: Int) {
@@ -56,15 +62,24 @@ struct ByteRun {
     @inline(__always) func dropping(_ length: Int) -> ByteRun { ByteRun(start + length, count &- length) }
 
     @inline(__always) func isEqual(to other: ByteRun) -> Bool {
-        // Names in one collection tend to differ at their end.
-        count == other.count
-            && (count == 0 || start[count &- 1] == other.start[count &- 1] && compare(to: other) == 0)
+        unsafe count == other.count && Bytes.equal(start.pointer, other.start.pointer, count)
     }
 
     /// Negative, zero or positive, in the order of the bytes.
     @inline(__always) func compare(to other: ByteRun) -> Int {
-        let order = unsafe memcmp(start.pointer, other.start.pointer, min(count, other.count))
-        return order != 0 ? Int(order) : count &- other.count
+        let shared = min(count, other.count)
+        guard shared >= 8, shared <= 32 else {
+            let order = unsafe memcmp(start.pointer, other.start.pointer, shared)
+            return order != 0 ? Int(order) : count &- other.count
+        }
+        // A few words cost less than the call. The last may overlap the one before.
+        var at = 0
+        while true {
+            let (own, theirs) = (start.load(UInt64.self, at: at), other.start.load(UInt64.self, at: at))
+            if own != theirs { return own.bigEndian < theirs.bigEndian ? -1 : 1 }
+            if at == shared &- 8 { return count &- other.count }
+            at = min(at &+ 8, shared &- 8)
+        }
     }
 
     /// The first eight bytes as a number that sorts like them; missing ones are zeros.

@@ -28,17 +28,28 @@ struct Pack {
     @inline(__always) static func size(ofLength length: UInt8) -> Int { length == outside ? 4 : Int(length) }
     @inline(__always) func size(_ index: Int) -> Int { Pack.size(ofLength: length(index)) }
 
-    func size(from first: Int, to end: Int) -> Int {
-        var (sum, index) = (0, first)
-        while index < end {
-            sum &+= size(index)
-            index &+= 1
+    /// Adds the lengths eight at a time.
+    @inline(__always) func size(from first: Int, to end: Int) -> Int {
+        var (sum, end) = (0, end)
+        while end > first {
+            let taken = min(8, end &- first)
+            guard dataBytes &+ end >= 8 else { break }
+            let word = base.load(UInt64.self, at: dataBytes &+ end &- 8).littleEndian &>> (64 &- 8 &* taken)
+            let hasOutside = (~word &- 0x0101_0101_0101_0101) & word & 0x8080_8080_8080_8080 != 0
+            if hasOutside { break }
+            let pairs = (word & 0x00FF_00FF_00FF_00FF) &+ (word >> 8 & 0x00FF_00FF_00FF_00FF)
+            sum &+= Int(truncatingIfNeeded: (pairs &* 0x0001_0001_0001_0001) >> 48)
+            end &-= taken
+        }
+        while end > first {
+            end &-= 1
+            sum &+= size(end)
         }
         return sum
     }
 
     /// Counted from the nearer end.
-    func position(_ index: Int) -> Position {
+    @inline(__always) func position(_ index: Int) -> Position {
         let offset =
             index <= count >> 1 ? size(from: 0, to: index) : dataBytes &- size(from: index, to: count)
         return Position(index: index, offset: offset)
@@ -46,6 +57,10 @@ struct Pack {
 
     @inline(__always) func next(_ position: Position) -> Position {
         Position(index: position.index &+ 1, offset: position.offset &+ size(position.index))
+    }
+
+    @inline(__always) func previous(_ position: Position) -> Position {
+        Position(index: position.index &- 1, offset: position.offset &- size(position.index &- 1))
     }
 
     /// The block of a record that lies outside.
@@ -72,7 +87,7 @@ struct Pack {
     func forEach(in range: Range<Int>, reversed: Bool, _ body: (ByteRun) -> Bool) -> Bool {
         var at = position(reversed ? range.upperBound : range.lowerBound)
         for _ in 0..<range.count {
-            if reversed { at = Position(index: at.index &- 1, offset: at.offset &- size(at.index &- 1)) }
+            if reversed { at = previous(at) }
             guard body(bytes(at: at)) else { return false }
             if !reversed { at = next(at) }
         }
@@ -83,7 +98,22 @@ struct Pack {
 
     /// In sorted records: the first that does not sort before `wanted`.
     @inline(__always) func seek(_ wanted: Record, _ format: RecordFormat) -> (Position, isFound: Bool) {
-        var at = Position()
+        var (low, high) = (Position(), count)
+        while low.index < high {
+            let index = (low.index &+ high) >> 1
+            let middle = Position(index: index, offset: low.offset &+ size(from: low.index, to: index))
+            let order = format.compare(bytes(at: middle), to: wanted)
+            if order == 0 { return (middle, true) }
+            if order < 0 { low = next(middle) } else { high = index }
+        }
+        return (low, false)
+    }
+
+    /// The same, record by record from an index of `0...count` that is thought to be near.
+    @inline(__always)
+    func seek(_ wanted: Record, _ format: RecordFormat, near guess: Int) -> (Position, isFound: Bool) {
+        var at = position(guess)
+        while at.index > 0, format.prefix(of: bytes(at: previous(at))) >= wanted.prefix { at = previous(at) }
         while at.index < count {
             let order = format.compare(bytes(at: at), to: wanted)
             if order >= 0 { return (at, order == 0) }
@@ -111,12 +141,25 @@ struct Pack {
         return (at, false)
     }
 
-    /// The record with this key, whatever the order.
+    /// The record with this key, whatever the order. Only in a small collection, which has no records outside.
     @inline(__always) func find(_ key: ByteRun, _ format: RecordFormat) -> Position? {
-        var at = Position()
-        while at.index < count {
-            if format.keyAndValue(of: bytes(at: at)).key.isEqual(to: key) { return at }
-            at = next(at)
+        // Names in one collection tend to differ at their end, so most records are passed over after one comparison.
+        guard key.count >= 4 else { return find(key, format) { _ in true } }
+        let tail = key.start.load(UInt32.self, at: key.count &- 4)
+        return find(key, format) { $0.load(UInt32.self, at: key.count &- 4) == tail }
+    }
+
+    @inline(__always)
+    private func find(_ key: ByteRun, _ format: RecordFormat, mayMatch: (Address) -> Bool) -> Position? {
+        var (index, record) = (0, base)
+        while index < count {
+            let length = Int(length(index))
+            if let start = format.keyStart(inShort: ByteRun(record, length), ifKeyHas: key.count),
+                mayMatch(record + start), ByteRun(record + start, key.count).isEqual(to: key)
+            {
+                return Position(index: index, offset: record.distance(from: base))
+            }
+            (index, record) = (index &+ 1, record + length)
         }
         return nil
     }

@@ -89,6 +89,14 @@ enum RecordFormat: UInt8, BitwiseCopyable {
         return Record(key: ByteRun(bytes.start + at, length), value: bytes.dropping(at &+ length))
     }
 
+    /// Where the key begins in a record of a small collection; nil unless it has so many bytes.
+    @inline(__always) func keyStart(inShort bytes: ByteRun, ifKeyHas length: Int) -> Int? {
+        // Below 256, the first byte of a length equals the length, also where a second one follows.
+        if self == .pair { return Int(bytes.start[0]) == length ? 1 &+ length >> 7 : nil }
+        let start = self == .shortScored ? 1 &+ Int(bytes.start[0]) : 0
+        return bytes.count &- start == length ? start : nil
+    }
+
     @inline(__always) func read(_ bytes: ByteRun) -> Record {
         var record = keyAndValue(of: bytes)
         record.prefix = prefix(of: bytes)

@@ -35,7 +35,7 @@ struct Tree: BitwiseCopyable {
         set { storedCount = UInt32(newValue) }
     }
 
-    /// A leaf that is searched record by record is kept short.
+    /// A leaf that is searched is kept short.
     var leafCountMax: Int { format == .plain ? 1024 : 32 }
     var leafBytesMax: Int { (format == .plain ? 4096 : 2048) - TreeNode.headerBytes }
 
@@ -86,42 +86,6 @@ struct Tree: BitwiseCopyable {
         }
         (path.nodes[0], path.position) = (node.handle, node.pack.position(rank))
         return path
-    }
-
-    /// To a record, or to where it belongs.
-    func path(to wanted: Record, _ addresses: AddressMap) -> (path: Path, isFound: Bool) {
-        var path = Path()
-        guard root != .none else { return (path, false) }
-        var node = TreeNode(root, addresses)
-        path.top = node.level
-        while node.level > 0 {
-            // The last child whose first record does not sort behind the one wanted.
-            var (index, candidates) = (0, node.count)
-            while candidates > 1 {
-                let half = candidates >> 1
-                let prefix = node.prefix(index &+ half)
-                var step = prefix < wanted.prefix ? half : 0
-                if prefix == wanted.prefix,
-                    format.compare(node.child(index &+ half).firstRecord, to: wanted) <= 0
-                {
-                    step = half
-                }
-                index &+= step
-                candidates &-= half
-            }
-            (path.nodes[node.level], path[index: node.level]) = (node.handle, index)
-            node = node.child(index)
-        }
-        // With the format a constant, each search is compiled without the others' branches.
-        let (position, isFound) =
-            switch format {
-            case .hashed: node.pack.seek(wanted, .hashed)
-            case .hashedPair: node.pack.seek(wanted, .hashedPair)
-            case .scored: node.pack.seek(wanted, .scored)
-            default: node.pack.seek(wanted, format)
-            }
-        (path.nodes[0], path.position) = (node.handle, position)
-        return (path, isFound)
     }
 
     func rank(of path: Path, _ addresses: AddressMap) -> Int {
