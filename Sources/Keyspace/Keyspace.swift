@@ -3,7 +3,7 @@
 /// - `Shard` is the room's door: everything the commands do to keys, by hash and by `EntryID`.
 /// - `Entry` is a key, its value and their facts in one arena block.
 /// - `Table` finds entries by hash: an extendible directory over segments of cache-line buckets.
-/// - `Wheel` knows which entries are due: a hierarchical timing wheel threaded through the entries.
+/// - `Expiry` knows which entries are due: lower bounds on deadlines, kept in the table.
 /// - `EvictionPolicy` and the folder around it choose what goes when memory is short; `Compaction` moves what stays.
 /// - `KeyHasher` turns keys into hashes nobody outside can predict.
 ///

@@ -1,7 +1,7 @@
 import Memory
 
 // Moving entries together while serving. Entries are reached through handles only, each of which stands in one slot of one
-// bucket (and in its neighbours of the wheel), so a move is a copy and a few stores.
+// bucket, so a move is a copy and a store.
 
 extension Shard {
     /// Bytes of waste between the blocks of its pages, in percent of the blocks.
@@ -134,7 +134,6 @@ extension Shard {
         guard let block = arena.allocate(length, heap: databases[database].heap) else { return nil }
         // Unsafe: both blocks have at least as many bytes as the entry uses.
         unsafe addresses.address(of: block).copyMemory(from: old.base, byteCount: length)
-        if old.header.isExpiring { Wheel.moved(to: block, addresses) }
         arena.free(handle)
         units -= 32 + length / 16
         return block

@@ -4,14 +4,12 @@ import Memory
 /// the block.
 ///
 /// ```
-///  0        8          16     20     24           (32)    (40)        (48)
-///  | header | [expiry  | prev | next] | [version] | [tag] | [lengths] | key ... | [gap] | value ... |  slack
-///            \__ if expiring ________/  versioned   tagged   long                large
+///  0        8          (16)        (24)    (32)        (40)
+///  | header | [expiry] | [version] | [tag] | [lengths] | key ... | [gap] | value ... |  slack
+///             expiring   versioned   tagged   long                large
 /// ```
-/// `prev` and `next` thread the entry into a slot of the timing wheel. A wheel's slot heads look like entries from
-/// here on: they have `prev` and `next` at the same offsets.
 @safe struct Entry {
-    // Unsafe: points at a block that the table or the wheel holds; whoever makes an Entry vouches for that.
+    // Unsafe: points at a block that the table holds; whoever makes an Entry vouches for that.
     let base: UnsafeMutableRawPointer
 
     init(_ base: UnsafeMutableRawPointer) { unsafe self.base = base }
@@ -27,16 +25,6 @@ import Memory
     var expiry: UnixMillis {
         get { unsafe UnixMillis(rawValue: base.load(fromByteOffset: 8, as: Int64.self)) }
         nonmutating set { unsafe base.storeBytes(of: newValue.rawValue, toByteOffset: 8, as: Int64.self) }
-    }
-
-    var previous: Handle {
-        get { unsafe Handle(rawValue: base.load(fromByteOffset: 16, as: UInt32.self)) }
-        nonmutating set { unsafe base.storeBytes(of: newValue.rawValue, toByteOffset: 16, as: UInt32.self) }
-    }
-
-    var next: Handle {
-        get { unsafe Handle(rawValue: base.load(fromByteOffset: 20, as: UInt32.self)) }
-        nonmutating set { unsafe base.storeBytes(of: newValue.rawValue, toByteOffset: 20, as: UInt32.self) }
     }
 
     /// Only of a versioned entry: the word after the expiry, or right after the header.
@@ -58,7 +46,7 @@ import Memory
 
     private var tagOffset: Int { versionOffset + (header.isVersioned ? 8 : 0) }
 
-    private var versionOffset: Int { header.isExpiring ? 24 : 8 }
+    private var versionOffset: Int { header.isExpiring ? 16 : 8 }
 
     var keyLength: Int { keyLength(header) }
     var valueLength: Int { valueLength(header) }
@@ -108,7 +96,7 @@ import Memory
         return unsafe Bytes.equal(base + header.keyOffset, key, count)
     }
 
-    /// Writes the header, and the lengths where they need their own word. Key, value, expiry, links and version
+    /// Writes the header, and the lengths where they need their own word. Key, value, expiry and version
     /// are the caller's.
     func write(_ header: EntryHeader, keyLength: Int, valueLength: Int) {
         self.header = header

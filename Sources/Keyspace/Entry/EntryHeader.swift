@@ -56,7 +56,7 @@ struct EntryHeader {
 
     static func keyOffset(flags: UInt8) -> Int {
         let f = Int(flags)
-        return 8 &+ (f & 1) &<< 4 &+ (f & 2) &<< 2 &+ (f & 4) &<< 1 &+ (f & 16) &>> 1
+        return 8 &+ (f & 1) &<< 3 &+ (f & 2) &<< 2 &+ (f & 4) &<< 1 &+ (f & 16) &>> 1
     }
 
     /// Where the value starts: behind the key, and a large one at the next multiple of 256, so that it can stay where it is when

@@ -70,7 +70,7 @@ extension Shard {
         if policy == .noEviction { return 0 }
         if !policy.isVolatile { return keyCount }
         var sum = 0
-        for index in 0..<databasesUsed { sum += databases[index].wheel.count }
+        for index in 0..<databasesUsed { sum += databases[index].table.expiringCount }
         return sum
     }
 
@@ -94,18 +94,14 @@ extension Shard {
 
     // MARK: By time left and by chance
 
-    private func soonestVictim() -> Victim? {
-        var (found, database) = (Handle.none, 0)
+    private mutating func soonestVictim() -> Victim? {
+        var best: Victim?
         for index in 0..<databasesUsed {
-            guard let handle = databases[index].wheel.soonest(arena.addresses) else { continue }
-            if found == .none
-                || Entry(handle, arena.addresses).expiry < Entry(found, arena.addresses).expiry
-            {
-                (found, database) = (handle, index)
-            }
+            guard let id = databases[index].table.soonest(arena.addresses) else { continue }
+            if let best, entry(best.id).expiry <= entry(id).expiry { continue }
+            best = Victim(id: id, database: DatabaseIndex(number: index))
         }
-        if found == .none { return nil }
-        return victim(found, hash(of: Entry(found, arena.addresses)), database)
+        return best ?? randomVictim()
     }
 
     private mutating func randomVictim() -> Victim? {
@@ -131,7 +127,8 @@ extension Shard {
     }
 
     private func evictableCount(in database: Int) -> Int {
-        eviction.rules.policy.isVolatile ? databases[database].wheel.count : databases[database].table.count
+        eviction.rules.policy.isVolatile
+            ? databases[database].table.expiringCount : databases[database].table.count
     }
 
     // MARK: By how they are used
@@ -199,7 +196,7 @@ extension Shard {
     }
 
     /// Takes a sample of the entries that may go. Those that expire are picked out of the table where they are many, and
-    /// come from the wheel, which knows no others, where they are few.
+    /// found through the deadline bounds where they are few.
     private mutating func take(_ wanted: Int, from database: Int, into sample: inout EntrySample) {
         let addresses = arena.addresses
         let random = eviction.takePlace()
@@ -208,9 +205,14 @@ extension Shard {
             // While the victim goes, what the next choice looks at comes.
             return databases[database].table.prefetchSample(wanted, random: eviction.nextPlace, addresses)
         }
-        let (expiring, all) = (databases[database].wheel.count, databases[database].table.count)
+        let (expiring, all) = (databases[database].table.expiringCount, databases[database].table.count)
         if expiring * 8 < all {
-            return databases[database].wheel.sample(wanted, random: random, into: &sample, addresses)
+            // A segment may have fewer than are wanted.
+            for _ in 0..<wanted where sample.count < min(wanted, expiring) {
+                databases[database].table.sampleExpiring(
+                    wanted - sample.count, random: eviction.random(), into: &sample, addresses)
+            }
+            return
         }
         var some = EntrySample()
         for _ in 0..<32 where sample.count < wanted {
@@ -223,7 +225,7 @@ extension Shard {
             }
         }
         if sample.count == 0 {
-            databases[database].wheel.sample(wanted, random: random, into: &sample, addresses)
+            databases[database].table.sampleExpiring(wanted, random: random, into: &sample, addresses)
         }
     }
 }

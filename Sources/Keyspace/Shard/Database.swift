@@ -1,11 +1,10 @@
 import Memory
 
-/// One database: its table, its wheel and the heap their blocks come from. Swapped and flushed whole.
+/// One database: its table and the heap its blocks come from. Swapped and flushed whole.
 struct Database {
     init(heap: Int) { (self.heap, fieldExpiries) = (heap, Tree(.scored, heap: heap)) }
 
     var table = Table()
-    var wheel = Wheel()
     /// (time, key) of the hashes whose fields expire.
     var fieldExpiries: Tree
     /// The arena heap that all blocks of this database come from.

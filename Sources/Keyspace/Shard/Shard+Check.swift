@@ -10,36 +10,26 @@ extension Shard {
         var isCountKnown = entriesAside == 0
         for index in 0..<databaseCount {
             let database = databases[index]
-            var expiring = 0
             var sum: Int128 = 0
             let found = database.table.checkInvariants(hasher, addresses) { handle in
                 let entry = Entry(handle, addresses)
                 blocks += 1
                 if entry.header.kind != .string { check(collection: entry, &census) }
-                if entry.header.isExpiring {
-                    expiring += 1
-                    sum += Int128(entry.expiry.rawValue)
-                }
+                if entry.header.isExpiring { sum += Int128(entry.expiry.rawValue) }
             }
             check(database.fieldExpiries, &census)
-            for fault in found + database.wheel.checkInvariants(addresses) {
+            for fault in found + database.table.checkDeadlines(addresses) {
                 faults.append("database \(index): \(fault)")
-            }
-            if expiring != database.wheel.count {
-                faults.append(
-                    "database \(index): \(expiring) entries expire, but the wheel counts \(database.wheel.count)"
-                )
             }
             if sum != database.expirySum {
                 faults.append("database \(index): the sum of expiry times is off")
             }
             if database.table.directory != .none { blocks += 1 + database.table.segmentCount }
-            if database.wheel.block != .none { blocks += 1 }
         }
         for database in snapshot.aside {
             faults += database.table.checkInvariants(hasher, addresses) { _ in blocks += 1 }
             isCountKnown = false
-            blocks += 1 + database.table.segmentCount + (database.wheel.block != .none ? 1 : 0)
+            blocks += 1 + database.table.segmentCount
         }
         if snapshot.aside.isEmpty, snapshot.bytesAside != 0 {
             faults.append("\(snapshot.bytesAside) bytes are aside for a snapshot, but no database is")

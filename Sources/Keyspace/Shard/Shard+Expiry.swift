@@ -9,12 +9,12 @@ extension Shard {
         preserve(id, in: database)
         guard let expiry else {
             if !old.header.isExpiring { return id }
-            unschedule(id.handle, database)
+            unschedule(id, database)
             guard
                 let moved = rebuild(
                     id, flags: old.header.flags & ~EntryHeader.expiring, valueLength: old.valueLength)
             else {
-                schedule(id.handle, old.expiry, database)
+                schedule(id, old.expiry, database)
                 return nil
             }
             noteWrite(moved)
@@ -22,31 +22,28 @@ extension Shard {
             return moved
         }
         if old.header.isExpiring {
-            unschedule(id.handle, database)
-            schedule(id.handle, expiry, database)
+            reschedule(id, expiry, database)
             noteWrite(id)
             changes &+= 1
             return id
         }
-        if !openWheel(database, now: latest) { return nil }
         let flags = old.header.flags | EntryHeader.expiring
         guard let moved = rebuild(id, flags: flags, valueLength: old.valueLength) else { return nil }
-        schedule(moved.handle, expiry, database)
+        schedule(moved, expiry, database)
         noteWrite(moved)
         changes &+= 1
         return moved
     }
 
-    /// Removes entries whose time is over, `atMost` of them or as many steps of the wheel; answers how many. Due
-    /// entries come before the wheel's work ahead, and databases take turns in going first. Then gives a slice of free memory back.
+    /// Removes entries whose time is over, `atMost` of them; answers how many. A look at a bucket that has none counts as one.
+    /// Databases take turns in going first. Then gives a slice of free memory back.
     public mutating func expire(at now: UnixMillis, atMost entries: Int) -> Int {
-        if now.rawValue + Self.clockSlack < expiryLooked.rawValue { turnBack(to: now) }
-        (latest, expiryLooked) = (now, now)
+        latest = now
         var budget = entries
         var removed = 0
         for turn in 0..<databasesUsed where budget > 0 {
             let database = (expiryTurn + turn) % databasesUsed
-            if databases[database].wheel.count > 0 {
+            if databases[database].table.expiringCount > 0 {
                 removed += expire(database, at: now, &budget)
             }
             if databases[database].fieldExpiries.count > 0, !isReplaying {
@@ -60,43 +57,61 @@ extension Shard {
         return removed
     }
 
-    /// Corrections of the clock smaller than this only delay what is due by as much, in milliseconds.
-    private static var clockSlack: Int64 { 1000 }
+    /// Active expiry goes in ticks of 64 ms, so that a core wakes at most once in each.
+    private static var tickMask: Int64 { 63 }
 
-    /// The clock was set back (a machine that started with a wrong one): the wheels go back with it, or nothing would expire before
-    /// it is as late again.
-    private func turnBack(to now: UnixMillis) {
-        for index in 0..<databaseCount {
-            databases[index].wheel.turnBack(to: Wheel.tick(now), arena.addresses)
-        }
+    /// The end of the tick that a bound falls into.
+    private static func dueTime(_ bound: DeadlineBound) -> UnixMillis {
+        UnixMillis(rawValue: (Int64(bound.rawValue) | tickMask) + 1)
     }
 
-    private mutating func expire(
-        _ database: Int, at now: UnixMillis, _ budget: inout Int
-    ) -> Int {
+    private mutating func expire(_ database: Int, at now: UnixMillis, _ budget: inout Int) -> Int {
+        let addresses = arena.addresses
+        let over = DeadlineBound(UnixMillis(rawValue: now.rawValue & ~Self.tickMask))
         var removed = 0
-        // A tick is over when its last millisecond is.
-        let over = Wheel.tick(now)
-        while budget > 0 {
-            let due = databases[database].wheel.nextDue(by: over, budget: &budget, arena.addresses)
-            guard let handle = due else { break }
-            // Unsafe: the key is looked at in this turn of the loop only.
-            let key = unsafe Entry(handle, arena.addresses).keyBytes
-            let hash = unsafe hasher.hash(RawSpan(_unsafeBytes: key))
-            let found = databases[database].table.locate(handle, hash, arena.addresses)
-            guard let id = found else {
-                preconditionFailure("the wheel holds an entry that the table does not")
+        while budget > 0, databases[database].table.earliestBound(addresses) < over {
+            let handle = databases[database].table.earliestSegment(addresses)
+            let segment = Segment(handle, addresses)
+            var (homes, lowest) = segment.homes(before: over)
+            if homes == 0 { budget -= 1 }
+            while homes != 0 {
+                let home = homes.trailingZeroBitCount
+                homes &= homes &- 1
+                if budget > 0 {
+                    let entries = HomeEntries(handle, home: home, addresses)
+                    let count = expire(entries, before: over, atMost: budget, database)
+                    removed += count
+                    budget -= max(1, count)
+                    // An empty database may have freed its table.
+                    if databases[database].table.expiringCount == 0 { return removed }
+                }
+                lowest = min(lowest, segment.bucket(home).deadlineBound)
             }
-            expire(id, database)
-            removed += 1
-            budget -= 1
+            databases[database].table.renewBound(of: segment, to: lowest, addresses)
         }
-        databases[database].wheel.lookAhead(budget: &budget, arena.addresses)
         return removed
     }
 
-    /// When `expire` next has something to do; nil when nothing expires. As of its last call: an entry scheduled since
-    /// counts with its own tick, though the wheel may want to move it nearer before.
+    private mutating func expire(
+        _ entries: HomeEntries, before over: DeadlineBound, atMost limit: Int, _ database: Int
+    ) -> Int {
+        let addresses = arena.addresses
+        var (due, count) = (entries, 0)
+        due.bits = 0
+        entries.prefetch(addresses)
+        entries.renewBound(addresses) { _, deadline, bit in
+            guard DeadlineBound(deadline) < over, count < limit else { return true }
+            due.bits |= bit
+            count += 1
+            return false
+        }
+        // A removal moves no other entry.
+        while let id = due.next(addresses) { expire(id, database) }
+        return count
+    }
+
+    /// When `expire` next has something to do; nil when nothing expires. It may be early: a key that was removed or given more
+    /// time still counts until `expire` has looked.
     public var nextExpiryDue: UnixMillis? { workDue }
 
     /// Whether `expire` has something to do now.
@@ -106,12 +121,11 @@ extension Shard {
     }
 
     private var nextWork: UnixMillis? {
-        var next: UInt64?
+        var next = DeadlineBound.never
         for index in 0..<databasesUsed {
-            guard let tick = databases[index].wheel.nextWork(arena.addresses) else { continue }
-            next = min(next ?? tick, tick)
+            next = min(next, databases[index].table.earliestBound(arena.addresses))
         }
-        var due = next.map { Wheel.start(of: $0) }
+        var due = next == .never ? nil : Self.dueTime(next)
         for index in 0..<databasesUsed {
             if let time = nextFieldExpiry(in: index) { due = min(due ?? time, time) }
         }
@@ -119,12 +133,12 @@ extension Shard {
     }
 
     /// How many of the database's keys expire.
-    public func expiringCount(in index: DatabaseIndex) -> Int { databases[index].wheel.count }
+    public func expiringCount(in index: DatabaseIndex) -> Int { databases[index].table.expiringCount }
 
     /// The mean time left of the database's expiring keys in milliseconds; 0 when there are none.
     public func averageTTL(in index: DatabaseIndex, at now: UnixMillis) -> Int64 {
         let database = index.number
-        let count = Int128(databases[database].wheel.count)
+        let count = Int128(databases[database].table.expiringCount)
         if count == 0 { return 0 }
         return Int64(clamping: max(0, databases[database].expirySum / count - Int128(now.rawValue)))
     }
@@ -137,24 +151,38 @@ extension Shard {
         expired &+= 1
     }
 
-    /// Makes sure that the database has a wheel.
-    mutating func openWheel(_ database: Int, now: UnixMillis) -> Bool {
-        let heap = databases[database].heap
-        return databases[database].wheel.open(&arena, heap: heap, now: now)
+    /// Sets the deadline of an entry that had none.
+    mutating func schedule(_ id: EntryID, _ expiry: UnixMillis, _ database: Int) {
+        Entry(id.handle, arena.addresses).expiry = expiry
+        index(expiry, of: id, database)
     }
 
-    /// Sets an entry's expiry and threads it into the wheel, which is open.
-    mutating func schedule(_ handle: Handle, _ expiry: UnixMillis, _ database: Int) {
-        let due = Wheel.start(of: Wheel.tick(expiry) + 1)
-        workDue = min(workDue ?? due, due)
-        Entry(handle, arena.addresses).expiry = expiry
-        databases[database].wheel.insert(handle, arena.addresses)
+    /// Enters a new deadline into the expiry index. Uses only the place of `id`, not its block.
+    mutating func index(_ expiry: UnixMillis, of id: EntryID, _ database: Int) {
+        wake(for: expiry)
+        databases[database].table.addDeadline(expiry, of: id, arena.addresses)
         databases[database].expirySum += Int128(expiry.rawValue)
     }
 
-    func unschedule(_ handle: Handle, _ database: Int) {
-        databases[database].expirySum -= Int128(Entry(handle, arena.addresses).expiry.rawValue)
-        databases[database].wheel.remove(handle, arena.addresses)
+    /// Changes an entry's deadline.
+    @inline(__always) mutating func reschedule(_ id: EntryID, _ expiry: UnixMillis, _ database: Int) {
+        let entry = Entry(id.handle, arena.addresses)
+        let old = entry.expiry
+        entry.expiry = expiry
+        databases[database].expirySum += Int128(expiry.rawValue) - Int128(old.rawValue)
+        guard expiry < old else { return }
+        wake(for: expiry)
+        databases[database].table.lowerBounds(to: expiry, of: id, arena.addresses)
+    }
+
+    func unschedule(_ id: EntryID, _ database: Int) {
+        databases[database].expirySum -= Int128(Entry(id.handle, arena.addresses).expiry.rawValue)
+        databases[database].table.removeDeadline(of: id, arena.addresses)
+    }
+
+    @inline(__always) private mutating func wake(for expiry: UnixMillis) {
+        let due = Self.dueTime(DeadlineBound(expiry))
+        workDue = min(workDue ?? due, due)
     }
 
     /// The database whose heap the entry's block is from.

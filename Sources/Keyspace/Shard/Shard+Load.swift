@@ -31,7 +31,6 @@ extension Shard {
         defer { arena.exceedsLimit = isReplaying }
         let database = index.number
         if locate(key, hash, in: index) != nil { return .duplicate }
-        if expiry != nil && !openWheel(database, now: now) { return .noRoom }
         let stored = insert(key, hash, database, value, encoding, expiry, at: now)
         guard let id = stored else { return .noRoom }
         changes &-= 1

@@ -24,7 +24,6 @@ extension Shard {
         let old = entry(id)
         let isExpiring = old.header.isExpiring
         let oldHash = hasher.hash(self.key(of: id))
-        if isExpiring && !openWheel(database, now: now) { return nil }
         guard let block = blockToMove(id, to: key, origin, database) else { return nil }
         guard let place = clearPlace(for: key, hash, in: target) else {
             if block != id.handle { arena.free(block) }
@@ -36,15 +35,15 @@ extension Shard {
         }
         countRemovalInGroup(left, origin)
         countInGroup(key: key, 1, database)
+        if isExpiring { unschedule(left, origin) }
         databases[origin].table.remove(left, arena.addresses)
         let expiry = isExpiring ? old.expiry : nil
-        if isExpiring { unschedule(id.handle, origin) }
         if hasTrees { unscheduleFields(of: old) }
         Entry(block, arena.addresses).become(old, named: key)
         if hasTrees { rescheduleFields(of: Entry(block, arena.addresses), database) }
         let moved = Table.replace(place, with: block, arena.addresses)
         noteWrite(moved)
-        if let expiry { schedule(block, expiry, database) }
+        if let expiry { schedule(moved, expiry, database) }
         if block != id.handle {
             arena.free(id.handle)
         } else if origin != database {
@@ -74,7 +73,7 @@ extension Shard {
         guard let there = locate(key, hash, in: index) else { return enter(.none, hash, database) }
         preserve(there, in: database)
         countRemovalInGroup(there, database)
-        if entry(there).header.isExpiring { unschedule(there.handle, database) }
+        if entry(there).header.isExpiring { unschedule(there, database) }
         freeEntry(there.handle)
         return there
     }
@@ -88,7 +87,7 @@ extension Entry {
             flags: flags(named: key), keyLength: key.byteCount, valueLength: length) + length
     }
 
-    /// Makes this the other entry, which may be itself, under another key. Expiry, links and version are the caller's.
+    /// Makes this the other entry, which may be itself, under another key. Expiry and version are the caller's.
     fileprivate func become(_ old: Entry, named key: RawSpan) {
         let (header, value, flags) = (old.header, old.valueRange, old.flags(named: key))
         let offset = EntryHeader.valueOffset(flags: flags, keyLength: key.byteCount, valueLength: value.count)

@@ -18,9 +18,6 @@ extension Shard {
         case .clear: expiry = nil
         case .keep: if let id = old { expiry = self.expiry(of: id) }
         }
-        if expiry != nil && !openWheel(database, now: now) {
-            return nil
-        }
         guard let old else {
             return insert(key, hash, database, value, encoding, expiry, at: now)
         }
@@ -61,7 +58,7 @@ extension Shard {
         }
         countInGroup(key: key, 1, database)
         notify("new", .new, key: key, in: database)
-        if let expiry { schedule(block, expiry, database) }
+        if let expiry { schedule(id, expiry, database) }
         changes &+= 1
         eviction.newest = block
         return id
@@ -80,7 +77,7 @@ extension Shard {
         return id
     }
 
-    /// An entry in a block of its own, which no table names yet. Expiry, links and version are the caller's.
+    /// An entry in a block of its own, which no table names yet. Expiry and version are the caller's.
     @inline(__always)
     mutating func makeEntry(
         _ key: RawSpan, _ value: RawSpan, _ encoding: Encoding, flags: UInt8, clock: UInt32, _ database: Int
@@ -121,7 +118,9 @@ extension Shard {
                 return nil
             }
         }
-        if oldHeader.isExpiring { unschedule(id.handle, database) }
+        if oldHeader.isExpiring {
+            if let expiry { reschedule(id, expiry, database) } else { unschedule(id, database) }
+        }
         if oldHeader.hasTrees { releaseTrees(of: old) }
         let entry = Entry(block, arena.addresses)
         let header = EntryHeader(
@@ -134,7 +133,10 @@ extension Shard {
         if block != id.handle || flags != oldHeader.flags { unsafe entry.fill(key, at: header.keyOffset) }
         unsafe entry.fill(value, at: valueOffset)
         if header.isVersioned { entry.version = takeVersion() }
-        if let expiry { schedule(block, expiry, database) }
+        if let expiry {
+            entry.expiry = expiry
+            if !oldHeader.isExpiring { index(expiry, of: id, database) }
+        }
         changes &+= 1
         eviction.newest = block
         if block == id.handle { return id }
@@ -163,7 +165,7 @@ extension Shard {
     }
 
     /// Gives the entry other flags and another value length, keeping everything both have. Words that are new are
-    /// the caller's to fill; links are kept right if it was and stays expiring. The value's new bytes are undefined.
+    /// the caller's to fill. The value's new bytes are undefined.
     mutating func rebuild(_ id: EntryID, flags: UInt8, valueLength: Int) -> EntryID? {
         let old = entry(id)
         let oldHeader = old.header
@@ -186,7 +188,7 @@ extension Shard {
         let (version, expiry) = (
             oldHeader.isVersioned ? old.version : 0, oldHeader.isExpiring ? old.expiry : latest
         )
-        let (previous, next, tag) = (old.previous, old.next, old.tag)
+        let tag = old.tag
         let kept = oldValue.lowerBound..<oldValue.lowerBound + min(oldValue.count, valueLength)
         let key = oldHeader.keyOffset..<oldHeader.keyOffset + keyLength
         // In its block both go the same way, so the one in front goes first.
@@ -201,15 +203,10 @@ extension Shard {
             kind: oldHeader.kind, encoding: oldHeader.encoding, flags: flags, clock: oldHeader.clock,
             keyLength: keyLength, valueLength: valueLength)
         entry.write(header, keyLength: keyLength, valueLength: valueLength)
-        if header.isExpiring && oldHeader.isExpiring {
-            entry.expiry = expiry
-            entry.previous = previous
-            entry.next = next
-        }
+        if header.isExpiring && oldHeader.isExpiring { entry.expiry = expiry }
         if header.isVersioned && oldHeader.isVersioned { entry.version = version }
         if header.isTagged { entry.tag = tag }
         if block == id.handle { return id }
-        if header.isExpiring && oldHeader.isExpiring { Wheel.moved(to: block, arena.addresses) }
         arena.free(id.handle)
         return Table.replace(id, with: block, arena.addresses)
     }
@@ -221,11 +218,11 @@ extension Shard {
         changes &+= 1
     }
 
-    /// Takes the entry out of table and wheel and frees its block.
+    /// Takes the entry out of the table and frees its block.
     mutating func discard(_ id: EntryID, _ database: Int) {
         preserve(id, in: database)
         let entry = Entry(id.handle, arena.addresses)
-        if entry.header.isExpiring { unschedule(id.handle, database) }
+        if entry.header.isExpiring { unschedule(id, database) }
         countRemovalInGroup(id, database)
         databases[database].table.remove(id, arena.addresses)
         freeEntry(id.handle)

@@ -38,7 +38,7 @@ extension Shard {
         guard let block = makeEntry(key, value, encoding, flags: flags, clock: clock, database) else {
             return nil
         }
-        if header.isExpiring { unschedule(old.handle, database) }
+        if header.isExpiring { unschedule(old, database) }
         noteWrite(Table.replace(old, with: block, arena.addresses))
         putAside(old.handle, +1)
         changes &+= 1
@@ -75,11 +75,11 @@ extension Shard {
         changes &+= 1
         guard replaced.entry != .none else { return discard(id, database) }
         preserve(id, in: database)
-        _ = Table.replace(id, with: replaced.entry, arena.addresses)
+        let restored = Table.replace(id, with: replaced.entry, arena.addresses)
         freeEntry(id.handle)
         putAside(replaced.entry, -1)
         let old = Entry(replaced.entry, arena.addresses)
-        if old.header.isExpiring { schedule(replaced.entry, old.expiry, database) }
+        if old.header.isExpiring { schedule(restored, old.expiry, database) }
         if old.header.hasTrees { rescheduleFields(of: old, database) }
     }
 }

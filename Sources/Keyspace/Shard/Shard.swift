@@ -57,8 +57,6 @@ import Memory
     var groups = KeyGroupCounts()
     /// Versions that `noteGrowth` and `noteZeros` have given, and those before.
     var growths: [UInt64: UInt64] = [:]
-    /// When `expire` was called last.
-    var expiryLooked = UnixMillis(rawValue: 0)
     /// Which database the next expiry slice starts with.
     var expiryTurn = 0
     /// When `expire` has work next: exact when it ended, and no later than what has been scheduled since.
@@ -105,7 +103,7 @@ import Memory
     /// A heap for each database and a spare one for each that is flushed during a snapshot.
     private static func heapCount(databases: Int) -> Int { 2 * databases }
 
-    /// Bytes of all blocks: entries, segments, directories, wheels; and what is remembered of evicted keys. What
+    /// Bytes of all blocks: entries, segments, directories; and what is remembered of evicted keys. What
     /// maxmemory is compared with. What is flushed counts no more, although a snapshot may need it for a while: else nobody
     /// could write after FLUSHALL until it is done.
     public var usedBytes: Int {

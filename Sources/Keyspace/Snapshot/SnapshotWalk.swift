@@ -3,8 +3,8 @@ import Memory
 
 // A snapshot is the shard as it was at one instant, handed out while writes go on.
 //
-// Each home bucket carries the number of the last snapshot that has handed something out of it, whether that was the
-// whole home, and if not which entries. The walk goes through the homes of all segments in the order of their prefix
+// Each segment carries the number of the last snapshot that came to it, and each home bucket whether that has handed out
+// the whole home, and if not which entries. The walk goes through the homes of all segments in the order of their prefix
 // and hands out what has not been. A write hands out the entry it changes or removes, unless that has been; what it
 // adds is marked, so that the walk leaves it out. So every entry goes out before its first change, and exactly once.
 //
@@ -13,7 +13,7 @@ import Memory
 // hands out its whole home.
 //
 // **Splits.** A segment that splits is copied, marks included. Both halves lie at or behind the walk's place in the
-// order of prefixes, and what was handed out carries its number in both.
+// order of prefixes, and what was handed out carries its mark in both.
 //
 // **Whole databases.** SWAPDB exchanges the databases with their places in the walk. A database that is flushed is set
 // aside with all its memory until the walk has been through it, and an empty one takes its name.
@@ -137,6 +137,7 @@ extension Shard {
         while snapshot.effort < end {
             let handle = table.segment(atPrefix: progress.prefix, addresses)
             let segment = Segment(handle, addresses)
+            segment.prepareMarks(for: snapshot.number)
             if progress.home == 0 { segment.prefetchEntries(ofHome: 0, addresses) }
             while progress.home < Segment.homeCount && snapshot.effort < end {
                 if progress.home + 1 < Segment.homeCount {
@@ -159,13 +160,13 @@ extension Shard {
     /// Hands out what has not been of a home's entries.
     private mutating func handOut(_ home: Int, of segment: Segment, origin: Int, isHurried: Bool) {
         let bucket = segment.bucket(home)
-        if bucket.isHandedOut(by: snapshot.number) { return }
-        bucket.markHome(by: snapshot.number)
+        if bucket.isHandedOut { return }
+        bucket.markHome()
         let own = bucket.busy & ~bucket.foreign
-        handOut(own & ~bucket.slotsHandedOut(by: snapshot.number), of: bucket, origin, isHurried: isHurried)
+        handOut(own & ~bucket.slotsHandedOut, of: bucket, origin, isHurried: isHurried)
         if bucket.spilled > 0 {
             let after = segment.bucket(Segment.next(home))
-            let spilled = after.foreign & ~after.slotsHandedOut(by: snapshot.number)
+            let spilled = after.foreign & ~after.slotsHandedOut
             handOut(spilled, of: after, origin, isHurried: isHurried)
         }
         if bucket.stashed == 0 { return }
@@ -220,10 +221,11 @@ extension Shard {
         let progress = databases[database].snapshot
         guard progress.isPending else { return }
         let segment = Segment(id.segment, arena.addresses)
+        segment.prepareMarks(for: snapshot.number)
         let (index, slot) = (Int(id.bucket), Int(id.slot))
         let home = segment.home(bucket: index, slot: slot)
         let bucket = segment.bucket(index)
-        if segment.bucket(home).isHandedOut(by: snapshot.number) { return }
+        if segment.bucket(home).isHandedOut { return }
         if index >= Segment.homeCount {
             // There is no mark in the stash. A new entry is not there while the rest of its home is handed out.
             if isNew { bucket.clear(slot) }
@@ -231,8 +233,8 @@ extension Shard {
             if isNew { bucket.busy |= 1 << UInt32(slot) }
             return
         }
-        if bucket.slotsHandedOut(by: snapshot.number) >> UInt32(slot) & 1 != 0 { return }
-        bucket.mark(slot, by: snapshot.number)
+        if bucket.slotsHandedOut >> UInt32(slot) & 1 != 0 { return }
+        bucket.mark(slot)
         if !isNew { handOut(1 << UInt32(slot), of: bucket, progress.origin, isHurried: true) }
     }
 

@@ -13,8 +13,9 @@ import Memory
 /// - *foreign*: which of them belong to the bucket before (their home was full).
 /// - *spilled*: how many entries of this home lie in the bucket after; *stashed*: how many in the segment's stash,
 ///   and *filter* has a bit set for each of their fingerprints. A lookup leaves the line only if these say so.
-/// - *walk*: what a snapshot has handed out (`Bucket+HandedOut`). A stash bucket has no home, so there the word holds
-///   the homes of its ten entries, six bits each, and the overflow word holds a fact of the segment (see `Segment`).
+/// - *walk*: what a snapshot has handed out (`Bucket+HandedOut`), and a bound on the home's deadlines (`Table+Deadlines`).
+///   A stash bucket has no home, so there the word holds the homes of its ten entries, six bits each, and the overflow word
+///   holds a fact of the segment (see `Segment`).
 @safe struct Bucket {
     static var slotCount: Int { 10 }
 
@@ -41,7 +42,7 @@ import Memory
         nonmutating set { unsafe base.storeBytes(of: newValue, toByteOffset: 12, as: UInt32.self) }
     }
 
-    /// What of a home bucket a snapshot has handed out; the homes of a stash bucket's entries.
+    /// What of a home bucket a snapshot has handed out, and its deadline bound; the homes of a stash bucket's entries.
     var walk: UInt64 {
         get { unsafe base.load(fromByteOffset: 16, as: UInt64.self) }
         nonmutating set { unsafe base.storeBytes(of: newValue, toByteOffset: 16, as: UInt64.self) }

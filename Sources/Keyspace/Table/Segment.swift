@@ -4,7 +4,7 @@ import Memory
 ///
 /// ```
 ///  bucket 0 ... 59            60               61              62              63
-///  | homes                  | stash, depth   | stash, count  | stash, prefix | stash |
+///  | homes                  | stash, depth   | stash, counts | stash, prefix | stash, snapshot |
 /// ```
 /// An entry lies in its home bucket, or if that was full in the one after it (59 wraps to 0), or in the stash. Its
 /// home comes from hash bits that no split changes, so a split leaves every entry in its bucket, and a cursor that
@@ -27,9 +27,35 @@ import Memory
         nonmutating set { bucket(60).overflow = UInt32(newValue) }
     }
 
+    /// `| count 16 | expiringCount 15 | hasEarlierHomes 1 |`: an insertion writes one cache line for all three.
+    private var counts: UInt32 {
+        get { bucket(61).overflow }
+        nonmutating set { bucket(61).overflow = newValue }
+    }
+
     var count: Int {
-        get { Int(bucket(61).overflow) }
-        nonmutating set { bucket(61).overflow = UInt32(newValue) }
+        get { Int(counts & 0xFFFF) }
+        nonmutating set { counts = counts & ~0xFFFF | UInt32(newValue) }
+    }
+
+    var expiringCount: Int {
+        get { Int(counts >> 16 & 0x7FFF) }
+        nonmutating set { counts = counts & 0x8000_FFFF | UInt32(newValue) << 16 }
+    }
+
+    /// Homes may have lower deadline bounds than the segment: its last deadline went, and they were left as they were.
+    var hasEarlierHomes: Bool {
+        get { counts >> 31 != 0 }
+        nonmutating set { counts = counts & 0x7FFF_FFFF | (newValue ? 1 << 31 : 0) }
+    }
+
+    /// Its leaf in the table's tree of deadline bounds.
+    var node: Int { 1 &<< depth | Int(prefix) }
+
+    /// The snapshot whose marks its buckets carry.
+    var snapshotNumber: UInt32 {
+        get { bucket(63).overflow }
+        nonmutating set { bucket(63).overflow = newValue }
     }
 
     /// Those top bits.

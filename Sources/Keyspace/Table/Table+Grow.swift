@@ -8,7 +8,7 @@ extension Table {
     /// The first segment and a directory of one cell.
     mutating func open(_ arena: inout Arena, heap: Int) -> Bool {
         guard let first = newSegment(&arena, heap: heap) else { return false }
-        guard let cells = arena.allocate(4, heap: heap) else {
+        guard let cells = arena.allocate(Table.directoryBytes(depth: 0), heap: heap) else {
             arena.free(first)
             return false
         }
@@ -16,6 +16,7 @@ extension Table {
         depth = 0
         segmentCount = 1
         setSegment(at: 0, first, arena.addresses)
+        clearBounds(arena.addresses)
         return true
     }
 
@@ -29,7 +30,9 @@ extension Table {
         {
             depth += 1
         }
-        guard depth > 0, directory == .none, let cells = arena.allocate(4 << depth, heap: heap) else {
+        guard depth > 0, directory == .none,
+            let cells = arena.allocate(Table.directoryBytes(depth: depth), heap: heap)
+        else {
             return
         }
         var prepared = Table()
@@ -45,6 +48,7 @@ extension Table {
             prepared.setSegment(at: cell, segment, arena.addresses)
         }
         prepared.segmentCount = 1 << depth
+        prepared.clearBounds(arena.addresses)
         self = prepared
     }
 
@@ -82,6 +86,7 @@ extension Table {
         let span = 1 << (depth - oldDepth)
         let first = hash.prefix(oldDepth) * span
         for cell in first + span / 2..<first + span { setSegment(at: cell, new, addresses) }
+        setBounds(of: low, high, addresses)
         low.settle()
         high.settle()
         return true
@@ -89,7 +94,9 @@ extension Table {
 
     private mutating func doubleDirectory(_ arena: inout Arena, heap: Int) -> Bool {
         let cells = 1 << depth
-        guard let wider = arena.allocate(cells * 8, heap: heap) else { return false }
+        guard let wider = arena.allocate(Table.directoryBytes(depth: depth + 1), heap: heap) else {
+            return false
+        }
         // Unsafe: reads `cells` cells of the old directory, writes twice as many to the new.
         let from = unsafe arena.addresses.address(of: directory)
         let to = unsafe arena.addresses.address(of: wider)
@@ -98,29 +105,37 @@ extension Table {
             unsafe to.storeBytes(
                 of: UInt64(segment) << 32 | UInt64(segment), toByteOffset: cell &* 8, as: UInt64.self)
         }
-        arena.free(directory)
+        let old = self
         directory = wider
         depth += 1
+        copyBounds(from: old, arena.addresses)
+        arena.free(old.directory)
         return true
     }
 
-    /// Clears each entry from the copy it does not belong to, by one bit of its hash.
+    /// Clears each entry from the copy it does not belong to, by one bit of its hash, and makes the deadline bounds exact.
     private static func share(
         between low: Segment, _ high: Segment, bit: Int, _ hasher: KeyHasher, _ addresses: AddressMap
     ) {
         // The entries are spread over memory: asking for the next bucket's while this one's are hashed turns a
         // miss each into one for ten.
         prefetchEntries(low.bucket(0), addresses)
+        low.forgetDeadlines()
+        high.forgetDeadlines()
         for index in 0..<Segment.bucketCount {
             if index + 1 < Segment.bucketCount { prefetchEntries(low.bucket(index + 1), addresses) }
             var busy = high.bucket(index).busy
             while busy != 0 {
                 let slot = busy.trailingZeroBitCount
                 busy &= busy &- 1
-                let key = unsafe Entry(high.bucket(index).handle(slot), addresses).keyBytes
+                let entry = Entry(high.bucket(index).handle(slot), addresses)
+                let key = unsafe entry.keyBytes
                 guard let base = key.baseAddress else { preconditionFailure("an entry has an address") }
                 let hash = unsafe hasher.hash(base, key.count)
                 let goesHigh = hash.rawValue >> UInt64(bit) & 1 != 0
+                if entry.header.isExpiring {
+                    (goesHigh ? high : low).countDeadline(entry.expiry, home: hash.home)
+                }
                 if goesHigh {
                     low.clear(bucket: index, slot: slot)
                     low.count -= 1

@@ -44,11 +44,14 @@ extension Table {
         for cell in 0..<cells where segment(at: 2 * cell, addresses) != segment(at: 2 * cell + 1, addresses) {
             return false
         }
-        guard let smaller = arena.allocate(4 * cells, heap: heap) else { return false }
+        guard let smaller = arena.allocate(Table.directoryBytes(depth: depth - 1), heap: heap) else {
+            return false
+        }
         let old = self
         directory = smaller
         depth -= 1
         for cell in 0..<cells { setSegment(at: cell, old.segment(at: 2 * cell, addresses), addresses) }
+        copyBounds(from: old, addresses)
         arena.free(old.directory)
         return true
     }
@@ -81,6 +84,7 @@ extension Segment {
             }
         }
         count += other.count
+        takeDeadlines(of: other)
         return true
     }
 }

@@ -9,14 +9,15 @@ import Memory
 ///  segment  | 60 homes + 4 stash buckets of 64 bytes |
 /// ```
 /// A full segment splits in two by one more bit of prefix; only if it alone used all of the directory's bits does
-/// the directory double (4 bytes a segment, copied in one go). No other segment is touched: there is no rehash.
+/// the directory double (12 bytes a segment with its deadline bounds, copied in one go). No other segment is touched: there is no rehash.
 /// Lookups touch the directory (hot), one bucket, one entry.
 struct Table {
-    /// The directory's block: 2^depth segment handles. None while the table is empty.
+    /// The directory's block: 2^depth segment handles, then the deadline bounds. None while the table is empty.
     var directory = Handle.none
     var depth = 0
     var segmentCount = 0
     var count = 0
+    var expiringCount = 0
 
     /// Beyond this the hash's prefix would run into the bits that pick the home.
     static var depthMax: Int { 24 }

@@ -47,7 +47,7 @@ struct CompactionTests {
         #expect(shard.compactionCounts.segmentsMoved > 0 || shard.compactionCounts.segmentsLeft > 0)
         #expect(shard.checkInvariants() == [])
         check(&shard, left)
-        // The wheel's links have moved along.
+        // The deadlines have moved along.
         for _ in 0..<400 { _ = shard.expire(at: start + 2_000_000, atMost: 1_000) }
         #expect(shard.keyCount == left.count { $0 % 3 != 0 })
         #expect(shard.checkInvariants() == [])

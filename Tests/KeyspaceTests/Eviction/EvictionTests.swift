@@ -145,14 +145,10 @@ struct EvictionTests {
         }
         let gone = (0..<1_000).compactMap { _ in shard.evictOne() }.map { times[rank($0)] }
         let sorted = times.sorted()
-        // Exact up to a slot of the wheel: what goes is among the first of what is left, give or take a tenth.
-        #expect(gone.count == 1_000)
-        for (place, time) in gone.enumerated() {
-            #expect(time <= sorted[min(sorted.count - 1, place + 300)], "victim \(place) expires at \(time)")
-        }
+        #expect(gone == Array(sorted.prefix(1_000)))
     }
 
-    /// All live for a day, a millisecond apart: one slot of the wheel holds them, and still the oldest goes, not the newest.
+    /// All live for a day, a millisecond apart: the oldest goes, not the newest.
     @Test func ofEqualTimesToLiveTheOldestGoesFirst() {
         var shard = makeShard()
         shard.setPolicy(.volatileTTL)
@@ -164,7 +160,7 @@ struct EvictionTests {
         #expect(gone == Array(0..<1_000))
     }
 
-    /// One slot of the wheel holds what expires within twelve days, and newcomers lie behind all others in it.
+    /// Each newcomer has a random TTL of 30 to 36 days.
     @Test func whatLivesLongestStaysAmongNewcomers() {
         var dice = Dice(seed: 11)
         var shard = makeShard()

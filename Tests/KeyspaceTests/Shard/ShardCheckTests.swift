@@ -25,13 +25,13 @@ struct ShardCheckTests {
             shard.checkInvariants() == ["database 0: the segments hold 1 entries, but the table counts 2"])
     }
 
-    @Test func aBrokenLinkIsReported() throws {
+    @Test func aDeadlineBeforeItsBoundIsReported() throws {
         var shard = makeShard()
         let id = try present(shard.set(bytes("a"), bytes("v"), expiry: .at(start + 50)))
         shard.set(bytes("b"), bytes("v"), expiry: .at(start + 50))
-        Entry(id.handle, shard.arena.addresses).previous = id.handle
+        Entry(id.handle, shard.arena.addresses).expiry = start
         let faults = shard.checkInvariants()
-        #expect(faults.contains { $0.contains("is not linked back") }, "\(faults)")
+        #expect(faults.contains { $0.contains("expires before its bound") }, "\(faults)")
     }
 
     @Test func aLostBlockIsReported() throws {

@@ -54,7 +54,7 @@ struct ShardStoreTests {
                 == nil)
         #expect(shard.get(bytes("key:5")) == [UInt8](repeating: 7, count: 100))
         #expect(shard.changes == changes)
-        #expect(shard.usedBytes <= used + (24 << 10), "at most the wheel was added")
+        #expect(shard.usedBytes == used)
         // What shrinks always can.
         #expect(shard.set(bytes("key:5"), bytes("small")) != nil)
         #expect(shard.checkInvariants() == [])
