@@ -70,7 +70,8 @@ final class Simulation {
 
     /// Complete replies in these bytes. An error or a missing key would measure something else, and ends the run.
     private func replyCount(_ bytes: [UInt8]) -> Int {
-        var (parser, start, count) = (ReplyParser(), 0, 0)
+        var parser = ReplyParser()
+        var (start, count) = (0, 0)
         while case .reply(_, let length) = parser.next(bytes.raw.extracting(start..<bytes.count)) {
             if bytes[start] == UInt8(ascii: "-") || bytes[start + 1] == UInt8(ascii: "-") {
                 fail("unexpected reply: \(String(decoding: bytes[start..<start + length], as: UTF8.self))")
