@@ -65,6 +65,7 @@ import Wire
             )
             #expect(node.ask(writer, ["MSET", data, "0", flag, "0"]) == "+OK\r\n")
             var readers = [1, 2, 6].map { Reader(peer: node.connect(core: place($0))) }
+            let bystanders = [1, 2, 6].map { node.connect(core: place($0)) }
             for round in 1...12 {
                 let (first, second) = (["SET", data, "\(round)"], ["SET", flag, "\(round)"])
                 let writes: [[String]] =
@@ -75,6 +76,8 @@ import Wire
                     case .transaction: [["MULTI"], first, ["EXEC"], ["MULTI"], second, ["EXEC"]]
                     }
                 writer.send(writes.flatMap(RequestText.bytes))
+                // A core serves those first whose mail came first, and all of their mail.
+                for peer in bystanders { peer.send(RequestText.bytes(["EXISTS", data])) }
                 // Locks a key without changing it.
                 if round % 4 == 0 { locker.send(RequestText.bytes(["MSETNX", data, "0", other, "x"])) }
                 // One of the two owners falls behind for a while.
