@@ -3,7 +3,7 @@
 import re
 from dataclasses import dataclass
 
-from . import access, computed, cpulist, layout, values
+from . import access, computed, cpulist, directives, layout, values
 from .computed import Place
 from .machine import Absent, Machine, natural_order
 from .profile import Knob
@@ -45,6 +45,9 @@ def settings(machine: Machine, topology: Topology, knobs: list, wishes: Wishes) 
     for knob in knobs:
         if wishes.groups and knob.group not in wishes.groups:
             continue
+        if knob.address == directives.ADDRESS:
+            found.append(_directive(knob, topology, roles, wishes.mode))
+            continue
         if knob.way == "print":
             found.append(_printed(machine, knob, topology, roles))
             continue
@@ -55,6 +58,12 @@ def settings(machine: Machine, topology: Topology, knobs: list, wishes: Wishes) 
         for address, place in places:
             found.append(_judged(machine, topology, roles, wishes, Setting(knob, address), place))
     return found
+
+
+def _directive(knob: Knob, topology: Topology, roles: layout.Layout, mode: str) -> Setting:
+    if not topology.cards:
+        return Setting(knob, "", state=SKIPPED, reason="no NIC found")
+    return Setting(knob, "", wanted=directives.line(knob.value(mode), topology, roles), state=PRINTED)
 
 
 def _printed(machine: Machine, knob: Knob, topology: Topology, roles) -> Setting:
