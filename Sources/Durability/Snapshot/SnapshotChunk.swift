@@ -49,8 +49,9 @@ public struct SnapshotContent: ~Copyable {
     private static let sumBytes = 4096
 
     init(room: Int) {
-        self.room = room
-        bytes = ByteBuffer(capacity: room, alignment: Self.pageBytes)
+        let bytes = ByteBuffer(capacity: room, alignment: Self.pageBytes)
+        self.room = bytes.capacity
+        self.bytes = bytes
     }
 
     /// Whether so many bytes more go in.
