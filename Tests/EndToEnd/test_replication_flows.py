@@ -1,8 +1,8 @@
 """Between Coronet nodes of several cores, the stream goes over a connection per core."""
 
+import binascii
 import contextlib
 import random
-import re
 import select
 import socket
 import threading
@@ -10,6 +10,7 @@ import threading
 import pytest
 
 from support.replication import ask, assert_copies, fill, follow, position, syncs, under_load, wait_for_link, with_cores, write_mix
+from support.tls import TLSOnly
 from support.waiting import wait_for
 
 BACKLOG = {"repl-backlog-size": "64mb"}
@@ -39,10 +40,6 @@ def linked(start, primary_cores=2, replica_cores=2, primary=(), replica=()):
     return first, second
 
 
-def client_ids(server, flag):
-    return [int(found) for found in re.findall(rb"^id=(\d+) .* flags=%s " % flag, ask(server, "CLIENT", "LIST"), re.MULTILINE)]
-
-
 class Relay:
     """Stands between a replica and its primary. It can hold back what the primary sends on all but the first connection."""
 
@@ -50,7 +47,7 @@ class Relay:
         self.primary, self.holds, self.is_holding, self.is_done = primary, False, False, False
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.port = self.listener.getsockname()[1]
-        self.pairs = []
+        self.pairs, self.pairs_max = [], 100
         self.thread = threading.Thread(target=self._run)
 
     def __enter__(self):
@@ -72,7 +69,9 @@ class Relay:
             self.is_holding = self.holds
             sources = [down for down, _ in self.pairs] + [up for _, up in self.pairs[: 1 if self.is_holding else None]]
             for source in select.select([self.listener, *sources], [], [], 0.02)[0]:
-                if source is self.listener:
+                if source is self.listener and len(self.pairs) >= self.pairs_max:
+                    self.listener.accept()[0].close()
+                elif source is self.listener:
                     self.pairs.append((self.listener.accept()[0], socket.create_connection(self.primary.address)))
                 for pair in [pair for pair in self.pairs if source in pair]:
                     self._copy(source, pair)
@@ -99,6 +98,7 @@ def test_the_bytes_are_spread_even_if_one_core_writes(start, counts):
     assert primary.info("replication")["connected_slaves"] == "1"
     assert len(ask(primary, "ROLE")[2]) == 1
     assert len(ask(primary, "CLIENT", "LIST", "TYPE", "replica").splitlines()) == 1
+    assert ask(replica, "CLIENT", "LIST").count(b"flags=M ") == 1
 
 
 def test_each_core_of_the_replica_applies_its_own_keys(start):
@@ -126,16 +126,47 @@ def test_one_core_or_the_directive_keeps_the_plain_stream(start, counts, off):
 
 
 def test_losing_any_connection_leads_to_one_partial_resync(start):
-    primary, replica = linked(start, 3, 3)
-    victims = [(primary, b"S", 0), (primary, b"S", 2), (replica, b"M", 0), (replica, b"M", 2)]
-    with under_load(primary):
-        for resyncs, (server, flag, which) in enumerate(victims, 1):
-            wait_for(lambda server=server, flag=flag: len(client_ids(server, flag)) == 3)
-            assert ask(server, "CLIENT", "KILL", "ID", sorted(client_ids(server, flag))[which]) == 1
-            wait_for(lambda resyncs=resyncs: syncs(primary) == (1, resyncs))
+    primary, replica = (start(with_cores(3, **BACKLOG)) for _ in range(2))
+    with Relay(primary) as relay, under_load(primary):
+        follow(replica, relay)
+        for which in range(3):
             wait_for_connections(replica, 3)
+            wait_for(lambda: len(relay.pairs) == 3)
+            relay.pairs[which][1].shutdown(socket.SHUT_RDWR)
+            wait_for(lambda which=which: syncs(primary) == (1, which + 1))
+        for resyncs, (server, kind) in enumerate([(primary, "replica"), (replica, "master")], 4):
+            wait_for_connections(replica, 3)
+            assert ask(server, "CLIENT", "KILL", "TYPE", kind) == 1
+            wait_for(lambda resyncs=resyncs: syncs(primary) == (1, resyncs))
+        follow(replica, primary)
     assert_copies(primary, replica)
-    assert syncs(primary) == (1, 4)
+    assert syncs(primary) == (1, 6)
+
+
+def test_the_link_works_while_further_connections_are_refused(start):
+    primary, replica = (start(with_cores(2)) for _ in range(2))
+    with Relay(primary) as relay:
+        relay.pairs_max = 1
+        follow(replica, relay)
+        write_mix(primary)
+        assert_copies(primary, replica)
+        assert len(received(replica)) == 1
+        relay.pairs_max = 100
+        with under_load(primary):
+            wait_for_connections(replica, 2)
+            write_mix(primary)
+        assert_copies(primary, replica)
+    assert syncs(primary) == (1, 0)
+
+
+def test_every_connection_uses_tls():
+    directives = {"tls-replication": "yes"}
+    with TLSOnly(cores=2, directives=directives) as primary, TLSOnly(cores=2, directives=directives) as replica:
+        follow(replica, primary)
+        wait_for_connections(replica, 2)
+        fill(primary, 200, size=10_000)
+        assert_copies(primary, replica)
+        assert min(received(replica)) > 0
 
 
 def test_a_promotion_keeps_exactly_what_lies_before_the_first_gap(start):
@@ -177,7 +208,10 @@ def test_one_stalled_connection_runs_into_the_timeout(start):
 
 def test_a_reader_that_sees_a_write_finds_the_earlier_ones(start):
     primary, replica = linked(start, 2, 3)
-    keys, versions, seen = [f"step{number}" for number in range(8)], iter(range(1, 10**9)), set()
+    # All on the primary's first core, which keeps their order, and on two cores of the replica.
+    keys = [key for key in (b"step%d" % number for number in range(24)) if binascii.crc_hqx(key, 0) % 16384 < 8192]
+    assert len({binascii.crc_hqx(key, 0) % 16384 * 3 // 16384 for key in keys}) == 2
+    versions, seen = iter(range(1, 10**9)), set()
 
     def writes(_):
         return [("SET", key, version) for version in [next(versions) for _ in range(10)] for key in keys]
@@ -206,19 +240,18 @@ def test_large_writes_pass_down_a_chain_with_an_aof(start):
 
 def test_a_connection_joins_only_with_the_token_and_the_permission(start):
     primary = start(with_cores(2))
+    ask(primary, "ACL", "SETUSER", "default", "-psync")
     ask(primary, "ACL", "SETUSER", "copier", "on", ">secret", "+psync", "+replconf", "+ping")
-    ask(primary, "ACL", "SETUSER", "reader", "on", ">secret", "+@read")
     replica = follow(start(with_cores(2, masteruser="copier", masterauth="secret")), primary)
     wait_for_connections(replica, 2)
-    assert ask(primary, "CLIENT", "LIST").count(b"user=copier") >= 2
     with primary.connect() as first, primary.connect() as second:
+        assert first.ask("AUTH", "copier", "secret") == second.ask("AUTH", "copier", "secret") == b"OK"
         token = first.ask("REPLCONF", "capa", "eof", "capa", "flows").split()[1]
         assert "No such replication link" in str(second.ask("PSYNC", token, 1, "FLOW"))
         assert first.ask("PSYNC", position(primary)[0], int(position(primary)[1]) + 1).startswith(b"CONTINUE")
         for number in (0, -1, 5000):
             assert "out of range" in str(second.ask("PSYNC", token, number, "FLOW", "ANYWHERE"))
-        assert second.ask("AUTH", "reader", "secret") == b"OK"
+        assert second.ask("RESET") == b"RESET"
         assert "NOPERM" in str(second.ask("PSYNC", token, 1, "FLOW", "ANYWHERE"))
     ask(primary, "ACL", "DELUSER", "copier")
     wait_for_link(replica, "down")
-    wait_for(lambda: not client_ids(primary, b"S"))

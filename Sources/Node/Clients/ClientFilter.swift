@@ -113,9 +113,7 @@ extension CoreState {
     /// Whether the filter means this connection.
     func matches(_ slot: Int, _ filter: ClientFilter) -> Bool {
         if let id = filter.id, id != connections[slot].id { return false }
-        if let kind = filter.kind, kind != ClientKind(of: connections[slot].flags) || isFurtherFlow(slot) {
-            return false
-        }
+        if let kind = filter.kind, kind != ClientKind(of: connections[slot].flags) { return false }
         if let id = filter.userID, isPrimaryLink(slot) || id != user(of: slot).id { return false }
         if let age = filter.ageSecondsMin, connections[slot].ageSeconds(at: now) < age {
             return false

@@ -6,14 +6,6 @@ import Wire
 
 // A primary's side of a link with a connection per core.
 extension CoreState {
-    /// Whether a connection is one of a link's further connections, which do not count as clients or replicas.
-    func isFurtherFlow(_ index: Int) -> Bool {
-        guard connections[index].flags.contains(anyOf: .replicationLink) else { return false }
-        let socket = connections[index].socket
-        return replication.senders.contains { $0.socket == socket && $0.number > 0 }
-            || id != Self.director && isPrimaryLink(index)
-    }
-
     // MARK: Opening and closing
 
     /// The stream of a feed goes out in frames. The group owns the cursor from now on.
@@ -52,6 +44,7 @@ extension CoreState {
             let sender = FlowSender(group: group, number: Int(number), socket: connections[index].socket)
             sender.preamble = "+\(FlowHandshake.joinedStatus)\r\n"
             connections[index].flags.formUnion([.replicaLink, .replyOff])
+            // The replica is one client: its first connection.
             uncount(slot: index)
             replication.isInUse = true
             replication.senders.append(sender)
