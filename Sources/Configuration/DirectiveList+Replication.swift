@@ -44,7 +44,7 @@ extension Directive {
             "repl-timeout", .integer(1...Int64(Int32.max)), "60", .live, .honoured, .replication,
             "seconds of silence before a replication link is closed"),
         .init(
-            "repl-connection-per-core", .flag, "no", .live, .honoured, .replication,
+            "repl-connection-per-core", .flag, "yes", .live, .honoured, .replication,
             "use a connection per core on new links between Coronet nodes"),
         .init(
             "repl-disable-tcp-nodelay", .flag, "no", .live,

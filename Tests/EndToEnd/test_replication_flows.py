@@ -40,6 +40,11 @@ def linked(start, primary_cores=2, replica_cores=2, primary=(), replica=()):
     return first, second
 
 
+def increments(chance):
+    """A write that is lost or applied twice changes the digest."""
+    return [("INCR", f"counter{chance.randrange(50)}") for _ in range(10)]
+
+
 class Relay:
     """Stands between a replica and its primary. It can hold back what the primary sends on all but the first connection."""
 
@@ -127,7 +132,7 @@ def test_one_core_or_the_directive_keeps_the_plain_stream(start, counts, off):
 
 def test_losing_any_connection_leads_to_one_partial_resync(start):
     primary, replica = (start(with_cores(3, **BACKLOG)) for _ in range(2))
-    with Relay(primary) as relay, under_load(primary):
+    with Relay(primary) as relay, under_load(primary, increments):
         follow(replica, relay)
         for which in range(3):
             wait_for_connections(replica, 3)
@@ -152,7 +157,7 @@ def test_the_link_works_while_further_connections_are_refused(start):
         assert_copies(primary, replica)
         assert len(received(replica)) == 1
         relay.pairs_max = 100
-        with under_load(primary):
+        with under_load(primary, increments):
             wait_for_connections(replica, 2)
             write_mix(primary)
         assert_copies(primary, replica)
@@ -231,7 +236,8 @@ def test_large_writes_pass_down_a_chain_with_an_aof(start):
     primary, middle = linked(start, 3, 2, replica={"appendonly": "yes"})
     last = follow(start(with_cores(3)), middle)
     wait_for_connections(last, 3)
-    with under_load(primary):
+    with under_load(primary, increments):
+        write_mix(primary, count=100)
         for number in range(4):
             ask(primary, "SET", f"large{number}", random.Random(number).randbytes(3_000_000))
     assert_copies(primary, middle, last)
