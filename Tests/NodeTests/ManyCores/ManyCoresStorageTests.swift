@@ -79,7 +79,8 @@ import Testing
         }
         #expect(round < 100)
         #expect(harness.node.usedBytes > limit)
-        #expect(harness.node.usedBytes <= limit + limit / MemoryTotals.precision + (16 << 10))
+        // The last write that is let in may cross the limit.
+        #expect(used(harness) <= limit + limit / MemoryTotals.precision + (16 << 10))
         #expect(harness.ask(writers[0].peer, ["FLUSHALL", "SYNC"]) == "+OK\r\n")
         harness.world.advance(byMillis: 1)
         harness.settle()
