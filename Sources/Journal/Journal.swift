@@ -18,6 +18,7 @@ import Wire
 /// holding the lock: a larger batch is copied beforehand, and a long read takes the lock several times.
 ///
 /// Bound: bytes are kept for the slowest cursor and for the backlog. Each consumer limits its own lag.
+@usableFromInline
 package final class Journal: Sendable {
     /// Which consumers receive a range of bytes.
     package struct Audience: OptionSet, Sendable {
@@ -43,7 +44,7 @@ package final class Journal: Sendable {
     private let store = Mutex(JournalStore())
     private let endPosition = Atomic<Int64>(0)
     private let endOffset = Atomic<Int64>(0)
-    private let endOfAOFBytes = Atomic<Int64>(0)
+    @usableFromInline let endOfAOFBytes = Atomic<Int64>(0)
 
     private static var lockedBytesMax: Int { 128 << 10 }
 
@@ -52,8 +53,9 @@ package final class Journal: Sendable {
     /// The position after the last byte. Takes no lock.
     package var end: Int64 { endPosition.load(ordering: .acquiring) }
 
-    /// The position after the last byte that is meant for the AOF. Takes no lock.
-    package var endForAOF: Int64 { endOfAOFBytes.load(ordering: .acquiring) }
+    /// The position after the last byte that is meant for the AOF. Takes no lock. Every core reads it in every turn: a call
+    /// that is not inlined would retain the journal, which is a write to a shared cache line.
+    @inlinable package var endForAOF: Int64 { endOfAOFBytes.load(ordering: .acquiring) }
 
     /// The replication offset after the last byte. Takes no lock.
     package var offset: Int64 { endOffset.load(ordering: .acquiring) }

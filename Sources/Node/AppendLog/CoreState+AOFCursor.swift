@@ -54,14 +54,13 @@ extension CoreState {
     /// Shows all cores which replies may go. Returns whether that has changed.
     mutating func publishAOFStatus() -> Bool {
         guard log.standing != .gaveUp else { return false }
-        let status = node.aofStatus
         let health: AOFStatus.Health = log.stream.hasFailed ? .failing : .good
-        let hasChanged = health != status.health.load(ordering: .relaxed)
-        if hasChanged { status.health.store(health, ordering: .releasing) }
+        let hasChanged = health != node.aofStatus.health.load(ordering: .relaxed)
+        if hasChanged { node.aofStatus.health.store(health, ordering: .releasing) }
         let safe = log.stream.acknowledged
         let count = log.unacknowledged.firstIndex { $0.streamEnd > safe } ?? log.unacknowledged.count
         guard count > 0 else { return hasChanged }
-        status.acknowledged.store(log.unacknowledged[count - 1].position, ordering: .releasing)
+        node.aofStatus.acknowledged.store(log.unacknowledged[count - 1].position, ordering: .releasing)
         log.unacknowledged.removeFirst(count)
         return true
     }
