@@ -32,6 +32,10 @@ func measure(_ operation: Operation, cores: Int, connections: Int, pipeline: Int
         simulation.world.advance(byMillis: 1000)
         simulation.round(pipeline: pipeline) { workload.next(core: $0) }
         simulation.node.limitMemory(to: simulation.node.usedBytes / 99 * 100)
+        // Until one key goes for each that comes.
+        for _ in 0..<keysPerCore / 2 / (connections * pipeline) {
+            simulation.round(pipeline: pipeline) { workload.next(core: $0) }
+        }
     }
     // Whole milliseconds, so that periodic work has the same share at every size.
     let rounds = 10 * max(1, 400 / (cores * connections * pipeline))
