@@ -50,7 +50,8 @@ import Testing
         let peer = harness.connect(core: 0)
         #expect(harness.ask(peer, ["DBSIZE"]) == ":900\r\n")
         for key in stride(from: 0, to: 900, by: 29) {
-            #expect(harness.ask(peer, ["GETRANGE", "key:\(key)", "4000", "-1"]).hasSuffix("\n\(key)\r\n"))
+            let reply = harness.ask(peer, ["GETRANGE", "key:\(key)", "4000", "-1"])
+            #expect(reply == "$\(String(key).count)\r\n\(key)\r\n")
         }
     }
 
