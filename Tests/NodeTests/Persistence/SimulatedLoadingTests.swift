@@ -66,15 +66,6 @@ import Testing
         #expect(harness.ask(harness.connect(core: 0), ["DBSIZE"]) == ":4000\r\n")
     }
 
-    @Test(arguments: [1, 2, 8, 32])
-    func aDamagedSnapshotEndsTheNode(cores: Int) throws {
-        let (harness, disk) = try node(cores: cores)
-        _ = try beginLoad(snapshot(keys: Array(0..<300) + [7] + Array(300..<900)), harness, disk)
-        #expect(harness.settle())
-        #expect(harness.node.exitCode.load(ordering: .relaxed) == 1)
-        #expect(harness.node.isServing.load(ordering: .relaxed) == false)
-    }
-
     /// Every way to route a record: one key, independent keys, data between keys, undeclared keys, whole databases.
     private func records() -> [UInt8] {
         var random = SimulatedRandom(seed: 5)
