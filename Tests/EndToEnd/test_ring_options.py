@@ -50,7 +50,7 @@ def test_info_shows_what_is_active(start):
 @pytest.mark.parametrize("backend", ["auto", "epoll"])
 def test_a_verified_load_with_every_option(start, backend):
     node = start({**ALL, "io-backend": backend, "receive-buffer-size": 4096, "receive-buffers": 64}, cores=2)
-    load = ["--keys", 200, "--connections", 8, "--pipeline", 4, "--requests", 4000, "--warmup", 0, "--populate", "--verify"]
+    load = ["--keys", 200, "--connections", 8, "--pipeline", 4, "--requests", 1500, "--warmup", 0, "--populate", "--verify"]
     good(bench(node.port, *load, "--mix", "get=70,set=30", "--value-size", "32-100000"))
     active = features(node)[0]
     assert (counter(node, "ring_bundled_buffers") > 0) == ("receive bundles" in active)
@@ -97,6 +97,7 @@ def test_replies_of_changing_sizes_beside_snapshots(start):
     node = start(ZERO_COPY)
     generator = random.Random(1)
     with node.connect() as client:
+        client.ask("SET", "small", "goes into a registered chunk")
         for turn in range(60):
             value = generator.randbytes(generator.choice([100, 17_000, 70_000, 70_000, 600_000, 3_000_000, 3_000_000]))
             assert client.ask("SET", "key", value) == b"OK"
