@@ -26,6 +26,15 @@ import Testing
         return (harness, peer)
     }
 
+    /// A snapshot rests in proportion to the real time of its slices, so no fixed wait is enough on a busy machine.
+    private func waitForSave(_ harness: NodeHarness) {
+        for _ in 0..<1000 {
+            harness.wait(millis: 500)
+            if !harness.node.persistence.isUnderWay.load(ordering: .relaxed) { return }
+        }
+        Issue.record("the snapshot does not end")
+    }
+
     /// Keys in the file that the disk holds under this name.
     private func keysInFile(_ name: String, on disk: SimulatedDisk) throws -> Int {
         let path = try #require(try disk.list(workingFolder()).map(\.name).contains(name) ? name : nil)
@@ -144,7 +153,7 @@ import Testing
         let harness = try NodeHarness(seed: seed, cores: 2, disk: disk)
         let peer = harness.connect(core: 0)
         #expect(harness.ask(peer, ["BGSAVE"]) == "+Background saving started\r\n")
-        harness.wait(millis: 500)
+        waitForSave(harness)
         #expect(harness.node.persistence.saves.load(ordering: .relaxed) == 1)
         #expect(try keysInFile("dump.rdb", on: disk) == 0)
     }
@@ -157,7 +166,7 @@ import Testing
         let peer = harness.connect(core: 0)
         for number in 0..<20 { #expect(harness.ask(peer, ["SET", "key:\(number)", "v"]) == "+OK\r\n") }
         #expect(harness.ask(peer, ["BGSAVE"]) == "+Background saving started\r\n")
-        harness.wait(millis: 500)
+        waitForSave(harness)
         // It is loaded by its name alone, and this disk knows no working folder.
         try disk.link("\(workingFolder())/dump.rdb", to: "dump.rdb")
         #expect(harness.ask(peer, ["SET", "later", "v"]) == "+OK\r\n")
@@ -176,13 +185,13 @@ import Testing
         for number in 0..<20 { #expect(harness.ask(peer, ["SET", "key:\(number)", "v"]) == "+OK\r\n") }
         disk.faults.bytesFree = 100
         #expect(harness.ask(peer, ["BGSAVE"]) == "+Background saving started\r\n")
-        harness.wait(millis: 500)
+        waitForSave(harness)
         let hasFailed = harness.node.persistence.hasFailed.load(ordering: .relaxed)
         #expect(hasFailed)
         #expect(try disk.list(workingFolder()).isEmpty, "the temporary file stays behind")
         disk.faults.bytesFree = nil
         #expect(harness.ask(peer, ["BGSAVE"]) == "+Background saving started\r\n")
-        harness.wait(millis: 500)
+        waitForSave(harness)
         let failsStill = harness.node.persistence.hasFailed.load(ordering: .relaxed)
         #expect(!failsStill)
         #expect(try keysInFile("dump.rdb", on: disk) == 20)
