@@ -212,7 +212,7 @@ def test_one_stalled_connection_runs_into_the_timeout(start):
 
 
 def test_a_reader_that_sees_a_write_finds_the_earlier_ones(start):
-    primary, replica = linked(start, 2, 3)
+    primary, replica = linked(start, 2, 3, replica={"hotkeys-read-copies": "no"})
     # All on the primary's first core, which keeps their order, and on two cores of the replica.
     keys = [key for key in (b"step%d" % number for number in range(24)) if binascii.crc_hqx(key, 0) % 16384 < 8192]
     assert len({binascii.crc_hqx(key, 0) % 16384 * 3 // 16384 for key in keys}) == 2

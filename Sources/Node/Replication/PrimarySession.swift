@@ -88,7 +88,7 @@ extension CoreState {
             fail(session, error)
         }
         guard session.link.isClosed, !session.isApplying, !replication.coordinator.isBusy else { return }
-        if let flows = session.flows, flows.coresClosing != 0 { return }
+        if let flows = session.flows, flows.coresClosing != 0 || flows.hasNews { return }
         if case .fullSync(let receiver) = session.stage, !abandon(receiver) { return }
         end(session)
     }

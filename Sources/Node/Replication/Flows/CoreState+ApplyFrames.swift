@@ -57,8 +57,14 @@ extension CoreState {
             }
         }
         flows.hasNews = false
+        var hasBegun = false
         while flows.coresApplying == 0 {
-            if flows.batch == nil, !beginBatch(flows, session) { break }
+            if flows.batch == nil {
+                // This core's clients come between two batches that it applies alone.
+                if hasBegun { flows.hasNews = true }
+                guard !hasBegun, beginBatch(flows, session) else { break }
+                hasBegun = true
+            }
             guard let batch = flows.batch else { break }
             if flows.nextRound < batch.rounds.count {
                 begin(batch.rounds[flows.nextRound], flows)
@@ -95,7 +101,9 @@ extension CoreState {
         flows.coresApplying = round.cores.count
         // A reader that has seen a write of this round on one core finds the earlier ones on the others.
         if round.cores.count > 1 { requestFence() }
-        for core in round.cores.sorted() { tell(CoreID(core)) { $0.apply(round) } }
+        for core in round.cores.sorted() where core != id.index { tell(CoreID(core)) { $0.apply(round) } }
+        // At once: a message to itself is outside the fence, and a reader's hop could overtake it.
+        if round.cores.contains(id.index) { apply(round) }
     }
 
     private mutating func complete(

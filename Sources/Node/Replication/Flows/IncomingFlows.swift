@@ -83,7 +83,7 @@ final class FlowCoordinator {
     var coresWithApplier = 1
     /// Nil while the link is open; then how many cores may still hand in frames.
     var coresClosing: Int?
-    /// A core has reported something that has not been acted on.
+    /// There may be more to do at once: a core has reported, or a batch has ended.
     var hasNews = false
     var progress: (offset: Int64, pieces: Int)
 
