@@ -110,8 +110,8 @@ extension Entry {
     var keyRun: ByteRun { unsafe ByteRun(keyBytes) }
 
     var trees: Trees {
-        get { valueAddress.load(Trees.self) }
-        nonmutating set { valueAddress.store(newValue) }
+        @inline(__always) get { valueAddress.load(Trees.self) }
+        @inline(__always) nonmutating set { valueAddress.store(newValue) }
     }
 
     /// The value of a small collection: a pack, then its count in two bytes.

@@ -22,8 +22,13 @@ extension Tree {
                 let half = candidates >> 1
                 let prefix = node.prefix(index &+ half)
                 var step = prefix < wanted.prefix ? half : 0
-                if prefix == wanted.prefix, startsNoLater(node.child(index &+ half), than: wanted) {
-                    step = half
+                if prefix == wanted.prefix {
+                    // Among equal scores every step reads a leaf: ask for both that the next one may.
+                    if node.level == 1, half > 1 {
+                        prefetchEnds(ofLeaf: index &+ (candidates &- half) >> 1, in: node)
+                        prefetchEnds(ofLeaf: index &+ half &+ (candidates &- half) >> 1, in: node)
+                    }
+                    if startsNoLater(node.child(index &+ half), than: wanted) { step = half }
                 }
                 index &+= step
                 candidates &-= half
@@ -64,10 +69,17 @@ extension Tree {
             }
             if index > 0 { low = node.prefix(index) }
             if index < last { high = node.prefix(index &+ 1) }
-            share = Int(
-                truncatingIfNeeded: (((wanted.prefix &- low) >> 32) << 16) / ((high &- low) >> 32 &+ 1))
+            // Some processors divide 64-bit integers five times as slowly.
+            let (before, all) = (Int((wanted.prefix &- low) >> 32), Int((high &- low) >> 32) &+ 1)
+            share = Int(Double(before << 16) / Double(all))
             (path.nodes[level], path[index: level]) = (node.handle, index)
-            if level == 1 { prefetch(node.child(index), records: node.weight(index), share: share) }
+            if level == 1 {
+                let size = prefetchEnds(ofLeaf: index, in: node)
+                let record = node.child(index).payload + (size &* share) >> 16
+                record.prefetch()
+                (record + 64).prefetch()
+                (record + -64).prefetch()
+            }
             (node, level) = (node.child(index), level &- 1)
         }
         let guess = (share &* node.count) >> 16
@@ -78,15 +90,16 @@ extension Tree {
         return isFound
     }
 
-    /// Asks for the lines where a leaf probably has its lengths and the wanted record, so that they arrive with its header.
-    @inline(__always) private func prefetch(_ leaf: TreeNode, records: Int, share: Int) {
+    /// Asks for a leaf's header and for where its lengths probably are, so that they arrive together. Returns its estimated size.
+    @discardableResult @inline(__always)
+    private func prefetchEnds(ofLeaf index: Int, in parent: TreeNode) -> Int {
+        let leaf = parent.child(index)
+        leaf.base.prefetch()
         // About a tenth of a tree's bytes are slack and inner nodes.
-        let size = min(leafBytesMax, records &* ((bytes &- bytes >> 3) / count &+ 1))
-        let record = leaf.payload + (size &* share) >> 16
+        let recordBytes = Int(Double(bytes &- bytes >> 3) / Double(count)) &+ 1
+        let size = min(leafBytesMax, parent.weight(index) &* recordBytes)
         (leaf.payload + size).prefetch()
         (leaf.payload + (size &- 64)).prefetch()
-        record.prefetch()
-        (record + 64).prefetch()
-        (record + -64).prefetch()
+        return size
     }
 }
