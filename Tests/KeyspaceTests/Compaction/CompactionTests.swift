@@ -42,6 +42,8 @@ struct CompactionTests {
         while shard.compact(units: 500) { percents.append(shard.compactionPercent) }
         #expect(percents.first == 0 && percents == percents.sorted() && Set(percents).count > 90)
         #expect(shard.usedBytes == used)
+        // As a node does once a second: the tables' outgrown directories have left empty slabs.
+        shard.giveBackUnused()
         #expect(shard.fragmentationPercent < 30, "\(shard.fragmentationPercent)")
         #expect(shard.compactionCounts.keysMoved > 1_000)
         #expect(shard.compactionCounts.segmentsMoved > 0 || shard.compactionCounts.segmentsLeft > 0)

@@ -24,9 +24,9 @@ struct TableTests {
         #expect(24 + Bucket.slotCount * 4 == 64)
         #expect(Segment.homeCount < 1 << 6, "a home fits its six bits")
         #expect(EntryHeader.keyOffset(flags: 0) == 8)
-        #expect(EntryHeader.keyOffset(flags: EntryHeader.expiring) == 24)
+        #expect(EntryHeader.keyOffset(flags: EntryHeader.expiring) == 16)
         #expect(EntryHeader.keyOffset(flags: EntryHeader.versioned) == 16)
-        #expect(EntryHeader.keyOffset(flags: 7) == 40)
+        #expect(EntryHeader.keyOffset(flags: 7) == 32)
         #expect(MemoryLayout<EntryID>.size <= 12)
     }
 
