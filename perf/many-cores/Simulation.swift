@@ -1,3 +1,4 @@
+import Glibc
 import Node
 import PerfSupport
 import Reactor
@@ -86,6 +87,5 @@ final class Simulation {
 @_silgen_name("counted_turn") @inline(never) @_optimize(none)
 func countedTurn(_ node: SteppedNode<SimulatedRing>, _ core: Int) { node.turn(core: core) }
 
-/// Callgrind discards its counts when this function begins.
-@_silgen_name("measured_phase") @inline(never) @_optimize(none)
-func measuredPhase(_ body: () -> Void) { body() }
+/// Callgrind discards its counts at this call of the C library, which nothing else makes and the optimiser cannot remove.
+func beginMeasuredPhase() { _ = getppid() }

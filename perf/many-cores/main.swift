@@ -42,9 +42,8 @@ func measure(_ operation: Operation, cores: Int, connections: Int, pipeline: Int
     for _ in 0..<rounds { simulation.round(pipeline: pipeline) { workload.next(core: $0) } }
     let before = counts(of: simulation)
     var operations = 0
-    measuredPhase {
-        for _ in 0..<rounds { operations += simulation.round(pipeline: pipeline) { workload.next(core: $0) } }
-    }
+    beginMeasuredPhase()
+    for _ in 0..<rounds { operations += simulation.round(pipeline: pipeline) { workload.next(core: $0) } }
     let counted = counts(of: simulation).merging(before, uniquingKeysWith: -)
     if operation == .evictingSet, counted["evictions"] == 0 { fail("nothing was evicted") }
     let fields = counted.sorted { $0.key < $1.key }.map { "\"\($0.key)\": \($0.value)" }
