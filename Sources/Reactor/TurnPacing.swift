@@ -1,5 +1,5 @@
 /// Decides whether a core takes up requests one by one or waits a moment for several (`Coalescing`): several only while it is
-/// busy, many clients take turns in asking it, and no other core waits for it. Looks back every few milliseconds. Lives on one core.
+/// busy and many clients take turns in asking it. Looks back every few milliseconds. Lives on one core.
 ///
 /// With 50 clients at pipeline 1 nearly every turn finds a single request otherwise, and pays for a sleep, a wake-up and cold
 /// caches: a fifth of the CPU time (docs/performance.md).
@@ -45,7 +45,8 @@ public struct TurnPacing: Sendable {
     /// Ends the epoch and chooses for the next one.
     /// - Parameters:
     ///   - usedNanos: CPU time of the core so far.
-    ///   - wakeUps: how often other cores have woken this one so far: they must not wait for company.
+    ///   - wakeUps: how often other cores have woken this one so far: a forwarded request waits up to three times, so while they do,
+    ///     each wait is half as long.
     ///   - microsMax: how long a request may wait; 0: not at all.
     public mutating func choose(
         at now: Instant, usedNanos: UInt64, wakeUps: UInt64 = 0, microsMax: UInt32
@@ -58,9 +59,10 @@ public struct TurnPacing: Sendable {
         // Where nobody comes within that time, whoever is there would wait for nothing.
         let hasCompany = Double(arrivals) * Double(microsMax) * 1000 >= Double(elapsed)
         let count = clients.nonzeroBitCount
-        let isWorthIt = microsMax > 0 && isBusy && isAlone && hasCompany && count >= Self.clientsMin
+        let isWorthIt = microsMax > 0 && isBusy && hasCompany && count >= Self.clientsMin
         let completions = UInt32(min(count / 3, Self.completionsMax))
-        chosen = isWorthIt ? Coalescing(completions: completions, micros: microsMax) : .none
+        let micros = isAlone ? microsMax : (microsMax + 1) / 2
+        chosen = isWorthIt ? Coalescing(completions: completions, micros: micros) : .none
         (began, clients, arrivals) = (now, 0, 0)
         (self.usedNanos, self.wakeUps) = (usedNanos, wakeUps)
     }

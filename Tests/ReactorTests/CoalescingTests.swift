@@ -119,11 +119,11 @@ import Testing
         #expect(watch.pass(clients: 12, times: 1, alone: 1000, busy: 0.9) == .none)
     }
 
-    @Test func noOtherCoreIsKeptWaiting() {
+    @Test func waitsAreShorterWhileOtherCoresAsk() {
         var watch = Watch()
-        #expect(watch.pass(clients: 50, busy: 0.9, wakeUps: 1) == .none, "another core asked")
-        #expect(watch.pass(clients: 50, busy: 0.9, wakeUps: 1) == .none, "and may do so again")
-        #expect(watch.pass(clients: 50, busy: 0.9, wakeUps: 1, epochs: 100) != .none, "it has gone")
+        #expect(watch.pass(clients: 50, busy: 0.9, wakeUps: 1).micros == 25, "another core asked")
+        #expect(watch.pass(clients: 50, busy: 0.9, wakeUps: 1).micros == 25, "and may do so again")
+        #expect(watch.pass(clients: 50, busy: 0.9, wakeUps: 1, epochs: 100).micros == 50, "it has gone")
         #expect(watch.pass(clients: 50, busy: 0.9, wakeUps: 1, microsMax: 0) == .none, "switched off")
     }
 }
