@@ -26,6 +26,11 @@ package final class Journal: Sendable {
 
         package init(rawValue: UInt8) { self.rawValue = rawValue }
 
+        // In other modules, OptionSet's own versions of these are not specialised and take hundreds of instructions.
+        package init() { rawValue = 0 }
+        package var isEmpty: Bool { rawValue == 0 }
+        package func contains(_ other: Audience) -> Bool { rawValue & other.rawValue == other.rawValue }
+
         /// The AOF, and whoever else follows the changes to this node's data.
         package static var aof: Audience { Audience(rawValue: 1) }
         package static var replicas: Audience { Audience(rawValue: 2) }

@@ -70,7 +70,12 @@ public struct KeyIndices: RandomAccessCollection, BitwiseCopyable, Sendable {
     /// Position of the first key among the keys.
     public var startIndex: Int { 0 }
     /// Number of keys.
-    public var endIndex: Int { (end > first ? (end - first + step - 1) / step : 0) + (leading > 0 ? 1 : 0) }
+    public var endIndex: Int {
+        // Loops ask at every step, and a division is slow.
+        let span = Swift.max(0, end - first)
+        let count = step == 1 ? span : step == 2 ? (span + 1) >> 1 : (span + step - 1) / step
+        return count + (leading > 0 ? 1 : 0)
+    }
     /// The argument index of the key at this position among the keys.
     public subscript(position: Int) -> Int {
         leading == 0 ? first + position * step : position == 0 ? leading : first + (position - 1) * step

@@ -21,61 +21,90 @@ struct KeySplit {
         partOfKey.isEmpty ? nil : indices[(part == 0 ? 0 : ends[part - 1])..<ends[part]]
     }
 
-    /// Forgets the last command.
-    mutating func begin(coreCount: Int) {
-        if partOfCore.count < coreCount { partOfCore = Array(repeating: 0, count: coreCount) }
-        cores.removeAll(keepingCapacity: true)
-        ends.removeAll(keepingCapacity: true)
-        partOfKey.removeAll(keepingCapacity: partOfKey.count <= Self.keysKept)
-        indices.removeAll(keepingCapacity: indices.count <= Self.keysKept)
+    /// The command is for all of every shard.
+    mutating func assignShards(coreCount: Int) {
+        reset(keyCount: 0)
+        for core in 0..<coreCount { cores.append(CoreID(core)) }
     }
 
-    /// The command is for all of a core's shard.
-    mutating func addShard(_ core: CoreID) { cores.append(core) }
-
-    /// The next key belongs to this core.
-    mutating func addKey(on core: CoreID) {
-        if partOfCore[core.index] == 0 {
-            cores.append(core)
-            ends.append(0)
-            partOfCore[core.index] = UInt16(cores.count)
+    /// The command has these keys.
+    /// - Parameter owner: the core of the key at a position among the arguments.
+    @inline(__always)
+    mutating func assign(_ keys: KeyIndices, coreCount: Int, owner: (Int) -> Int) {
+        let count = keys.count
+        reset(keyCount: count)
+        if partOfCore.count < coreCount {
+            partOfCore = Array(repeating: 0, count: coreCount)
+            ends = Array(repeating: 0, count: coreCount)
         }
-        let part = partOfCore[core.index] - 1
-        partOfKey.append(part)
-        ends[Int(part)] += 1
-    }
-
-    /// All keys have been added: sorts their positions by part.
-    mutating func finish(_ keys: some Collection<Int>) {
+        // Spans over local arrays: each is checked for uniqueness once, not at every store.
+        var (table, parts): ([UInt16], [UInt16]) = ([], [])
+        var (positions, limits): ([Int], [Int]) = ([], [])
+        exchange(&table, &parts, &positions, &limits)
+        var partOfCore = table.mutableSpan
+        var partOfKey = parts.mutableSpan
+        var indices = positions.mutableSpan
+        var ends = limits.mutableSpan
+        for key in 0..<count {
+            let core = owner(keys[key])
+            if partOfCore[core] == 0 {
+                ends[cores.count] = 0
+                cores.append(CoreID(core))
+                partOfCore[core] = UInt16(cores.count)
+            }
+            partOfKey[key] = partOfCore[core] - 1
+            ends[Int(partOfKey[key])] += 1
+        }
+        // From counts to starts, which become ends as the parts fill.
         var start = 0
         for part in cores.indices {
             partOfCore[cores[part].index] = 0
-            (ends[part], start) = (start, start + ends[part])
+            let partCount = ends[part]
+            ends[part] = start
+            start += partCount
         }
-        indices.append(contentsOf: repeatElement(0, count: start))
-        for (part, index) in zip(partOfKey, keys) {
-            indices[ends[Int(part)]] = index
-            ends[Int(part)] += 1
+        for key in 0..<count {
+            let part = Int(partOfKey[key])
+            indices[ends[part]] = keys[key]
+            ends[part] += 1
         }
+        exchange(&table, &parts, &positions, &limits)
+    }
+
+    private mutating func exchange(
+        _ table: inout [UInt16], _ parts: inout [UInt16], _ positions: inout [Int], _ limits: inout [Int]
+    ) {
+        swap(&table, &partOfCore)
+        swap(&parts, &partOfKey)
+        swap(&positions, &indices)
+        swap(&limits, &ends)
+    }
+
+    private mutating func reset(keyCount: Int) {
+        cores.removeAll(keepingCapacity: true)
+        guard partOfKey.count != keyCount else { return }
+        partOfKey.removeAll(keepingCapacity: partOfKey.count <= Self.keysKept)
+        partOfKey += repeatElement(0, count: keyCount)
+        indices.removeAll(keepingCapacity: indices.count <= Self.keysKept)
+        indices += repeatElement(0, count: keyCount)
     }
 
     /// Frees what a command with very many keys has taken.
     mutating func trim() {
-        if partOfKey.count > Self.keysKept { begin(coreCount: 0) }
+        if partOfKey.count > Self.keysKept { reset(keyCount: 0) }
     }
 }
 
 extension CoreState {
     /// Fills `ordering.split`.
     mutating func splitKeys(of call: borrowing Call, _ profile: CommandProfile) {
-        ordering.split.begin(coreCount: coreCount)
         if profile.isForEveryShard || call.command.readsUndeclaredKeys(call.arguments) {
-            for core in 0..<coreCount { ordering.split.addShard(CoreID(core)) }
-            return
+            return ordering.split.assignShards(coreCount: coreCount)
         }
-        let keys = call.keyIndices
-        for index in keys { ordering.split.addKey(on: owner(of: call.arguments[index])) }
-        ordering.split.finish(keys)
+        let (count, width) = (coreCount, cluster.stripeWidth)
+        ordering.split.assign(call.keyIndices, coreCount: count) {
+            Slot.of(key: call.arguments[$0]).owner(amongCores: count, stripeWidth: width)
+        }
     }
 
     /// The shards' shares of a command, for a multi-shard call.

@@ -22,7 +22,11 @@ extension CoreState {
         if profile.route == .multiKey { shared.plan = Plan(call, version: shared.version) }
         connections[slot].flags.insert(.ordering)
         if call.flags.contains(.holdsKeys) { shared.parent = connections[slot].transaction?.call }
-        if account != nil { for part in shared.parts { part.charge(to: account) } }
+        if account != nil {
+            for part in shared.parts { part.charge(to: account) }
+        } else if shared.parent == nil {
+            ordering.keepRecent(shared)
+        }
         launch(shared)
         return .goOn
     }

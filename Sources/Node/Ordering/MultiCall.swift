@@ -76,7 +76,7 @@ final class MultiCall: @unchecked Sendable {
     /// What it has written, on its way to the journal.
     let block = JournalBlock()
     /// Who receives the block. Set by the origin when all parts have arrived.
-    var audience: Journal.Audience = []
+    var audience = Journal.Audience()
     var hasBlock: Bool { !audience.isEmpty }
     /// The transaction that this call is a command of: it holds the keys, and its block takes the effects. Set before `lock`.
     var parent: MultiCall?
@@ -190,7 +190,7 @@ final class MultiPart: @unchecked Sendable {
     /// Bytes that came here from another shard, which removes them in the next step.
     var bytesMoved = 0
     /// Who receives this core's writes, as of the call's arrival; empty if they go into no block.
-    var audience: Journal.Audience = []
+    var audience = Journal.Audience()
     /// It has changed its shard and left it to the origin to record the whole command, once.
     var needsVerbatimRecord = false
     /// A write found no memory: what it should have stored is not there.

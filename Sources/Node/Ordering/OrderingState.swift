@@ -8,6 +8,8 @@ typealias Locks = LockTable<MultiCall, HopBatch>
 struct OrderingState: ~Copyable {
     /// Above this many elements a list that is lent out is not kept.
     private static let elementsKept = 4096
+    private static let recentMax = 64
+    private static let recentBytesMax = 2048
 
     /// Who may touch this shard's keys, and in which order.
     var locks = Locks()
@@ -16,12 +18,25 @@ struct OrderingState: ~Copyable {
     /// Since when transactions hold keys here. For them nothing expires that had not then.
     var heldSince: [UnixMillis] = []
 
+    /// The latest small calls that this core began, in a ring. It keeps them until the other cores have let go, so that it is the
+    /// one to free them: the allocator is much faster when a thread frees its own memory.
+    private var recent: [MultiCall?] = []
+    private var nextRecent = 0
+
     // The rest is memory that every call needs for a moment. What is lent out is missing here meanwhile, so calls may nest.
     var split = KeySplit()
     var merge = ReplyMerge()
     private var keys: [Locks.Key] = []
     private var ranges: [ArgumentRange] = []
     private var writer = ReplyWriter(version: .v2)
+
+    /// Keeps a call that has just begun, if it is small, in place of the oldest.
+    mutating func keepRecent(_ call: MultiCall) {
+        guard call.isIndependent, call.request.bytes.count <= Self.recentBytesMax else { return }
+        if recent.isEmpty { recent = Array(repeating: nil, count: Self.recentMax) }
+        recent[nextRecent] = call
+        nextRecent = (nextRecent + 1) % Self.recentMax
+    }
 
     /// An empty list.
     mutating func borrowKeys() -> [Locks.Key] {
