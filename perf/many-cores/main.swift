@@ -37,8 +37,8 @@ func measure(_ operation: Operation, cores: Int, connections: Int, pipeline: Int
             simulation.round(pipeline: pipeline) { workload.next(core: $0) }
         }
     }
-    // Whole milliseconds, so that periodic work has the same share at every size.
-    let rounds = 10 * max(1, 400 / (cores * connections * pipeline))
+    // Two milliseconds. Each core has the same history at every size: the hot-key sketch samples more densely at first.
+    let rounds = 20
     for _ in 0..<rounds { simulation.round(pipeline: pipeline) { workload.next(core: $0) } }
     let before = counts(of: simulation)
     var operations = 0
