@@ -44,7 +44,9 @@ def test_writes_go_on_at_the_limit(start, cores, policy):
         limit = _limit(server, connection, policy)
         for first in range(0, 60_000, 6_000):
             assert not _write(connection, range(first, first + 6_000))
-            assert int(server.info("memory")["used_memory"]) <= limit
+            # On a busy machine eviction's slices fall behind, and the last write and the clients' buffers come on top for a moment.
+            assert int(server.info("memory")["used_memory"]) <= limit + limit // 32
+            wait_for(lambda: int(server.info("memory")["used_memory"]) <= limit, "the node stays above its limit")
         # Eviction may go on between the two reads.
         wait_for(lambda: int(server.info("stats")["evicted_keys"]) + connection.ask("DBSIZE") == 60_000, "evicted_keys is wrong")
         info = server.info("everything")
