@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from ..load import KEY_DIGITS, KEY_PREFIX
 from ..scenario import Load
 from ..servers import Contender
-from .rig import REPLICA_CPU, Metrics, Rig, ask, caught_up, follow, node, wait_for
+from .rig import CPUS, REPLICA_CPU, Metrics, Rig, ask, caught_up, follow, node, wait_for
 
 PROBE_SECONDS = 0.002
 SYNC_VALUE_BYTES = 1000
@@ -47,6 +47,32 @@ def set_cost(rig: Rig, binary: str) -> Metrics:
             caught_up(replica, primary)
             metrics[f"CPU us, pipeline {pipeline}"] = (primary.cpu_seconds() - before) / report["operations"] * 1e6
     return metrics
+
+
+def spread(rig: Rig, binary: str) -> Metrics:
+    """Two nodes of four unpinned cores under pipelined SETs: the CPU time of each, and its busiest core's share of that."""
+    metrics = {}
+    load = Load(mix="set=100", keys=rig.keys, pipeline=16)
+    for label, is_on in (("one connection", "no"), ("per core", "yes")):
+        primary, replica = node(binary, range(CPUS)), node(binary, range(CPUS))
+        for server in (primary, replica):
+            server.directives = [("bind", "127.0.0.1"), ("cpus", "0-3"), ("cpu-pinning", "no"), ("repl-connection-per-core", is_on)]
+        with primary, replica:
+            follow(replica, primary)
+            rig.generator.populate(primary, load)
+            caught_up(replica, primary)
+            before = [_core_seconds(primary), _core_seconds(replica)]
+            operations = rig.generator.run(primary, load, rig.seconds)["operations"]
+            caught_up(replica, primary)
+            for role, server, earlier in zip(("primary", "replica"), (primary, replica), before, strict=True):
+                spent = [now - then for now, then in zip(_core_seconds(server), earlier, strict=True)]
+                metrics[f"{role}'s CPU us, {label}"] = sum(spent) / operations * 1e6
+                metrics[f"{role}'s busiest core %, {label}"] = max(spent) / sum(spent) * 100
+    return metrics
+
+
+def _core_seconds(server: Contender) -> list[float]:
+    return [float(line.split("cpu_seconds=")[1].split(",")[0]) for line in server.info("cores").values() if "cpu_seconds=" in line]
 
 
 def lag(rig: Rig, binary: str) -> Metrics:
