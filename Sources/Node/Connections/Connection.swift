@@ -230,7 +230,17 @@ struct ConnectionIdentity {
     var libraryVersion: [UInt8] = []
     /// The peer's address, once a monitor has asked for it.
     var address = ""
-    var replicaOptions = ReplicaOptions()
+    private var boxedOptions: BoxedOptions?
+
+    /// Few connections are replicas, so their options lie outside the connection.
+    private indirect enum BoxedOptions {
+        case options(ReplicaOptions)
+    }
+
+    var replicaOptions: ReplicaOptions {
+        get { if case .options(let options) = boxedOptions { options } else { ReplicaOptions() } }
+        set { boxedOptions = .options(newValue) }
+    }
 }
 
 extension Connection.Flags {
