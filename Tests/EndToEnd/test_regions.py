@@ -110,6 +110,8 @@ def test_promotion_loses_no_write(pair):
     east, west, network = pair(PASSIVE)
     network.delay = 0.05
     ask(east, "SET", "count", 0)
+    drain(east)
+    wait_for(lambda: west.info("regions")["region_active"] == "east", "west has not heard from east")
     replies = []
 
     def write():
