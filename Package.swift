@@ -204,7 +204,7 @@ let package = Package(
             swiftSettings: house),
         .executableTarget(
             name: "many-cores", dependencies: ["Node", "PerfSupport", "Reactor", "Statistics", "Wire"],
-            path: "perf/many-cores", exclude: ["README.md", "run"], swiftSettings: house),
+            path: "perf/many-cores", exclude: ["README.md", "count"], swiftSettings: house),
 
         // Tests mirror Sources/ by name.
         .target(name: "TestSupport", dependencies: ["Keyspace"], path: "Tests/Support", swiftSettings: house),

@@ -1,5 +1,5 @@
 // One operation on a simulated node, whose cores all run on this thread. Prints what the measured phase counted, as JSON.
-// `perf/many-cores/run` runs it under callgrind and makes the table.
+// `perf/many-cores/count` runs it under callgrind and makes the table.
 //
 //     many-cores OPERATION CORES CONNECTIONS PIPELINE
 import Glibc
