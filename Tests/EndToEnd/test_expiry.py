@@ -146,6 +146,7 @@ def test_changed_and_removed_times(server):
                 ("COPY", "from", "copied"), ("PERSIST", "copied"), ("SET", "target", "v", "PX", life), ("SET", "plain", "v"), ("RENAME", "plain", "target")])
             if _now() - began < life / 2:
                 break
+        # There is no condition to wait for: the test is that nothing happens when the old deadlines pass.
         time.sleep(life / 1000 + RECLAIM_SECONDS + SLACK_SECONDS)
         alive = connection.ask("KEYS", "*")
         assert sorted(alive) == [b"copied", b"later", b"overwritten", b"persisted", b"recreated", b"target"]

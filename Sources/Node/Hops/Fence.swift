@@ -1,6 +1,7 @@
 import Synchronization
 
 /// Makes the envelopes of one turn arrive everywhere at one logical time (see `PostOffice`). Shared by their sender and recipients.
+/// Unchecked because of `recipients`, which does not change while others may read it.
 final class Fence: @unchecked Sendable {
     /// Written by the sender before the fence is complete, and read by others only afterwards.
     var recipients: [CoreID] = []

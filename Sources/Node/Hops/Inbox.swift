@@ -18,6 +18,7 @@ final class Envelope: @unchecked Sendable {
 /// however many cores there are. Bounded by what clients may have outstanding.
 ///
 /// A plain pointer, copied to every core: counting references would make them all write one more cache line.
+/// Unchecked because of that pointer; only atomics lie behind it.
 @safe
 struct Inbox: @unchecked Sendable {
     private struct Line: ~Copyable {

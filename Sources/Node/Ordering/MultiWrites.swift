@@ -7,6 +7,8 @@ import Synchronization
 /// after it. The shards' counts, noted before it asks, tell: a write that let go of a key after that may have been
 /// between the two, and a key that was held when the read came has made it wait. So if none of its keys was released since
 /// it began (`ReleaseTimes`), what it gathered is whole. Otherwise it asks again, in order.
+///
+/// Unchecked because it holds a pointer, for the alignment; only atomics lie behind it.
 @safe
 final class MultiWrites: @unchecked Sendable {
     /// Counters from one core's to the next core's: 128 bytes, since processors fetch cache lines in pairs.

@@ -4,7 +4,7 @@ import Testing
 @testable import Node
 
 @Suite struct PostOfficeTests {
-    /// One core, and the numbers that it has received.
+    /// One core, and the numbers that it has received. Unchecked: one task at a time uses it.
     private final class Member: @unchecked Sendable {
         var office: PostOffice
         var received: [Int] = []

@@ -45,6 +45,7 @@ def _pauses(server: Contender, cell: Cell, run: Any) -> Pauses:
     line = [tools.compiled("pauses"), *map(str, (server.port, load.seconds, load.keys, load.value_size, run.generator.cpus[-1]))]
     with ThreadPoolExecutor() as pool:
         writers = pool.submit(run.generator.run, server, load, load.seconds + 2 * MARGIN_SECONDS, cell.options["rate"])
+        # The measurement starts under steady load, and the snapshot well inside the measurement.
         time.sleep(MARGIN_SECONDS)
         client = pool.submit(subprocess.check_output, line, text=True, timeout=load.seconds + 60)
         time.sleep(MARGIN_SECONDS)
@@ -56,6 +57,7 @@ def _pauses(server: Contender, cell: Cell, run: Any) -> Pauses:
             print("the snapshot outlasted the measured client", file=sys.stderr)
         writers.result()
     rig.wait_for(lambda: not is_saving(), "the snapshot did not end", 300, 0.2)
+    # Keeps the snapshot's after-effects out of the next measurement.
     time.sleep(REST_SECONDS)
     return Pauses.parse(text, began)
 

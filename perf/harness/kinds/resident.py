@@ -37,6 +37,7 @@ def _measure(server: Contender, seconds: float) -> dict[str, float]:
         try:
             while time.monotonic() - began < seconds:
                 resident, used = max(resident, server.rss()), max(used, server.used_memory())
+                # The sampling interval.
                 time.sleep(SAMPLE_SECONDS)
         finally:
             done.set()

@@ -34,6 +34,7 @@ def measure(scenario: Scenario, cells: Sequence[Cell], servers: Sequence[Contend
                 numbers = random.Random(5).sample(range(stored), int(stored * cell.options.get("delete", 0)))
                 for first in range(0, len(numbers), BATCH):
                     connection.pipeline([("DEL", b"%b%0*d" % (prefix, KEY_DIGITS, number)) for number in numbers[first : first + BATCH]])
+                # The figure is how much memory has come back after this time.
                 time.sleep(cell.options.get("wait", 0))
                 used, resident = server.used_memory(), server.rss()
                 metrics = {"usedBytes": used, "residentBytes": resident, "residentPerUsed": resident / used}
