@@ -215,7 +215,7 @@ let package = Package(
         .testTarget(name: "WireTests", dependencies: ["Wire"], swiftSettings: house),
         .testTarget(name: "ReactorTests", dependencies: ["Reactor", "CShims"], swiftSettings: house),
         .testTarget(name: "KeyspaceTests", dependencies: ["Keyspace", "TestSupport"], swiftSettings: house),
-        .testTarget(name: "CommandsTests", dependencies: ["Commands"], swiftSettings: house),
+        .testTarget(name: "CommandsTests", dependencies: ["Commands", "TestSupport"], swiftSettings: house),
         .testTarget(
             name: "DurabilityTests", dependencies: ["Durability", "Keyspace", "TestSupport", "Wire"],
             swiftSettings: house),

@@ -1,5 +1,6 @@
 import Commands
 import Keyspace
+import TestSupport
 import Testing
 import Wire
 
@@ -64,9 +65,7 @@ import Wire
     }
 
     @Test func randomCommandsKeepTheShardWhole() throws {
-        var random = SystemRandomNumberGenerator()
-        let seed = random.next()
-        print("seed \(seed)")
+        let seed = freshSeed("random commands")
         var generator = SplitMix(state: seed)
         var shard = try TestShard(arenaBytes: 64 << 20)
         let calls = CommandTable.specs.filter { $0.route != .connection }.flatMap(HostileArgumentTests.calls)

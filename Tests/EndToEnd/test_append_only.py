@@ -27,7 +27,7 @@ ROUNDS = settings.by_tier(4, 50)
 @pytest.mark.parametrize("cores", [1, 2])
 def test_killed_at_any_moment_nothing_acknowledged_is_lost(policy, cores, folder):
     """kill -9 while clients write; in some rounds during a rewrite, a snapshot or a switch of files."""
-    seed = settings.SEED or random.SystemRandom().randrange(1 << 30)
+    seed = settings.seed()
     print("seed", seed)
     chance = random.Random(seed)
     server = start_in(folder, cores=cores, appendfsync=policy)

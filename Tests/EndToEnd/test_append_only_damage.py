@@ -16,7 +16,7 @@ from support.server import Server, ServerFailed
 
 def seeded():
     """A random generator whose seed is printed."""
-    seed = settings.SEED or random.SystemRandom().randrange(1 << 30)
+    seed = settings.seed()
     print("seed", seed)
     return random.Random(seed)
 

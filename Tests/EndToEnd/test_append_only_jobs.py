@@ -66,7 +66,7 @@ def begin_jobs(port: int, seed: int, is_over: threading.Event):
 
 @pytest.mark.parametrize("policy", ["always", "everysec"])
 def test_every_mix_of_jobs_and_writes_survives_a_kill(policy, folder):
-    seed = settings.SEED or random.SystemRandom().randrange(1 << 30)
+    seed = settings.seed()
     print("seed", seed)
     model = Model(random.Random(seed))
     for life in range(LIVES):

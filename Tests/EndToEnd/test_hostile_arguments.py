@@ -76,7 +76,7 @@ def test_random_words_for_every_command(node, redis):
     """Words without any sense, any number of them."""
     from support.commands import ALL, COLLECTIONS, HASHES, NOT_AT_RANDOM
 
-    seed = settings.SEED or random.SystemRandom().randrange(1 << 32)
+    seed = settings.seed()
     print(f"seed {seed}")
     dice = random.Random(seed)
     # The order of a collection's members may differ: test_collections.py sends them such words.

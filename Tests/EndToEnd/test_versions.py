@@ -129,7 +129,7 @@ def test_set_ifne(node):
 
 
 def test_against_a_model(node):
-    seed = settings.SEED or random.SystemRandom().randrange(1 << 32)
+    seed = settings.seed()
     print(f"seed {seed}")
     dice = random.Random(seed)
     values, versions, handed_out = {}, {}, {}

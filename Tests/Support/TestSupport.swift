@@ -1,4 +1,5 @@
 // What the tests of several modules share: numbers from a seed, and a shard to try things on.
+import Glibc
 public import Keyspace
 
 /// Numbers from a seed, the same on every run.
@@ -20,9 +21,11 @@ public struct Dice: RandomNumberGenerator {
     public mutating func below(_ bound: Int) -> Int { Int(next() >> 33) % bound }
 }
 
-/// A seed for this run, printed so that a failure can be run again.
+/// A seed for this run, printed so that a failure can be run again with CORONET_SEED. Only CORONET_LONG draws a new one.
 public func freshSeed(_ what: String) -> UInt64 {
-    let seed = UInt64.random(in: 1...1_000_000_000)
+    let given = unsafe getenv("CORONET_SEED").flatMap { unsafe UInt64(String(cString: $0)) }
+    let isLong = unsafe getenv("CORONET_LONG") != nil
+    let seed = given ?? (isLong ? UInt64.random(in: 1...1_000_000_000) : 1)
     print("\(what): seed \(seed)")
     return seed
 }

@@ -80,7 +80,13 @@ def _client(arguments, ours, theirs):
     return kind == b"ID" and ours[:1] == b":"
 
 
+def _compile_error(_, ours, theirs):
+    """The token that a Lua syntax error quotes may be no UTF-8; Coronet replaces such bytes."""
+    return ours.startswith(b"-ERR Error compiling") and ours.decode(errors="replace") == theirs.decode(errors="replace")
+
+
 _RULES = {
+    b"EVAL": _compile_error, b"EVAL_RO": _compile_error, b"SCRIPT": _compile_error, b"FUNCTION": _compile_error,
     b"TTL": _near(SECONDS_TOLERANCE), b"EXPIRETIME": _near(SECONDS_TOLERANCE),
     b"PTTL": _near(MILLIS_TOLERANCE), b"PEXPIRETIME": _near(MILLIS_TOLERANCE),
     b"KEYS": _same_members, b"SCAN": _same_scan, b"RANDOMKEY": _any_bulk,

@@ -1,6 +1,7 @@
 """Which server is under test and how long to test it: everything that comes from the environment."""
 
 import os
+import random
 import shutil
 from pathlib import Path
 
@@ -45,6 +46,11 @@ VALKEY = os.environ.get("VALKEY_SERVER") or shutil.which("valkey-server") or str
 def is_redis(binary: str) -> bool:
     """True when a server is Redis, or takes its command line."""
     return os.path.basename(binary).startswith(("redis-server", "valkey-server"))
+
+
+def seed() -> int:
+    """CORONET_SEED, or else a new seed for the long forms and a fixed one for the quick ones."""
+    return SEED or (random.SystemRandom().randrange(1, 1 << 30) if LONG else 1)
 
 
 def scaled(short, long):
