@@ -76,6 +76,9 @@ extension Directive {
             "coalesce-usecs", .integer(0...1000), "50", .live, .honoured, .cores,
             "microseconds that a busy core may wait to batch requests; 0 disables the wait"),
         .init(
+            "core-borrowing", .flag, "yes", .live, .honoured, .cores,
+            "run short commands on a sleeping core's shard instead of waking that core"),
+        .init(
             "ring-entries", .powerOfTwo(64...32768), "1024", .atStart, .honoured, .cores,
             "size of each core's io_uring submission queue"),
         .init(

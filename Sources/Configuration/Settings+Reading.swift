@@ -31,6 +31,7 @@ extension Settings {
         corePortBase = corePort != 0 ? corePort : UInt16(clamping: Int(port) + 1)
         ringEntries = store.integer("ring-entries")
         coalesceMicros = store.integer("coalesce-usecs")
+        borrowsCores = store.flag("core-borrowing")
         receiveBuffers = store.integer("receive-buffers")
         receiveBufferBytes = store.integer("receive-buffer-size")
         hugePages = store.flag("huge-pages")

@@ -98,6 +98,7 @@ public struct Settings: Sendable, Equatable {
     public var ringEntries: UInt32
     /// How long a busy core may let a request wait for others; 0: not at all.
     public var coalesceMicros: UInt32
+    package var borrowsCores: Bool
     /// Receive buffers a core.
     public var receiveBuffers: UInt32
     /// Bytes of each.

@@ -14,6 +14,8 @@ package struct CoreCounters: Sendable {
     package var acceptsFailed: UInt64 = 0
     package var wakeUps: UInt64 = 0
     package var wakesSent: UInt64 = 0
+    /// How often another core has handled this one's mail instead of waking it.
+    package var turnsBorrowed: UInt64 = 0
     package var queryBufferLimitDisconnections: UInt64 = 0
     package var outputLimitDisconnections: UInt64 = 0
     /// Clients closed because of `maxmemory-clients`.

@@ -61,7 +61,7 @@ extension MultiKey {
 extension Shard {
     /// True if the arguments surely fit as so many new keys: each with a block of up to twice its size, a new slab
     /// and a new table segment, and the directory twice as large. One pair needs no certainty: it is stored or not.
-    fileprivate func hasRoom(for arguments: borrowing Arguments) -> Bool {
+    package func hasRoom(for arguments: borrowing Arguments) -> Bool {
         arguments.count <= 3
             || 2 * arguments.bytes.byteCount + (64 << 10) * arguments.count + usedBytes / 16 <= untouchedBytes
     }

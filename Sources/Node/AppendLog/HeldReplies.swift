@@ -160,10 +160,4 @@ extension Core where Ring: ~Copyable {
             }
         }
     }
-
-    private mutating func wakeIfAsleep(_ core: CoreID) {
-        guard core != state.id, state.office.mustWake(core) else { return }
-        state.statistics.counters.wakesSent += 1
-        ring.wake(state.peers[core.index])
-    }
 }

@@ -5,9 +5,7 @@ extension Core where Ring: ~Copyable {
     /// Hands each connection's replies to the ring, at most one send in flight per connection: everything that
     /// comes meanwhile gathers in the reply buffer and leaves with the next one. Then closes what has to close.
     mutating func flush() {
-        state.advanceCaching()
-        state.publishEffects()
-        if state.pubsub.hasWork || !state.shard.events.isEmpty { state.flushMessages() }
+        state.prepareMail()
         if state.replication.isInUse { flushFeeds() }
         if state.log.isOn { writeLog() }
         if state.feedsAOF { state.followAOF() }
@@ -79,7 +77,7 @@ extension Core where Ring: ~Copyable {
         state.receiveList.removeAll(keepingCapacity: true)
     }
 
-    /// Publishes the turn's mail and wakes the cores that sleep over theirs.
+    /// Publishes the turn's mail, and borrows or wakes the cores that sleep over theirs.
     private mutating func wakePeers() {
         guard state.coreCount > 1 else { return }
         if !state.monitors.isEmpty { state.mailMonitorLines() }
@@ -88,10 +86,13 @@ extension Core where Ring: ~Copyable {
             state.statistics.counters.wakesSent += 1
             ring.wake(state.peers[core.index])
         }
-        guard !state.outbox.isEmpty || state.office.needsFence else { return }
-        for core in state.publishMail() {
-            state.statistics.counters.wakesSent += 1
-            ring.wake(state.peers[core.index])
-        }
+        if !state.outbox.isEmpty || state.office.needsFence { postMail() }
+        while let core = state.borrowing.toWake.popLast() { wakeIfAsleep(core) }
+    }
+
+    mutating func wakeIfAsleep(_ core: CoreID) {
+        guard core != state.id, state.office.mustWake(core) else { return }
+        state.statistics.counters.wakesSent += 1
+        ring.wake(state.peers[core.index])
     }
 }

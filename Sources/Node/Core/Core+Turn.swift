@@ -10,15 +10,18 @@ extension Core where Ring: ~Copyable {
     ///    had asked of it before. (Else an MGET could show the later of two writes without the earlier one.)
     /// 3. **Receive**: parse everything that came in before executing anything, so that the memory latency of
     ///    many keys overlaps and one batch serves all connections.
-    /// 4. **Execute** the batch; what other cores own goes into their outgoing batch.
+    /// 4. **Execute** the batch; what other cores own goes into their outgoing batch. Those that sleep are borrowed for it.
     /// 5. **Mail** again, after our own requests: replies of other cores have had the longest time to arrive, and
     ///    requests of others profit from the same flush.
     /// 6. **Resume** connections that waited for what has just been answered.
     /// 7. **Background** before the flush, so that what it produces leaves with the same enter.
     /// 8. **Flush** last: at most one send per connection per turn, with all its replies in it.
     mutating func turn() {
-        ring.turn(until: state.deadlineOfSleep(), into: &events)
-        if state.coreCount > 1 { state.office.wokeUp() }
+        sleep()
+        if state.coreCount > 1 {
+            state.office.wokeUp()
+            state.borrowing.cycles = 0
+        }
         state.instant = ring.now()
         state.diagnostics.ring = ring.counters
         state.now = clock.read(at: state.instant) { ring.wallClockNanos() }
@@ -35,6 +38,7 @@ extension Core where Ring: ~Copyable {
         }
         receive()
         executeBatch()
+        if !state.outbox.isEmpty { askSleepingCores() }
         state.drainMail()
         if state.replication.isReplica { state.advancePrimarySession() }
         if state.scripting.suspended != nil { state.continueScript() }

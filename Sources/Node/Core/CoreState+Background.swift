@@ -20,6 +20,8 @@ struct BackgroundState {
     var isBehind = false
     /// The millisecond in which the shard was looked after last: a busy core has many turns in one.
     var looked = UnixMillis(rawValue: 0)
+    /// The same for `lookAround`, which a borrower leaves out.
+    var lookedAround = UnixMillis(rawValue: 0)
 }
 
 extension CoreState {
@@ -27,18 +29,8 @@ extension CoreState {
     mutating func runBackground() {
         // First: it looks for silent clients, and whoever goes on below has not been heard again yet.
         if instant >= background.nextRound { runRound() }
-        if now != background.looked { lookAround() }
-        if now != background.looked || background.isBehind || shard.isDue(at: timeToExpire) {
-            lookAfterShard()
-        }
-        if tuning.maxMemory > 0 {
-            followMemory()
-            // What is being loaded was within its limit once; as in Redis it comes in whole, and goes afterwards.
-            // And where clients are paused, nothing changes.
-            if !conditions.contains(.loading), !pause.isTimed { relieveMemory() }
-        }
-        compactIfDue()
-        showMemory()
+        if now != background.lookedAround { lookAround() }
+        tendMemory(compacts: true)
         if replay.isBusy { continueReplay() }
         if !logWaits.isEmpty { endLogWaits() }
         if !diskWaits.isEmpty { endDiskWaits() }
@@ -57,8 +49,25 @@ extension CoreState {
         if replication.isInUse { advanceReplication() }
     }
 
+    /// Expiry, eviction and compaction, and the figures that other cores read.
+    @inline(__always)
+    mutating func tendMemory(compacts: Bool) {
+        if now != background.looked || background.isBehind || shard.isDue(at: timeToExpire) {
+            lookAfterShard()
+        }
+        if tuning.maxMemory > 0 {
+            followMemory()
+            // What is being loaded was within its limit once; as in Redis it comes in whole, and goes afterwards.
+            // And where clients are paused, nothing changes.
+            if !conditions.contains(.loading), !pause.isTimed { relieveMemory() }
+        }
+        if compacts { compactIfDue() }
+        showMemory()
+    }
+
     /// Once a millisecond: what others may have said about snapshots.
     private mutating func lookAround() {
+        background.lookedAround = now
         if id == Self.director {
             stopIfAsked()
             reportIfAsked()

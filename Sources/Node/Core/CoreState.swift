@@ -5,7 +5,8 @@ import Keyspace
 import Reactor
 import Wire
 
-/// All that one core owns besides its ring: its shard, its clients, its mail. Only its own thread touches it.
+/// All that one core owns besides its ring: its shard, its clients, its mail. Only its own thread touches it,
+/// or a borrower while that one sleeps (`BorrowingState`).
 ///
 /// It does not know the ring, so commands and machines are written against it without a type parameter, and run
 /// unchanged over the simulated ring. What needs the ring (sends, closes, wake-ups) is left in a list that `Core`
@@ -79,6 +80,7 @@ struct CoreState: ~Copyable {
 
     var outbox: Outbox
     var office: PostOffice
+    var borrowing: BorrowingState
     /// What to stop listening on in the end.
     var listenerNumbers: [Int] = []
     /// How to wake each core.
@@ -138,6 +140,7 @@ struct CoreState: ~Copyable {
         outbox = Outbox(id: id, coreCount: node.coreCount)
         monitorFeeds = MonitorFeeds(coreCount: node.coreCount)
         office = PostOffice(id: id, grid: node.mail)
+        borrowing = BorrowingState(locks: node.mail.locks)
         flushList.reserveCapacity(1024)
         self.shard.setEvictionRules(tuning.eviction)
         self.shard.sharesNumbers = tuning.sharesNumbers

@@ -18,6 +18,9 @@ struct CoreTuning: Sendable {
     var evictionCycles = UInt64.max
     /// How long a request may wait for others; 0: not at all.
     var coalesceMicros: UInt32 = 0
+    /// Whether sleeping cores are borrowed, and for how many cycles a turn.
+    var borrowsCores = true
+    var borrowCycles = UInt64.max
     /// When it runs before all else on its CPU, if it leaves others some time there.
     var realtime = Settings.Realtime.no
     /// How long a turn works for some before others have their turn.

@@ -6,7 +6,7 @@ import Wire
 
 extension CoreState {
     /// A command with several keys, or for every shard. If all its keys belong to one core it goes there as if it had one;
-    /// otherwise it becomes a gathering (reads) or a multi-shard call (writes).
+    /// otherwise it becomes a gathering (reads) or a multi-shard call (writes), unless all its cores can be borrowed.
     mutating func routeMany(_ slot: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Progress {
         if mayBlock(call, profile) { return attempt(slot, call, profile) }
         if coreCount == 1, connections[slot].flags.isDisjoint(with: .spread),
@@ -41,6 +41,9 @@ extension CoreState {
         case .everyShard(.draw): return draw(slot, call)
         default: break
         }
+        splitKeys(of: call, profile)
+        defer { ordering.split.trim() }
+        if executeOnBorrowedCores(slot, call, profile) { return .goOn }
         let locksReads = tuning.hasStrictOrder && !call.flags.contains(.holdsKeys)
         if profile.isMultiShardCall || locksReads || connections[slot].flags.contains(.ordering) {
             return beginMultiCall(slot: slot, call, profile)

@@ -110,13 +110,18 @@ extension CoreState {
     /// The shards' shares of a command, for a multi-shard call.
     mutating func parts(of call: borrowing Call, _ profile: CommandProfile) -> [MultiPart] {
         splitKeys(of: call, profile)
+        defer { ordering.split.trim() }
+        return splitParts()
+    }
+
+    /// The same for the command in `ordering.split`.
+    func splitParts() -> [MultiPart] {
         var parts: [MultiPart] = []
         parts.reserveCapacity(ordering.split.cores.count)
         for part in ordering.split.cores.indices {
             let keys = ordering.split.keyIndices(of: part).map { Array($0) }
             parts.append(MultiPart(core: ordering.split.cores[part], keyIndices: keys))
         }
-        ordering.split.trim()
         return parts
     }
 }

@@ -43,15 +43,13 @@ struct GatheringState {
 }
 
 extension CoreState {
-    /// Asks each shard for its part.
+    /// Asks each shard for its part of `ordering.split`.
     mutating func beginGathering(slot: Int, _ call: borrowing Call, _ profile: CommandProfile) {
-        splitKeys(of: call, profile)
         let account = replyAccount(slot)
         let gatheringID = openGathering(slot: slot, call, profile, account)
         // A write that follows one part of the read must not overtake another part.
         if case .eachKey = profile.route { requestFence() }
         ask(for: gatheringID, call, profile, account, version: connections[slot].reply.version)
-        ordering.split.trim()
         connections[slot].flags.insert(.gathering)
     }
 

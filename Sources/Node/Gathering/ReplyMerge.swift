@@ -22,6 +22,18 @@ struct ReplyMerge: ~Copyable {
         bytes.append(reply)
     }
 
+    /// A writer that appends to the replies, so that one need not be copied.
+    mutating func borrowWriter(version: RESPVersion) -> ReplyWriter {
+        var lent = ReplyWriter(version: version)
+        swap(&lent.buffer, &bytes)
+        return lent
+    }
+
+    mutating func giveBack(_ lent: inout ReplyWriter, withReplyOf part: Int, from start: Int) {
+        swap(&lent.buffer, &bytes)
+        places[part] = (start, bytes.count)
+    }
+
     /// Forgets the replies.
     mutating func reset() {
         bytes.removeAll(keepingCapacity: bytes.capacity <= Self.bytesKept)
@@ -66,12 +78,18 @@ struct ReplyMerge: ~Copyable {
         _ = skipArrayHeaders()
         writer.array(partOfKey.count)
         writer.buffer.reserve(bytes.count)
-        for key in partOfKey.indices {
-            let part = Int(partOfKey[key])
-            let start = places[part].start
-            let end = Self.endOfElement(bytes.bytes, from: start)
+        var key = 0
+        while key < partOfKey.count {
+            // Neighbours from one part are copied together.
+            let part = partOfKey[key]
+            let start = places[Int(part)].start
+            var end = start
+            repeat {
+                end = Self.endOfElement(bytes.bytes, from: end)
+                key += 1
+            } while key < partOfKey.count && partOfKey[key] == part
             writer.raw(bytes.bytes.extracting(start..<end))
-            places[part].start = end
+            places[Int(part)].start = end
         }
     }
 
@@ -89,6 +107,7 @@ struct ReplyMerge: ~Copyable {
         return count
     }
 
+    @inline(__always)
     private static func endOfElement(_ bytes: RawSpan, from start: Int) -> Int {
         // A string is by far the most common, and a shard has written it: its length needs no checks.
         if bytes.byte(at: start) == UInt8(ascii: "$"), bytes.byte(at: start + 1) != UInt8(ascii: "-") {

@@ -6,10 +6,17 @@ import Wire
 extension CoreState {
     // MARK: Sending
 
-    /// Puts the turn's messages into the inboxes. Returns the cores to wake: those that sleep over them.
-    mutating func publishMail() -> [CoreID] {
+    /// What has to be done about a turn's writes before anybody hears of them.
+    @inline(__always)
+    mutating func prepareMail() {
+        advanceCaching()
+        publishEffects()
+        if pubsub.hasWork || !shard.events.isEmpty { flushMessages() }
+    }
+
+    /// Puts the turn's messages into the inboxes; `outbox.posted` then lists their recipients.
+    mutating func publishMail() {
         statistics.counters.messagesSent &+= UInt64(outbox.publish(through: &office))
-        return outbox.sleepers
     }
 
     // MARK: Receiving
@@ -30,16 +37,19 @@ extension CoreState {
     mutating func drainMail() {
         if coreCount > 1 {
             slice.begin()
-            if office.collect() {
-                var served = 0
-                while served < office.senderCount {
-                    served += 1
-                    guard drainMail(of: office.sender(served - 1)) else { break }
-                }
-                office.rotateSenders(by: served)
-            }
+            if office.collect() { drainCollectedMail() }
         }
         deliverToSelf()
+    }
+
+    /// Serves the senders that `PostOffice.collect` has found, within the current slice.
+    mutating func drainCollectedMail() {
+        var served = 0
+        while served < office.senderCount {
+            served += 1
+            guard drainMail(of: office.sender(served - 1)) else { break }
+        }
+        office.rotateSenders(by: served)
     }
 
     /// Works off what one core has said. False if there is no time left for others.

@@ -1,3 +1,4 @@
+import BasicContainers
 import Commands
 import Keyspace
 import Reactor
@@ -62,7 +63,7 @@ final class HopBatch: @unchecked Sendable {
     /// The batch's contents, reached once per batch so that the work inside pays no class access.
     struct Body: ~Copyable {
         var bytes = ByteBuffer()
-        var ranges: [ArgumentRange] = []
+        var ranges = UniqueArray<ArgumentRange>()
         var requests: [HopRequest] = []
         /// All replies back to back, in the order of the requests.
         var replies = ReplyWriter(version: .v2)
@@ -99,7 +100,7 @@ extension HopBatch.Body {
         copy.firstRange = UInt32(ranges.count)
         let (start, first) = (Int(request.base), Int(request.firstRange))
         bytes.append(other.bytes.bytes.extracting(start..<(start + Int(request.length))))
-        ranges += other.ranges[first..<(first + Int(request.rangeCount))]
+        for index in first..<(first + Int(request.rangeCount)) { ranges.append(other.ranges[index]) }
         requests.append(copy)
     }
 
@@ -112,9 +113,18 @@ extension HopBatch.Body {
     ) {
         let base = bytes.count
         let firstRange = ranges.count
-        append(call.arguments[0], base: base)
-        for index in keyIndices {
-            for offset in 0..<step { append(call.arguments[index + offset], base: base) }
+        if 4 * keyIndices.count * step >= call.arguments.count, call.arguments.bytes.byteCount <= 4096 {
+            // One copy of the whole request is faster than many of a quarter or more of it.
+            bytes.append(call.arguments.bytes)
+            ranges.append(call.arguments.ranges[0])
+            for index in keyIndices {
+                for offset in 0..<step { ranges.append(call.arguments.ranges[index + offset]) }
+            }
+        } else {
+            append(call.arguments[0], base: base)
+            for index in keyIndices {
+                for offset in 0..<step { append(call.arguments[index + offset], base: base) }
+            }
         }
         finish(call, base, firstRange, hash, asker, version)
     }

@@ -75,18 +75,21 @@ struct Inbox: @unchecked Sendable {
     }
 }
 
-/// The inbox and the doorbell of every core. Shared; built once at start.
+/// The inbox, the doorbell and the lock of every core. Shared; built once at start.
 final class MailGrid: Sendable {
     let inboxes: [Inbox]
     let doorbells: [Doorbell]
+    let locks: [CoreLock<CoreState>]
 
     init(coreCount: Int) {
         inboxes = (0..<coreCount).map { _ in Inbox() }
         doorbells = (0..<coreCount).map { _ in Doorbell() }
+        locks = (0..<coreCount).map { _ in CoreLock() }
     }
 
     deinit {
         for inbox in inboxes { inbox.deallocate() }
         for bell in doorbells { bell.deallocate() }
+        for lock in locks { lock.deallocate() }
     }
 }

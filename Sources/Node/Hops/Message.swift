@@ -21,6 +21,15 @@ enum Message {
     case monitorLinesShown(MonitorMail)
 
     var isReplies: Bool { if case .replies = self { true } else { false } }
+
+    /// It asks something of the recipient's shard.
+    var isForShard: Bool {
+        switch self {
+        case .requests: true
+        case .ordering(let step, _): !step.isAnswer
+        default: false
+        }
+    }
 }
 
 /// The steps of a multi-shard call, in the order of its life (see `MultiCall`).
@@ -33,4 +42,7 @@ enum OrderingStep {
     case apply
     case done
     case release
+
+    /// It goes to the call's origin.
+    var isAnswer: Bool { self == .arrived || self == .stored || self == .done }
 }

@@ -10,6 +10,13 @@ import Wire
 ///
 /// Bound: what the connections of this core may have outstanding.
 struct Outbox: ~Copyable {
+    /// A core that has just been posted to.
+    struct Recipient {
+        let core: CoreID
+        /// There is work for its shard.
+        let isAsked: Bool
+    }
+
     let id: CoreID
     /// Per core: the batch being filled.
     private var open: [HopBatch?]
@@ -24,8 +31,10 @@ struct Outbox: ~Copyable {
     /// Cores with something open or queued, each once.
     private var recipients: [CoreID] = []
     private var isRecipient: [Bool]
-    /// The cores that slept over the mail that was published last.
-    private(set) var sleepers: [CoreID] = []
+    /// By core: its mail has work for its shard.
+    private var isAsked: [Bool]
+    /// The other cores that got the mail that was published last.
+    private(set) var posted: [Recipient] = []
 
     /// Batches kept for reuse.
     static let pooledMax = 64
@@ -35,9 +44,17 @@ struct Outbox: ~Copyable {
         open = Array(repeating: nil, count: coreCount)
         queued = Array(repeating: [], count: coreCount)
         isRecipient = Array(repeating: false, count: coreCount)
+        isAsked = isRecipient
     }
 
     var isEmpty: Bool { recipients.isEmpty && ownOrdered.isEmpty }
+
+    /// Whether there is work for the shard of another core that meets a condition.
+    @inline(__always)
+    func isAsking(where condition: (CoreID) -> Bool) -> Bool {
+        for core in recipients where core != id && isAsked[core.index] && condition(core) { return true }
+        return false
+    }
 
     /// Adds a request to the batch for `owner`.
     mutating func request(_ call: borrowing Call, of asker: Asker, version: RESPVersion, from owner: CoreID) {
@@ -90,6 +107,7 @@ struct Outbox: ~Copyable {
         let batch = emptyBatch()
         batch.timeOfHolders = timeOfHolders
         open[owner.index] = batch
+        isAsked[owner.index] = true
         address(owner)
         return batch
     }
@@ -97,6 +115,7 @@ struct Outbox: ~Copyable {
     /// Queues a message behind what was said to `recipient` before.
     mutating func post(_ message: Message, to recipient: CoreID) {
         seal(recipient)
+        if message.isForShard { isAsked[recipient.index] = true }
         queued[recipient.index].append(message)
         address(recipient)
     }
@@ -124,7 +143,7 @@ struct Outbox: ~Copyable {
         open[recipient.index] != nil || !queued[recipient.index].isEmpty
     }
 
-    /// Posts the turn's mail, fills `sleepers`, and returns the number of messages for other cores. Mail to oneself stays addressed:
+    /// Posts the turn's mail, fills `posted`, and returns the number of messages for other cores. Mail to oneself stays addressed:
     /// it is worked off in the next turn, which must not sleep before.
     mutating func publish(through office: inout PostOffice) -> Int {
         var count = 0
@@ -141,10 +160,12 @@ struct Outbox: ~Copyable {
             office.post(&queued[id.index], to: id)
         }
         office.completeFence()
-        sleepers.removeAll(keepingCapacity: true)
+        posted.removeAll(keepingCapacity: true)
         while let core = recipients.popLast() {
             isRecipient[core.index] = false
-            if core != id, office.mustWake(core) { sleepers.append(core) }
+            guard core != id else { continue }
+            posted.append(Recipient(core: core, isAsked: isAsked[core.index]))
+            isAsked[core.index] = false
         }
         if hasMail(for: id) { address(id) }
         return count

@@ -129,7 +129,7 @@ struct PostOffice: ~Copyable {
     /// Empties the inbox, and finds out what may be opened. Returns whether there is any mail.
     @inline(__always)
     mutating func collect() -> Bool {
-        if senders.isEmpty, inboxes[id.index].isEmpty { return false }
+        if isEmpty { return false }
         fetch()
         firstUnchecked = arrivals
         if !fenced.isEmpty { orderFenced() }
@@ -155,6 +155,20 @@ struct PostOffice: ~Copyable {
             return nil
         }
         return pop(head)
+    }
+
+    /// No mail is waiting.
+    var isEmpty: Bool { senders.isEmpty && inboxes[id.index].isEmpty }
+
+    /// Whether all messages that have been collected meet a condition.
+    @inline(__always)
+    func allSatisfy(_ condition: (Message) -> Bool) -> Bool {
+        for sender in senders {
+            for envelope in queues[sender.index] {
+                for message in envelope.messages where !condition(message) { return false }
+            }
+        }
+        return true
     }
 
     /// How many cores have mail here.

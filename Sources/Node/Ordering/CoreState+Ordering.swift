@@ -7,7 +7,8 @@ import Wire
 extension CoreState {
     // MARK: Origin
 
-    /// Begins a multi-shard call for a connection. More of them may follow at once: all shards see them in their order.
+    /// Begins a multi-shard call for a connection, whose keys are in `ordering.split`. More of them may follow at once: all shards
+    /// see them in their order.
     mutating func beginMultiCall(slot: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Progress {
         let account = replyAccount(slot)
         let ticket = awaitPlace(slot: slot, for: call)
@@ -16,7 +17,7 @@ extension CoreState {
             command: call.command, route: profile.route, step: Int(profile.keys.step),
             database: call.database, flags: call.flags, version: connections[slot].reply.version,
             request: RequestCopy(call.arguments),
-            parts: parts(of: call, profile),
+            parts: splitParts(),
             isWrite: profile.flags.contains(.write), now: call.now,
             storesForNow: call.command == .mset && tuning.ordersMultiShardCalls)
         if profile.route == .multiKey { shared.plan = Plan(call, version: shared.version) }
@@ -110,6 +111,7 @@ extension CoreState {
         let (place, holds) = ordering.locks.announce(call, keys: hasKeys ? list : nil)
         ordering.giveBack(&list)
         part.place = place
+        if !call.isBrief { borrowing.longCalls += 1 }
         guard holds else { return }
         arrive(call)
         if call.endsOnArrival { release(call) }
@@ -221,6 +223,7 @@ extension CoreState {
         var first = Optional(call)
         while let call = first.take() ?? ended.popLast() {
             guard let place = call.part(of: id).place.take() else { continue }
+            if !call.isBrief { borrowing.longCalls -= 1 }
             // Where a step has kept everybody away, all may have changed.
             if call.isWrite || call.wholeNodeStep?.keepsShards == true {
                 ordering.releases.note(ordering.locks.keys(of: place), at: node.multiWrites.tick(on: id))

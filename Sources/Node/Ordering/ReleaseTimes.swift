@@ -14,8 +14,15 @@ struct ReleaseTimes {
     mutating func note(_ keys: [Locks.Key]?, at time: UInt64) {
         latest = time
         guard let keys else { return latestOfWholeShard = time }
+        for key in keys { note(key.hash, at: time) }
+    }
+
+    /// One key is released.
+    @inline(__always)
+    mutating func note(_ hash: UInt64, at time: UInt64) {
+        latest = time
         if places.isEmpty { places = Array(repeating: 0, count: Self.placeCount) }
-        for key in keys { places[Self.place(of: key.hash)] = time }
+        places[Self.place(of: hash)] = time
     }
 
     /// Whether any key was released after `time`.

@@ -37,6 +37,8 @@ struct CoreThread: Sendable {
         do {
             var core = try makeCore()
             enableRingOptions(on: &core)
+            core.state.borrowing.numaNode = cpu.numaNode
+            node.mail.locks[id.index].place(on: cpu.numaNode)
             core.state.snapshots.warmUp()
             core.state.openScriptClient(on: core.ring.reserveSocket())
             gate.report(id, .running(core.ring.wakeHandle, core.ring.features))

@@ -4,8 +4,8 @@ import Synchronization
     import Glibc
 #endif
 
-/// A counting semaphore between threads of the process. Shared. For start and stop only; nothing on the data path
-/// waits for another thread.
+/// A counting semaphore between threads of the process. Shared. For start and stop, and for a core whose borrower
+/// has lost its CPU.
 @safe final class Semaphore: @unchecked Sendable {
     // Unsafe because sem_t must not move: it has an address of its own for the life of this object.
     private let semaphore: UnsafeMutablePointer<sem_t>

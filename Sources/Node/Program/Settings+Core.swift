@@ -105,6 +105,8 @@ extension CoreTuning {
         slowLogEntriesMax = Int(settings.slowLogEntriesMax)
         tracksLatency = settings.latencyTracking
         coalesceMicros = settings.coalesceMicros
+        borrowsCores = settings.borrowsCores
+        borrowCycles = Cycles.ticks(micros: BorrowingState.microsPerTurnMax)
         realtime = settings.realtime
         timeoutSeconds = Int64(settings.clientTimeoutSeconds)
         shutdownSeconds = Int(settings.shutdownSeconds)

@@ -58,6 +58,7 @@ package final class SteppedNode<Ring: RingDriver & ~Copyable> {
         var tuning = configured
         (tuning.sliceCycles, tuning.milliCycles, tuning.evictionCycles) = (.max, .max, .max)
         (tuning.noteworthyCycles, tuning.realtime, tuning.isProtected) = (.max, .no, false)
+        tuning.borrowCycles = .max
         return tuning
     }
 

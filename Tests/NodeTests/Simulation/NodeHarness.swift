@@ -19,6 +19,9 @@ final class NodeHarness {
     /// The cores that may have work, in order, and the time at which that was found; nil if any may. A step of a large
     /// node asks only these.
     private var candidates: (cores: [Int], at: Instant)?
+    /// Whether a core that `step` has put to sleep may be borrowed; at first with odd seeds.
+    var borrows: Bool
+    private var offered: Set<Int> = []
     private var tags: [Int: String] = [:]
     private var tagsTried = 0
 
@@ -38,6 +41,7 @@ final class NodeHarness {
         configuration.cutsStreams = cutsStreams
         world = SimulatedWorld(seed: seed, configuration, disk: disk)
         deadlines = Array(repeating: .past, count: count)
+        borrows = seed % 2 == 1
         let settings = store.map { Settings($0) }
         let cluster = try settings.flatMap {
             $0.cluster.isOn ? try ClusterContext($0, disk: disk, seed: seed) : nil
@@ -50,7 +54,7 @@ final class NodeHarness {
         var tuning = settings.map { CoreTuning($0) } ?? CoreTuning()
         (tuning.sliceCycles, tuning.milliCycles, tuning.evictionCycles) = (.max, .max, .max)
         (tuning.noteworthyCycles, tuning.realtime) = (.max, .no)
-        tuning.isProtected = false
+        (tuning.isProtected, tuning.borrowCycles) = (false, .max)
         tune(&tuning)
         for index in 0..<count { cores.append(try core(CoreID(index), tuning, arenaBytes)) }
     }
@@ -134,10 +138,23 @@ final class NodeHarness {
         if let known = candidates?.cores, !world.cores[index].wakes.isEmpty {
             candidates?.cores = Set(known + world.cores[index].wakes.map(Int.init)).sorted()
         }
+        reclaim(index)
+        if let stalled { reclaim(stalled) }
         cores[index].turn()
         // It goes to sleep at once, as it would in its next turn: so a wake-up that is lost stays lost.
         deadlines[index] = cores[index].state.deadlineOfSleep()
+        if borrows, cores[index].state.prepareOffer(until: deadlines[index]) {
+            // The array never grows again, so the address stays valid.
+            unsafe withUnsafeMutablePointer(to: &cores[index].state) {
+                unsafe node.mail.locks[index].offer($0)
+            }
+            offered.insert(index)
+        }
         return true
+    }
+
+    private func reclaim(_ core: Int) {
+        if offered.remove(core) != nil { node.mail.locks[core].reclaim() }
     }
 
     private func runnableCores() -> [Int] {
@@ -191,6 +208,7 @@ final class NodeHarness {
 
     /// One turn of this core, while the others stand still.
     func turn(core: Int) {
+        for other in offered { reclaim(other) }
         cores[core].turn()
         (deadlines[core], candidates) = (.past, nil)
     }

@@ -157,8 +157,4 @@ extension Core where Ring: ~Copyable {
             if untaken > FlowSchedule.leadBytesMax { wakeIfAsleep(group.request.core) }
         }
     }
-
-    private mutating func wakeIfAsleep(_ core: CoreID) {
-        if core != state.id, state.office.mustWake(core) { ring.wake(state.peers[core.index]) }
-    }
 }

@@ -27,6 +27,7 @@ extension InfoText {
         field("requests_delayed_by_calls", report.sum(\.counters.requestsDelayedByCalls))
         field("wakes_sent", report.sum(\.counters.wakesSent))
         field("wakes_received", report.sum(\.counters.wakeUps))
+        field("borrowed_turns", report.sum(\.counters.turnsBorrowed))
         writeCaching()
         if report.cores.contains(where: { $0.log.isOn }) {
             field("log_commit_method", report.facts.log.commitMethod.rawValue)
