@@ -51,17 +51,38 @@ extension CoreState {
             && borrowing.locks[core.index].isOffered(to: borrowing.numaNode)
     }
 
+    /// Posts the requests for other cores in the middle of a turn, if one of those can be borrowed: its replies then leave with this
+    /// turn's sends.
+    mutating func askSleepingCores() {
+        guard outbox.isAsking(where: { mayBorrow($0) }) else { return }
+        prepareMail()
+        postMail()
+        drainOlderMail()
+    }
+
+    /// Posts the mail so far, and handles it in the recipients that can be borrowed.
+    mutating func postMail() {
+        publishMail()
+        for index in outbox.posted.indices {
+            let recipient = outbox.posted[index]
+            if recipient.isAsked, mayBorrow(recipient.core), serveMail(of: recipient.core) { continue }
+            borrowing.toWake.append(recipient.core)
+        }
+    }
+
     /// Handles a core's mail if it can be borrowed and all of that is brief. Returns whether it did.
-    mutating func serveMail(of core: CoreID, at time: Instant, now: UnixMillis) -> Bool {
+    private mutating func serveMail(of core: CoreID) -> Bool {
         let began = Cycles.now()
+        followTime(to: began)
         let lock = borrowing.locks[core.index]
-        let isServed = lock.borrow { $0.serveBriefMail(at: time, now: now, leaving: &borrowing.toWake) }
+        let isServed = lock.borrow { $0.serveBriefMail(at: instant, now: now, leaving: &borrowing.toWake) }
         borrowing.cycles &+= Cycles.now() &- began
         return isServed == true
     }
 
     // MARK: On the borrowed core
 
+    /// Returns false, and does nothing, unless all mail is brief.
     private mutating func serveBriefMail(at time: Instant, now: UnixMillis, leaving toWake: inout [CoreID])
         -> Bool
     {

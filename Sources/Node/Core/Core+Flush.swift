@@ -86,7 +86,7 @@ extension Core where Ring: ~Copyable {
             state.statistics.counters.wakesSent += 1
             ring.wake(state.peers[core.index])
         }
-        if !state.outbox.isEmpty || state.office.needsFence { postMail() }
+        if !state.outbox.isEmpty || state.office.needsFence { state.postMail() }
         while let core = state.borrowing.toWake.popLast() { wakeIfAsleep(core) }
     }
 

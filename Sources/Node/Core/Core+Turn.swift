@@ -38,7 +38,7 @@ extension Core where Ring: ~Copyable {
         }
         receive()
         executeBatch()
-        if !state.outbox.isEmpty { askSleepingCores() }
+        if !state.outbox.isEmpty { state.askSleepingCores() }
         state.drainMail()
         if state.replication.isReplica { state.advancePrimarySession() }
         if state.scripting.suspended != nil { state.continueScript() }
