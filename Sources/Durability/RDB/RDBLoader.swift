@@ -68,6 +68,9 @@ package struct RDBLoader: ~Copyable, Sendable {
         return reader.take(fill)
     }
 
+    /// A stream of unknown size has ended with the bytes taken so far.
+    package mutating func endInput() { reader.endInput() }
+
     /// Reads up to so many items and stores them all in one shard.
     package mutating func step(
         _ items: Int, with store: inout RDBEntryStore, into shard: inout Shard, at now: UnixMillis

@@ -22,7 +22,7 @@ public struct RDBReader: ~Copyable, Sendable {
     /// Bytes asked for at a time.
     public static let blockBytes = 1 << 20
 
-    let fileSize: Int
+    private(set) var fileSize: Int
     /// Whether values of foreign types are passed over instead of refused.
     let passesForeign: Bool
     /// The file's version; 0 before the header has been read.
@@ -66,6 +66,9 @@ public struct RDBReader: ~Copyable, Sendable {
         forget()
         return window.append(upTo: count, fill)
     }
+
+    /// A stream of unknown size has ended with the bytes taken so far. `next` never asks for more afterwards.
+    mutating func endInput() { fileSize = windowStart + window.count }
 
     /// Gives the window away, and keeps a copy of what lies behind the last item.
     mutating func takeWindow() -> ByteBuffer {

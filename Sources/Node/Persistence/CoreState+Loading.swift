@@ -109,7 +109,11 @@ extension CoreState {
             let state = incoming.pipe.read(incoming.reader, into: &piece, bytesMax: 256 << 10)
             if !piece.isEmpty { loader.take(piece.bytes) }
             guard piece.isEmpty, state != .open else { return !piece.isEmpty }
-            throw RDBReader.Failure(.unreadable("the transfer ended early"), at: loader.offset)
+            guard state == .complete else {
+                throw RDBReader.Failure(.unreadable("the transfer ended early"), at: loader.offset)
+            }
+            loader.endInput()
+            return true
         }
         let (path, disk) = (job.path, node.disk)
         let got = loader.take { room in

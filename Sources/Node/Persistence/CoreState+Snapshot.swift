@@ -133,7 +133,7 @@ extension CoreState {
         }
         if share.job.delayMicros == 0, instant < share.askedAt.advanced(byMicros: SnapshotShare.askedMicros) {
             // From the beginning of the turn: what it did for others is rest as well.
-            let took = UInt64(Cycles.micros(Cycles.now() &- began))
+            let took = min(UInt64(Cycles.micros(Cycles.now() &- began)), SnapshotShare.workMicrosMax)
             let rest = share.job.diskless == nil ? SnapshotShare.restPerWork : SnapshotShare.restPerWorkOfSync
             share.restsUntil = instant.advanced(byMicros: rest * took)
         }

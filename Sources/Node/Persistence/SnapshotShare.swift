@@ -56,6 +56,8 @@ struct SnapshotShare {
     static let restPerWork: UInt64 = 16
     /// A full sync has no disk to spare, and the journal grows until it ends: its slices just alternate with the clients.
     static let restPerWorkOfSync: UInt64 = 1
+    /// The most that a slice counts for. A longer one includes time in which the thread did not run.
+    static let workMicrosMax: UInt64 = 250
     /// What a core may hold before writes wait: this, or a thirty-second of its data.
     static let heldMin = 16 << 20
 
