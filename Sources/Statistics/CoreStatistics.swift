@@ -56,8 +56,6 @@ package struct CoreStatistics: ~Copyable {
     /// Latencies per command; each takes its memory at its first call.
     package var latencies = UniqueArray<LatencyHistogram>(
         repeating: LatencyHistogram(), count: StatIndex.count)
-    /// Different error codes kept: scripts and typing errors must not grow memory.
-    static let errorCodesMax = 128
     /// Replies by error code: "ERR", "WRONGTYPE", ...
     package var errorsByCode: [String: UInt64] = [:]
     /// Where the cycles of the next command begin.
@@ -70,7 +68,8 @@ package struct CoreStatistics: ~Copyable {
     /// Counts an error reply by its code; codes beyond the bound are not told apart.
     package mutating func noteError(_ code: String) {
         counters.errorReplies &+= 1
-        if errorsByCode.count >= Self.errorCodesMax, errorsByCode[code] == nil { return }
+        let hasRoom = errorsByCode.count < ErrorCodes.othersMax
+        guard hasRoom || errorsByCode[code] != nil || ErrorCodes.builtIn.contains(code) else { return }
         errorsByCode[code, default: 0] += 1
     }
 }

@@ -22,7 +22,9 @@ private final class UnreliableCluster {
         let context = ProxyContext(ProxyOptions())
         context.isUnprotected.store(true, ordering: .relaxed)
         let node = ClusterTopology.Member(id: "a", host: "127.0.0.1", port: 1, epoch: 1, slots: [0...16383])
-        context.publish(SlotMap(ClusterTopology(epoch: 1, nodes: [node])))
+        // Port 3 is no member's.
+        let empty = ClusterTopology.Member(id: "b", host: "127.0.0.1", port: 2, epoch: 0, slots: [])
+        context.publish(SlotMap(ClusterTopology(epoch: 1, nodes: [node, empty])))
         self.seed = seed
         world = SimulatedWorld(seed: seed)
         router = Router(context, log: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() })
@@ -108,6 +110,8 @@ private func takeFrames(_ input: inout [UInt8]) throws -> [Reply] {
         #expect(Set(writes).count == writes.count)
         let isIdle = cluster.router.clients.isEmpty && cluster.router.held.isEmpty
         #expect(isIdle)
+        let ports = Set(cluster.router.map.endpoints.map(\.port))
+        #expect(ports == [1, 2])
     }
 
     @Test func aScanStartsOverOnAnotherMap() throws {

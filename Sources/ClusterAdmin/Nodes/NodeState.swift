@@ -25,7 +25,8 @@ struct NodeState {
     }
 
     static func fields(of info: String) -> [String: String] {
-        pairs(info.split(whereSeparator: \.isNewline), separator: ":")
+        // Not `isNewline`: a script's error code may hold a form feed, and must not begin a field of its own.
+        pairs(info.split { $0 == "\r\n" || $0 == "\n" }, separator: ":")
     }
 
     private static func pairs(_ items: [Substring], separator: Character) -> [String: String] {

@@ -62,6 +62,9 @@ extension CoreState {
                 }
                 setName(slot, call.arguments[index + 1])
                 index += 2
+            } else if option.spells("scripterrors") {
+                connections[slot].flags.insert(.marksScriptErrors)
+                index += 1
             } else {
                 connections[slot].reply.error("ERR Syntax error in HELLO option '", quoting: option, "'")
                 return false

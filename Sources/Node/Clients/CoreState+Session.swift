@@ -46,7 +46,7 @@ extension CoreState {
     mutating func reset(_ slot: Int) {
         if connections[slot].flags.contains(.monitor) { forgetMonitor(connections[slot].socket) }
         connections[slot].flags.subtract([
-            .monitor, .readOnly, .replyOff, .replySkipNext, .noTouch, .authenticated,
+            .monitor, .readOnly, .replyOff, .replySkipNext, .noTouch, .authenticated, .marksScriptErrors,
         ])
         forgetTransaction(slot)
         endSubscriptions(of: slot)

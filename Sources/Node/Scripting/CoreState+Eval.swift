@@ -114,6 +114,7 @@ extension CoreState {
             version: connections[index].reply.version, flags: call.flags, origin: id,
             caller: connections[index].socket)
         if connections[index].flags.contains(.restricted) { request.user = user(of: index) }
+        request.marksError = connections[index].flags.marksScriptError
         if connections[index].flags.contains(.tracking) {
             request.tracksReads = caching.trackers[request.caller]?.tracksReads == true
         }

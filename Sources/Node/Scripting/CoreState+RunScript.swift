@@ -123,6 +123,7 @@ extension CoreState {
                     request.command, arguments, hash: .none, database: request.database, now: now,
                     flags: check.isOnCorePort ? .redirectsToCore : [])
                 if let error = redirection(of: call, usesOtherPort: check.usesOtherPort) {
+                    run.request.marksError = false
                     throw ScriptError(error)
                 }
             }
@@ -203,6 +204,7 @@ extension CoreState {
         swap(&reply, &scripting.reply)
         defer { swap(&reply, &scripting.reply) }
         note(run, arguments, reply: reply.buffer.bytes)
+        if request.marksError { reply.markScriptError() }
         if repliesAtOnce {
             let index = Int(request.caller.slot)
             if run.hasWritten { noteWrite(slot: index) }

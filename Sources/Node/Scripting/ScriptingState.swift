@@ -74,6 +74,8 @@ struct ScriptRequest: Sendable {
     var lacksMemory = false
     /// The keys that it reads are registered for the caller's CLIENT TRACKING.
     var tracksReads = false
+    /// An error from its run is sent as a bulk error.
+    var marksError = false
     /// Its slot is being moved: it is redirected if its keys are not here.
     var checksKeys: (isOnCorePort: Bool, usesOtherPort: Bool)?
 

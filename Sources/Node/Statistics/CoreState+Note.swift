@@ -158,7 +158,7 @@ extension CoreStatistics {
         for index in 1..<min(reply.byteCount, 33) {
             let byte = reply.byte(at: index)
             if byte == UInt8(ascii: " ") || byte == UInt8(ascii: "\r") { break }
-            code.unicodeScalars.append(Unicode.Scalar(byte))
+            code.unicodeScalars.append(ErrorCodes.printable(byte))
         }
         return code
     }

@@ -27,6 +27,8 @@ final class Backend: Connection {
     static let connectNanosMax: UInt64 = 3_000_000_000
     /// Below the smallest `proto-max-bulk-len` and `client-query-buffer-limit`.
     static let sharedRequestBytesMax = 512 << 10
+    /// A reply up to this size is always read, whatever its client has left of its limit.
+    static let smallReplyBytesMax = 64 << 10
     /// Beyond either limit, requests are held.
     static let requestsMax = 65536
     static let requestBytesMax = 64 << 20
@@ -35,8 +37,14 @@ final class Backend: Connection {
     var owner: Client?
     var login: Login?
     var nodeID: String?
-    /// A script may nest its reply 1,000 levels deep, and must not break the connection for others.
-    var parser = ReplyParser(limits: ReplyParser.Limits(maxDepth: 1024))
+    var scanner = ReplyScanner()
+    /// The client that the unfinished reply in `input` is counted for.
+    var recipient: Client?
+    /// The rest of the current reply is dropped.
+    var isDiscarding = false
+    /// How the next script is sent, and the leading replies to the first request if that is a script.
+    var scriptForm = ScriptForm.askForMarks
+    var scriptReplies: [[UInt8]] = []
     /// Unanswered requests. None is written before the handshake has succeeded.
     var requests = RequestQueue()
     var requestBytes = 0
@@ -65,6 +73,7 @@ final class Backend: Connection {
         // An earlier transaction may have ended without EXEC.
         if request.state.kind == .firstWatch { output.append(texts: ["UNWATCH"]) }
         if request.state.isAsking { output.append(texts: ["ASKING"]) }
+        if request.state.scriptForm != nil { return writeScript(request) }
         output.append(contentsOf: request.command)
         request.state.bufferedAt = sendCount
     }
@@ -75,17 +84,9 @@ final class Backend: Connection {
         return state.leadingReplies + (state.isAsking ? 1 : 0) + (state.kind == .firstWatch ? 1 : 0)
     }
 
-    /// The next reply at the start of `bytes`. Scalars, which most replies are, need no parser state.
-    func nextReply(in bytes: RawSpan) -> ReplyParser.Outcome {
-        let mark = bytes.byte(at: 0)
-        guard mark == UInt8(ascii: "$") || mark == UInt8(ascii: "+") || mark == UInt8(ascii: ":") else {
-            return parser.next(bytes)
-        }
-        switch ReplyElement.read(bytes, at: 0) {
-        case .element(let element): return .reply(kind: element.kind, length: element.end)
-        case .incomplete: return .incomplete
-        case .failure(let error): return .failure(error)
-        }
+    /// Stops counting the unfinished reply for its client.
+    func releaseRecipient() {
+        if let client = recipient.take() { client.heldReplyBytes -= input.count }
     }
 
     override func received(_ bytes: RawSpan, _ router: Router) { router.receive(bytes, from: self) }

@@ -5,7 +5,7 @@ import Wire
 // Sends requests to nodes and matches the replies.
 extension Router {
     func dispatch(_ request: Request) {
-        request.state.isAsking = false
+        (request.state.isAsking, request.state.goesBare) = (false, false)
         if let details = request.detailsIfAny {
             if let backend = details.backend { return send(request, over: backend) }
             if let node = details.node { return dispatch(request, toSuccessorOf: node) }
@@ -108,6 +108,7 @@ extension Router {
         guard !backend.isClosed else { return }
         backend.isClosed = true
         backends[backend.key] = nil
+        backend.releaseRecipient()
         schedule(backend)
         if let owner = backend.owner.take() {
             owner.ownBackends.removeAll { $0 === backend }
@@ -129,40 +130,65 @@ extension Router {
 
     func receive(_ bytes: RawSpan, from backend: Backend) {
         backend.lastProgress = now
-        if backend.input.isEmpty {
-            let used = parseReplies(bytes, from: backend)
-            if used < bytes.byteCount { backend.input.append(bytes.from(used)) }
-            return
-        }
-        var input = ByteBuffer()
-        swap(&input, &backend.input)
-        input.append(bytes)
-        let used = parseReplies(input.bytes, from: backend)
-        input.removePrefix(used)
-        if input.count > max(options.clientBytesMax, 1 << 30) {
-            return close(backend, because: "a reply is too large")
-        }
-        if input.isEmpty { input.clear() }
-        swap(&input, &backend.input)
-    }
-
-    private func parseReplies(_ bytes: RawSpan, from backend: Backend) -> Int {
         var used = 0
         while used < bytes.byteCount, !backend.isClosed {
-            switch backend.nextReply(in: bytes.from(used)) {
-            case .incomplete: return used
-            case .failure: close(backend, because: "the reply is not in the Redis protocol")
-            case .reply(let kind, let length):
-                let error = kind == .error ? bytes.extracting((used + 1)..<(used + length - 2)).text : nil
-                if backend.isReady {
-                    match(bytes.extracting(used..<(used + length)), error: error, from: backend)
-                } else {
-                    continueHandshake(of: backend, error: error)
-                }
+            let rest = bytes.from(used)
+            switch backend.scanner.scan(rest) {
+            case .incomplete: return keep(rest, from: backend)
+            case .malformed: return close(backend, because: "the reply is not in the Redis protocol")
+            case .end(let length):
                 used += length
+                if backend.input.isEmpty, !backend.isDiscarding {
+                    handle(rest.extracting(0..<length), from: backend)
+                } else {
+                    keep(rest.extracting(0..<length), from: backend)
+                    handleKeptReply(from: backend)
+                }
             }
         }
-        return used
+    }
+
+    /// Adds a piece to the unfinished reply. One that exceeds its client's limit costs that client its connection, and
+    /// is read to its end without being stored.
+    private func keep(_ piece: RawSpan, from backend: Backend) {
+        guard !backend.isDiscarding else { return }
+        if backend.input.isEmpty { backend.recipient = backend.owner ?? backend.requests.first?.client }
+        backend.input.append(piece)
+        guard let client = backend.recipient else {
+            if backend.input.count > options.clientBytesMax {
+                close(backend, because: "a reply is too large")
+            }
+            return
+        }
+        client.heldReplyBytes += piece.byteCount
+        guard backend.input.count > Backend.smallReplyBytesMax, !staysWithinLimit(client) else { return }
+        backend.releaseRecipient()
+        backend.input.clear(keeping: 0)
+        backend.isDiscarding = true
+    }
+
+    private func handleKeptReply(from backend: Backend) {
+        guard !backend.isClosed else { return }
+        backend.releaseRecipient()
+        var reply = ByteBuffer()
+        swap(&reply, &backend.input)
+        if exchange(&backend.isDiscarding, with: false) { reply.write { $0.null() } }
+        handle(reply.bytes, from: backend)
+        reply.clear()
+        swap(&reply, &backend.input)
+    }
+
+    private func handle(_ reply: RawSpan, from backend: Backend) {
+        let error = Self.errorText(of: reply)
+        guard backend.isReady else { return continueHandshake(of: backend, error: error) }
+        match(reply, error: error, from: backend)
+    }
+
+    /// The first 4 KiB of a simple error; nil for any other reply.
+    @inline(__always)
+    static func errorText(of reply: RawSpan) -> String? {
+        guard reply.byteCount >= 3, reply.byte(at: 0) == ReplyKind.error.rawValue else { return nil }
+        return reply.extracting(1..<min(reply.byteCount - 2, 4096)).text
     }
 
     private func continueHandshake(of backend: Backend, error: String?) {
@@ -184,11 +210,15 @@ extension Router {
         if backend.skippedReplies < backend.leadingReplies(of: request) {
             backend.skippedReplies += 1
             backend.skippedError = backend.skippedError ?? error
+            if request.state.scriptForm != nil { backend.scriptReplies.append(reply.copied()) }
             return
         }
         let skippedError = exchange(&backend.skippedReplies, with: 0) > 0 ? backend.skippedError.take() : nil
         backend.requests.removeFirst()
         backend.requestBytes -= request.command.count
+        if let form = request.state.scriptForm {
+            return finishScript(request, sentAs: form, reply: reply, error: error, from: backend)
+        }
         if request.state.kind == .permission, let skippedError, skippedError.hasPrefix("NOPERM") {
             return fail(request, skippedError)
         }

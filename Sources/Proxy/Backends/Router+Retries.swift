@@ -9,17 +9,25 @@ extension Router {
     private static let redirectsPerTick = 5
 
     /// Takes the request over if `error` says that it did not run and can succeed elsewhere or later.
+    /// - Parameter error: The node's own, never one that a script may have made.
     func retry(_ request: Request, after error: String, from backend: Backend) -> Bool {
         let words = error.trimmingPrefix(Self.abortPrefix).split(separator: " ")
         switch words.first ?? "" {
         case "MOVED", "ASK":
             context.redirects.add(1, ordering: .relaxed)
-            guard words.count == 3, let target = Self.endpoint(words[2], defaultHost: backend.endpoint.host)
-            else {
-                hold(request, "redirected to an address that is not numeric")
-                return true
+            if words.count == 3, let target = Self.endpoint(words[2], defaultHost: backend.endpoint.host),
+                let member = map.member(at: target)
+            {
+                redirect(request, to: member, isAsking: words[0] == "ASK")
+            } else if words[0] == "ASK", let main = map.mainPort(behind: backend.endpoint) {
+                // The topology lists no core port without slots. A main port redirects to a main port.
+                if prepareRetry(of: request) {
+                    request.state.isAsking = false
+                    send(request, to: main)
+                }
+            } else {
+                hold(request, "redirected to an address that is not in the topology")
             }
-            redirect(request, to: map.index(of: target), isAsking: words[0] == "ASK")
         case "TRYAGAIN", "CLUSTERDOWN", "LOADING", "MASTERDOWN", "READONLY":
             hold(request, "\(backend.endpoint): \(error)")
         case "UNBLOCKED" where error.hasSuffix("replica"): hold(request, "\(backend.endpoint): \(error)")
@@ -66,7 +74,7 @@ extension Router {
         case .unsubscribe: complete(request) { $0.ok() }
         case .plain, .login, .permission, .firstWatch, .subscribe:
             request.state.retries += 1
-            request.state.prefersReplica = false
+            (request.state.prefersReplica, request.state.goesBare) = (false, false)
             return true
         }
         return false

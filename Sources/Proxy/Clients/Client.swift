@@ -49,7 +49,7 @@ final class Client: Connection {
 
     /// Requests whose replies have not been written yet.
     var pending = RequestQueue()
-    /// Replies that wait for earlier ones.
+    /// Replies that are still arriving, or that wait for earlier ones.
     var heldReplyBytes = 0
     private var pendingBytes = 0
     /// Those of `pending`, from `firstAccess` on, side by side for a fast search.

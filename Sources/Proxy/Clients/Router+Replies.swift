@@ -56,14 +56,26 @@ extension Router {
     }
 
     func mergeParts(of whole: Request) {
-        let parts = whole.details.parts
-        let replies = parts.map { $0.reply.array }.filter { !$0.isEmpty }
-        for part in parts { releaseReply(of: part) }
-        complete(whole) { writer in
+        guard let client = whole.client, staysWithinLimit(client) else { return }
+        let reply = mergedReply(of: whole)
+        complete(whole, bytes: reply.bytes)
+    }
+
+    /// No larger than the parts, which have been counted against the client's limit and are freed here.
+    private func mergedReply(of whole: Request) -> ByteBuffer {
+        var replies: [[UInt8]] = []
+        for part in whole.details.parts {
+            if !part.reply.isEmpty { replies.append(part.reply.array) }
+            releaseReply(of: part)
+        }
+        var reply = ByteBuffer()
+        reply.reserve(replies.reduce(0) { $0 + $1.count })
+        reply.write(whole.state.version) { writer in
             if whole.details.merge.write(replies, map: map, into: &writer) { return }
             writer.buffer.removeAll()
             writer.error("ERR the proxy got no usable reply from a node")
         }
+        return reply
     }
 
     private func releaseReply(of request: Request) {
@@ -83,17 +95,23 @@ extension Router {
             client.dequeue(request)
             recycle(request)
         }
-        let limit = client.isAuthenticated ? options.clientBytesMax : 1 << 20
-        if client.heldReplyBytes + client.output.count + client.sending.count > limit {
-            warn("closed client \(client.id): its unread replies exceed \(limit >> 20) MiB")
-            return close(client)
-        }
+        guard staysWithinLimit(client) else { return }
         schedule(client)
         if client.isStalled, !client.isResumable {
             client.isResumable = true
             resumable.append(client)
         }
         if client.isQuitting || client.hasEndedInput { updateFlow(of: client) }
+    }
+
+    /// Closes a client whose unread replies exceed its limit. Returns whether it is still open.
+    func staysWithinLimit(_ client: Client) -> Bool {
+        let limit = client.isAuthenticated ? options.clientBytesMax : 1 << 20
+        if !client.isClosed, client.heldReplyBytes + client.output.count + client.sending.count > limit {
+            warn("closed client \(client.id): its unread replies exceed \(limit >> 20) MiB")
+            close(client)
+        }
+        return !client.isClosed
     }
 
     private func repeatRead(_ request: Request) {

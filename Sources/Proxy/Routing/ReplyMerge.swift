@@ -70,9 +70,10 @@ enum ReplyMerge {
             out.buffer.append(replies.filter { Self.value($0[...]) != .null }.randomElement() ?? first)
         case .sum: return Self.writeSum(replies.map { $0[...] }, into: &out)
         case .concatenate:
-            let items = replies.flatMap(Self.elements)
-            out.array(items.count)
-            for item in items { out.buffer.append(item) }
+            let headers = replies.compactMap(Self.header)
+            guard headers.count == replies.count else { return false }
+            out.array(headers.reduce(0) { $0 + $1.parts })
+            for (reply, header) in zip(replies, headers) { out.buffer.append(reply[header.end...]) }
         case .sumByName:
             let lists = replies.map(Self.elements)
             guard lists.allSatisfy({ $0.count == lists[0].count && $0.count % 2 == 0 }) else { return false }
@@ -112,6 +113,11 @@ enum ReplyMerge {
     }
 
     private static func value(_ reply: ArraySlice<UInt8>) -> Reply? { try? Reply(reply.span.raw) }
+
+    private static func header(_ reply: [UInt8]) -> ReplyElement? {
+        guard case .element(let header) = ReplyElement.read(reply.span.raw, at: 0) else { return nil }
+        return header
+    }
 
     /// The encoded elements of an aggregate.
     private static func elements(_ reply: [UInt8]) -> [ArraySlice<UInt8>] {

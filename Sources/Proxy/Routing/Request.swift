@@ -49,6 +49,10 @@ final class Request {
         /// Replies that precede the one that counts, such as those to MULTI and the queued commands.
         var leadingReplies = 0
         var isAsking = false
+        /// How it was last sent; nil unless it runs a script.
+        var scriptForm: ScriptForm?
+        /// The script's next attempt is `ScriptForm.bare`.
+        var goesBare = false
         /// The backend's `sendCount` when the command was buffered. It has left the proxy once that has grown.
         var bufferedAt = Int.max
         var retries = 0

@@ -149,6 +149,7 @@ extension Router {
         request.state.isRepeatable = !access.isWrite
         request.state.prefersReplica =
             !access.isWrite && client.mayUseReplica && !Self.readsVersion(id, arguments) && id != .evalshaRO
+        if id.runsScript { request.state.scriptForm = .bare }
         if id == .leaseGet { postponeLeaseWait(of: request, arguments) }
         client.enqueue(request, access, bytes: request.command.count)
         dispatch(request)

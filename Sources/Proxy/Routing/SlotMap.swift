@@ -61,6 +61,17 @@ struct SlotMap: Sendable {
 
     mutating func forgetMoves() { owners = publishedOwners }
 
+    /// The index of an endpoint that the topology lists. A redirect is followed to no other.
+    func member(at endpoint: Endpoint) -> Int? { nodeIDs[endpoint] == nil ? nil : indices[endpoint] }
+
+    /// The index of the main port of the node that has this core port.
+    func mainPort(behind endpoint: Endpoint) -> Int? {
+        guard let id = nodeIDs[endpoint], let node = topology[id], node.port != endpoint.port else {
+            return nil
+        }
+        return Endpoint(host: node.host, port: node.port).flatMap(member(at:))
+    }
+
     mutating func index(of endpoint: Endpoint) -> Int {
         if let index = indices[endpoint] { return index }
         indices[endpoint] = endpoints.count

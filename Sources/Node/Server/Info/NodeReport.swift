@@ -98,6 +98,8 @@ struct NodeReport: Sendable {
     var errors: [(code: String, count: UInt64)] {
         var sums: [String: UInt64] = [:]
         for core in cores { sums.merge(core.errors, uniquingKeysWith: +) }
+        let others = sums.keys.filter { !ErrorCodes.builtIn.contains($0) }.sorted()
+        for code in others.dropFirst(ErrorCodes.othersMax) { sums[code] = nil }
         return sums.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
     }
 
