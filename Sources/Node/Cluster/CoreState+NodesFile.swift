@@ -2,7 +2,7 @@ import Cluster
 import Reactor
 import Wire
 
-// Saves nodes.conf on the disk thread. Frames and replies that depend on a change leave only after it is on disk.
+// Saves nodes.conf on a thread of its own. Frames and replies that depend on a change leave only after it is on disk.
 extension CoreState {
     mutating func saveAndRelease(_ bus: ClusterBus) {
         release(bus)
@@ -12,7 +12,7 @@ extension CoreState {
         bus.isSaving = true
         let (text, version) = (bus.machine.fileText, bus.machine.fileVersion)
         let (path, disk) = (bus.context.path, node.disk)
-        onDiskThread {
+        onDiskThread(using: node.nodesFileThread) {
             ClusterContext.write(text, to: path, on: disk)
         } then: { state, error in
             state.savedNodesFile(version: version, error: error)

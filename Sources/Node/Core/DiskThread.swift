@@ -11,8 +11,8 @@ final class DiskThread: Sendable {
     private let isRunning = Atomic<Bool>(false)
 
     /// Starts it. Not by a core, whose processor and priority it would have. It lives as long as the process.
-    func begin() throws(PinnedThread.Failure) {
-        _ = try PinnedThread(name: "disk") { self.run() }
+    func begin(name: String = "disk") throws(PinnedThread.Failure) {
+        _ = try PinnedThread(name: name) { self.run() }
         isRunning.store(true, ordering: .releasing)
     }
 
@@ -47,11 +47,11 @@ extension CoreState {
 
     /// Has the disk thread do something, and goes on with what came of it in a later turn.
     mutating func onDiskThread<Value: Sendable>(
-        _ work: @escaping @Sendable () -> Value,
+        using thread: DiskThread? = nil, _ work: @escaping @Sendable () -> Value,
         then goOn: @escaping @Sendable (inout CoreState, Value) -> Void
     ) {
         let outcome = Outcome<Value>()
-        node.diskThread.perform { outcome.put(work()) }
+        (thread ?? node.diskThread).perform { outcome.put(work()) }
         diskWaits.append { state in
             guard let value = outcome.get() else { return false }
             goOn(&state, value)

@@ -37,6 +37,9 @@ final class NodeContext: Sendable {
     let logFigures = LogFigures()
     let aofStatus: AOFStatus
     let diskThread = DiskThread()
+    /// Saves nodes.conf and nothing else: a vote leaves only after that, so no other work may queue before it.
+    let nodesFileThread = DiskThread()
+    let resolver = NameResolver()
     let shutdownLock = ShutdownLock()
     /// It is not decided yet what the node starts from: `logStart`, and what `persistence` is to load.
     let isPreparing = Atomic<Bool>(false)

@@ -10,32 +10,31 @@ extension CoreState {
             links.close(link, reason: "TLS is not configured")
             return link
         }
-        let resolve: @Sendable () -> Result<RemoteAddress, RemoteAddress.Failure> = {
-            Result { () throws(RemoteAddress.Failure) in
-                var address = try RemoteAddress(host: host, port: port)
-                address.security = security
-                return address
-            }
-        }
         if RemoteAddress.isNumeric(host) {
-            resolved(link, resolve())
+            resolved(link, NameResolver.Outcome(host: host, port: port), security)
             return link
         }
-        // The resolver may block.
-        let key = ObjectIdentifier(link)
+        let (key, lookup) = (ObjectIdentifier(link), node.resolver.lookUp(host: host, port: port))
         links.resolving[key] = link
-        onDiskThread(resolve) { state, outcome in
-            if let link = state.links.resolving.removeValue(forKey: key) { state.resolved(link, outcome) }
+        diskWaits.append { state in
+            guard let outcome = lookup.outcome else { return false }
+            if let link = state.links.resolving.removeValue(forKey: key) {
+                state.resolved(link, outcome, security)
+            }
+            return true
         }
         return link
     }
 
-    private mutating func resolved(_ link: Link, _ outcome: Result<RemoteAddress, RemoteAddress.Failure>) {
+    private mutating func resolved(
+        _ link: Link, _ outcome: NameResolver.Outcome, _ security: (any ChannelSource)?
+    ) {
         switch outcome {
-        case .success(let address):
+        case .found(var address):
+            address.security = security
             link.address = address
             links.queue(link)
-        case .failure(let error): links.close(link, reason: error.reason)
+        case .failed(let reason): links.close(link, reason: reason)
         }
     }
 }

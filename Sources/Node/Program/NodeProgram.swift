@@ -103,6 +103,8 @@ public enum NodeProgram {
         let preparation = StartPreparation(node, settings, gate)
         do throws(PinnedThread.Failure) {
             try node.diskThread.begin()
+            if node.cluster != nil { try node.nodesFileThread.begin(name: "nodes-file") }
+            try node.resolver.begin()
             try preparation.begin()
         } catch {
             logger.critical("\(error.description)")
