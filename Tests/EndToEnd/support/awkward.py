@@ -77,6 +77,8 @@ class Awkward:
     prefix: bytes = b""
     field_ttls: bool = True
     """Switch them off if Redis 7.0 has to replay the commands."""
+    hyperloglogs: bool = True
+    """They are strings, but regions do not merge them."""
     databases: tuple[int, ...] = (0, 3)
     """The others get a few keys, except in a cluster."""
 
@@ -157,8 +159,8 @@ class Awkward:
             yield ("SET", self.key("binary\r\n\x00\xff key", 1), "v")
             yield ("SET", self.key("long key " * 200, 2), "v")
             yield ("SETBIT", self.key("bitmap", 3), 100_003, 1)
-            yield ("PFADD", self.key("hll:sparse", 4), *range(20))
-            yield ("PFADD", self.key("hll:dense", 5), *range(4000))
+            for count in (20, 4000) if self.hyperloglogs else ():
+                yield ("PFADD", self.key(f"hll:{count}", count), *range(count))
             for number, size in ((1, 2), (77, 70_000), (2**32 - 1, 0)) if flags else ():
                 yield ("MCSTORE", self.key(f"flagged:{number}", number), "set", f"{number} 0 {size}", noise(number, size))
         if "zset" in self.types:
