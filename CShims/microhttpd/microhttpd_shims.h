@@ -20,10 +20,17 @@ static inline int coronet_http_poll_descriptor(struct MHD_Daemon *daemon) {
     return MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
 }
 
+static inline unsigned coronet_http_connections(struct MHD_Daemon *daemon) {
+    return MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_CURRENT_CONNECTIONS)->num_connections;
+}
+
 /// Does the work that is ready. Returns the milliseconds until it must run again; -1 for no limit.
 static inline int coronet_http_run(struct MHD_Daemon *daemon) {
     MHD_UNSIGNED_LONG_LONG millis;
+    unsigned before = coronet_http_connections(daemon);
     MHD_run(daemon);
+    // A full daemon stops watching its listener, and resumes only at the start of a run that finds room.
+    if (coronet_http_connections(daemon) < before) return 0;
     if (MHD_get_timeout(daemon, &millis) != MHD_YES) return -1;
     return millis > INT_MAX ? INT_MAX : (int)millis;
 }

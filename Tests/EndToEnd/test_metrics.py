@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import json
 import re
+import signal
 import socket
 import subprocess
 
@@ -13,6 +14,7 @@ from support.metrics import Port
 from support.ports import free_port
 from support.proxy import Proxy
 from support.server import Server
+from support.swift_checks import freeze
 from support.tls import identity
 from support.waiting import wait_for
 
@@ -161,3 +163,22 @@ def test_a_replica_without_its_primary_is_alive_but_not_ready(start):
     primary.stop()
     port.expect_not_ready("primary link down")
     assert port.get("/healthz").text == "ok\n"
+
+
+@pytest.mark.parametrize("leaving", [128, 1])
+def test_a_full_port_accepts_again_when_connections_end(start, leaving):
+    port = Port()
+    node = start({"metrics-port": port.number})
+    with contextlib.ExitStack() as stack:
+        visitors = []
+        for number in range(128):
+            visitor = http.client.HTTPConnection("127.0.0.1", port.number, timeout=60, source_address=(f"127.0.0.{2 + number // 30}", 0))
+            visitors.append(stack.enter_context(contextlib.closing(visitor)))
+            visitor.request("GET", "/healthz")
+            visitor.getresponse().read()
+        # The node sees them all gone at once.
+        freeze(node)
+        for visitor in visitors[:leaving]:
+            visitor.close()
+        node.process.send_signal(signal.SIGCONT)
+        assert port.request("/healthz").text == "ok\n"

@@ -6,7 +6,7 @@ import Reactor
 package final class HTTPServer {
     package struct Failure: Error, CustomStringConvertible { package let description: String }
 
-    /// Per listener. Further connections wait in its queue; those over the limit for one peer are closed.
+    /// Per listener. Further connections wait in its queue until one ends; those over the limit for one peer are closed.
     package static let connectionsMax: UInt32 = 128
     private static let connectionsPerPeerMax: UInt32 = 32
     private static let idleSeconds: UInt32 = 10
