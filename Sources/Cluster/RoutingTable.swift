@@ -105,6 +105,9 @@ extension ClusterMachine {
         if isUp || table.allowsReadsWhenDown, !awaitsSync {
             table.readable = primary(of: myself)?.slots ?? .empty
         }
+        if !formerOwners.isEmpty, members.count == 1, myself.slots.isEmpty {
+            (table.owners, table.isUp) = (formerOwners, true)
+        }
         return table
     }
 }

@@ -77,11 +77,16 @@ struct ClusterAddCommand: ParsableCommand {
     @Option(help: ArgumentHelp("Add it as a replica of this primary.", valueName: "node"))
     var replicaOf: String?
 
+    @Flag(help: "Add it as a primary without slots; `rebalance` gives it its share later.")
+    var noSlots = false
+
     @OptionGroup var options: ClusterChangeOptions
 
     func run() {
         options.run {
-            try ChangePlan(adding: new, to: existing, asReplica: replica, of: replicaOf, client: $0)
+            try ChangePlan(
+                adding: new, to: existing, asReplica: replica, of: replicaOf, takesSlots: !noSlots, client: $0
+            )
         }
     }
 }

@@ -96,9 +96,16 @@ extension ClusterMachine {
         case "replicate": try becomeReplica(of: member(named: arguments[0]), hasKeys: command.hasKeys)
         case "failover": try failOver(option(arguments, among: ["force", "takeover"]))
         case "reset":
-            try reset(isHard: option(arguments, among: ["hard", "soft"]) == "hard", hasKeys: command.hasKeys)
+            let redirects = arguments.count == 2 && arguments[1].lowercased() == "redirect"
+            let mode = try option(redirects ? [arguments[0]] : arguments, among: ["hard", "soft"])
+            let owners =
+                redirects ? routingTable().owners.filter { $0.slots.intersection(myself.slots).isEmpty } : []
+            try reset(isHard: mode == "hard", hasKeys: command.hasKeys)
+            formerOwners = owners
+            return "OK"
         default: throw CommandFailure("unknown subcommand '\(command.name)'. Try CLUSTER HELP.")
         }
+        formerOwners = []
         return "OK"
     }
 

@@ -29,6 +29,8 @@ package final class ClusterMachine {
     var links: [LinkID: BusLink] = [:]
     var linksMade = 0
     var bannedUntil: [NodeID: Int64] = [:]
+    /// After CLUSTER RESET with REDIRECT: where clients with an old slot map are sent, while this node stays unused.
+    var formerOwners: [RoutingTable.Endpoint] = []
     var random: any RandomNumberGenerator
     var actions: [ClusterAction] = []
 

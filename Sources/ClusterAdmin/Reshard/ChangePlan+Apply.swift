@@ -86,12 +86,23 @@ extension ChangePlan {
             case .reset(let node):
                 // A primary refuses until it has deleted the keys that it has handed over.
                 try client.retry(for: "\(node.address) to reset", seconds: timeoutSeconds) {
-                    try client.run(["CLUSTER", "RESET", "HARD"], on: node.address)
+                    try reset(node)
                 }
             }
         }
         try waitForAgreement(among: members, seconds: timeoutSeconds)
         say("Done.")
+    }
+
+    /// With REDIRECT, which not every server knows, the node still answers MOVED to clients with an old slot map.
+    private func reset(_ node: Candidate) throws {
+        let command = ["CLUSTER", "RESET", "HARD"]
+        let reply = try client.request(command + ["REDIRECT"], on: node.address).text
+        if reply == "OK" { return }
+        guard reply.contains("syntax") || reply.contains("wrong number of arguments") else {
+            throw AdminError("\(node.address): CLUSTER RESET failed: \(reply)")
+        }
+        try client.run(command, on: node.address)
     }
 
     /// Function libraries belong to no slot, so no migration brings them.

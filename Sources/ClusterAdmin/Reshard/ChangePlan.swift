@@ -31,9 +31,10 @@ package struct ChangePlan {
     package var isEmpty: Bool { steps.isEmpty }
 
     /// - Parameter primaryName: for a replica; by default the primary with the fewest.
+    /// - Parameter takesSlots: for a primary; without slots it can get its replicas first.
     package init(
         adding address: NodeAddress, to member: NodeAddress, asReplica: Bool, of primaryName: String?,
-        client: AdminClient
+        takesSlots: Bool = true, client: AdminClient
     ) throws {
         try self.init(asking: member, client: client)
         let new = try admit(address)
@@ -52,6 +53,7 @@ package struct ChangePlan {
             guard new.member.primaryID == nil else {
                 throw AdminError("\(address) is a replica; remove it from the cluster first")
             }
+            guard takesSlots else { return }
             let primaries = survey.primaries.filter { !$0.member.slots.isEmpty && $0.id != new.id } + [new]
             try move(ringMoves(among: primaries).filter { $0.target == new.id })
         }
@@ -223,7 +225,19 @@ package struct ChangePlan {
             warnings.append(
                 "\(node.address) will probably reach maxmemory, and then evict keys or refuse the migration")
         }
+        for node in nodes where growth[node.id] != nil { try warnOfMissingReplicas(node) }
         if !moves.isEmpty { steps.append(.move(moves)) }
+    }
+
+    private mutating func warnOfMissingReplicas(_ node: Candidate) throws {
+        let settings =
+            try client.settings(["min-replicas-to-write", "sync-replicas"], of: node.address) ?? [:]
+        let count = survey.replicas(of: node.id).count
+        for (name, value) in settings.sorted(by: { $0.key < $1.key }) where Int(value) ?? 0 > count {
+            warnings.append(
+                "\(node.address) has \(counted(count, "replica")) and \(name) \(value), so writes to its slots fail until it has more; "
+                    + "to avoid that, use `add --no-slots`, then `add --replica-of`, then `rebalance`")
+        }
     }
 
     /// Each primary's memory, or its commands during two seconds, divided among its slots by their key counts.

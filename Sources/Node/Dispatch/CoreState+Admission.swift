@@ -20,6 +20,7 @@ extension CoreState {
         _ slot: Int, _ command: CommandID, _ profile: CommandProfile, _ arguments: Arguments,
         to standing: Connection.Flags
     ) -> Bool {
+        if standing == .authenticated, lacksOnlyNeedlessReplicas(slot, command, arguments) { return false }
         guard !isPrimaryLink(slot), let flags = flags(of: command, profile, arguments) else { return false }
         if standing != .authenticated, mustRefuse(flags, to: standing) { return true }
         return !conditions.isEmpty && !connections[slot].flags.contains(.executing)

@@ -40,7 +40,7 @@ extension CoreState {
         }
 
         if conditions.contains(.synchronous), profile.flags.contains(.write),
-            let progress = holdReplyForReplicas(slot)
+            let progress = holdReplyForReplicas(slot, for: command)
         {
             return progress
         }

@@ -64,7 +64,8 @@ extension CoreState {
 
     /// Before a write under `sync-replicas`: holds the connection's replies. Nil if the write may go on.
     @inline(never)
-    mutating func holdReplyForReplicas(_ index: Int) -> Progress? {
+    mutating func holdReplyForReplicas(_ index: Int, for command: CommandID? = nil) -> Progress? {
+        if needsNoReplicas(index, command) { return nil }
         guard connections[index].flags.isDisjoint(with: [.awaitsReplicas, .executing]) else { return nil }
         guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
         connections[index].flags.insert(.awaitsReplicas)

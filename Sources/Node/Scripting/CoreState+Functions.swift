@@ -16,7 +16,9 @@ extension CoreState {
             if room == .none { throw ScriptError("\(Refusal.outOfMemory)") }
         }
         let change = try functionChange(call.arguments, isRepeated: isPrimaryLink(index))
-        if conditions.contains(.synchronous), let progress = holdReplyForReplicas(index) { return progress }
+        if conditions.contains(.synchronous), let progress = holdReplyForReplicas(index, for: .function) {
+            return progress
+        }
         let (copy, database, caller) = (RequestCopy(call.arguments), call.database, connections[index].socket)
         if let holder = connections[index].transaction?.call, call.flags.contains(.holdsKeys) {
             beginCollecting(for: holder.part(of: id))
