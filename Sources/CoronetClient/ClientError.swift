@@ -18,7 +18,7 @@ public struct ClientError: Error, Sendable, CustomStringConvertible {
         case closed
         /// Too many commands are waiting.
         case overloaded
-        /// The server's bytes are not RESP, or exceed a limit. The connection is closed.
+        /// The server's bytes are not RESP, which closes the connection, or the reply exceeds a limit.
         case malformedReply
         /// The reply does not have the type that was asked for.
         case unexpectedReply

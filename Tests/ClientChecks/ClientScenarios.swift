@@ -4,7 +4,7 @@ let clientScenarios: [String: Scenario] = [
     "commands": commands, "versions": versions, "pipelining": pipelining, "transactions": transactions,
     "deadlines": deadlines, "pubsub": pubsub, "authentication": authentication, "lost-reply": lostReply,
     "malformed": malformed, "silence": silence, "failover": failover, "redirects": redirects,
-    "replica-reads": replicaReads, "spread": spread,
+    "replica-reads": replicaReads, "spread": spread, "script-errors": scriptErrors,
 ]
 
 private func commands(_ servers: Servers) async throws {
@@ -162,6 +162,31 @@ private func lostReply(_ servers: Servers) async throws {
     let error = await thrown { try await client.send(.increment("n")) }
     check(error.code == .connectionLost && error.mayHaveRun)
     check(try await client.get("n"), is: "again")
+}
+
+private func scriptErrors(_ servers: Servers) async throws {
+    let client = servers.client()
+    func script(_ source: String, _ argument: String = "") -> Command<Int> {
+        Command<Int>("EVAL", source, 1, "m", argument).routed(by: "m")
+    }
+    let errors = await ask("name errors").split(separator: "|").map { String($0) }
+    for (index, text) in errors.enumerated() {
+        let command = script("redis.call('INCR', KEYS[1]) return {err = ARGV[1]}", text)
+        let error = await thrown { try await client.send(command) }
+        check(error.message == text && error.mayHaveRun)
+        check(try await client.get("m"), is: "\(index + 1)")
+    }
+    let deep = script("local t = {} for i = 1, 100 do t = {t} end return t")
+    try await concurrently(20) { index in
+        if index % 2 == 0 {
+            check(await thrown { try await client.send(deep) }.code, is: .malformedReply)
+        } else {
+            try await client.send(.increment("m"))
+        }
+    }
+    check(try await client.get("m"), is: "\(errors.count + 10)")
+    await ask("move the slot")
+    check(try await client.send(script("return redis.call('INCR', KEYS[1])")), is: errors.count + 11)
 }
 
 private func malformed(_ servers: Servers) async throws {

@@ -127,6 +127,21 @@ def test_ask_and_moved_are_followed(cluster):
     assert "errorstat_MOVED" not in source.info("errorstats")
 
 
+@pytest.mark.parametrize("binary", [settings.CORONET, settings.REDIS], ids=["coronet", "redis"])
+def test_a_scripts_error_is_not_taken_for_the_nodes(cluster, binary):
+    cluster.start(2, {"cluster-node-timeout": 60_000}, binary=binary)
+    cluster.form(primaries=2)
+    number = slot(b"m")
+    source, target = sorted(cluster.nodes, key=lambda node: number not in node.myself().slots)
+    with Scenario("script-errors", source) as scenario:
+        assert scenario.request() == "name errors"
+        scenario.answer(f"MOVED {number} {target.endpoint}|ASK {number} {source.endpoint}|TRYAGAIN later|LOADING data|CLUSTERDOWN now")
+        with scenario.asks("move the slot"):
+            target.run("CLUSTER", "SETSLOT", number, "IMPORTING", source.id)
+            source.run("CLUSTER", "SETSLOT", number, "MIGRATING", target.id)
+            source.run("MIGRATE", *target.address, "m", 0, 30_000)
+
+
 def test_a_core_port_as_seed_reaches_every_core(cluster):
     [node] = cluster.start(1, {"core-ports": "yes"}, cores=2)
     cluster.form(primaries=1)

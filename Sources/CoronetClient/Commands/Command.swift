@@ -51,6 +51,7 @@ extension Command where Response: ReplyDecodable {
         self.init(Request(name, key: key, arguments))
         let name = name.uppercased()
         if blocking.contains(name) { request.lane = .exclusive }
+        if scripts.contains(name) { request.script = Request.Script(length: request.bytes.readableBytes) }
         let subcommand =
             name == "CLIENT" ? (key ?? arguments.first.map { String(buffer: $0.argumentBytes) }) : nil
         let fullName = subcommand.map { "\(name) \($0.uppercased())" } ?? name
@@ -63,6 +64,8 @@ extension Command where Response: ReplyDecodable {
         self.init(request: request) { reply throws(ClientError) in try Response(reply: reply) }
     }
 }
+
+private let scripts: Set<String> = ["EVAL", "EVALSHA", "FCALL", "EVAL_RO", "EVALSHA_RO", "FCALL_RO"]
 
 private let blocking: Set<String> = [
     "BLPOP", "BRPOP", "BLMOVE", "BRPOPLPUSH", "BLMPOP", "BZPOPMIN", "BZPOPMAX", "BZMPOP", "XREAD",

@@ -28,6 +28,9 @@ final class ConnectionHandler: ChannelInboundHandler {
     private var sent = CircularBuffer<Exchange>()
     /// The replies so far to the handshake, or to a request of several commands.
     private var partial: [Reply] = []
+    private var scripts = ScriptCalls()
+    /// `ScriptCalls.question`, once it has been sent. Scripts wait in `unsent` for its answer.
+    private var question: Exchange?
     /// Answered by the bytes that are being read.
     private var answered: [(Exchange, Reply)] = []
     /// When the server last sent something, or began to owe a reply.
@@ -66,7 +69,7 @@ final class ConnectionHandler: ChannelInboundHandler {
         accept(connection.takeInbox())
     }
 
-    private func accept(_ exchanges: [Exchange]) {
+    private func accept(_ exchanges: [Exchange], mayWrap: Bool = true) {
         var earliest = NIODeadline.distantFuture
         for exchange in exchanges { earliest = min(earliest, exchange.deadline) }
         check(by: earliest)
@@ -75,17 +78,29 @@ final class ConnectionHandler: ChannelInboundHandler {
         let size = exchanges.reduce(0) { $0 + $1.bytes.readableBytes }
         var batch = channel.allocator.buffer(capacity: min(size, 1 << 16))
         for exchange in exchanges {
+            if exchange.script != nil, scripts.hasMarks == nil {
+                unsent.append(exchange)
+                guard question == nil else { continue }
+                let asked = Exchange(ScriptCalls.question, deadline: exchange.deadline)
+                question = asked
+                sent.append(asked)
+                batch.writeImmutableBuffer(asked.bytes)
+                continue
+            }
             guard exchange.markSent() else {
                 connection.pendingCount.subtract(1, ordering: .relaxed)
                 continue
             }
             sent.append(exchange)
             if exchange.isAsking { batch.writeImmutableBuffer(Self.asking) }
-            if batch.readableBytes + exchange.bytes.readableBytes <= 1 << 16 {
-                batch.writeImmutableBuffer(exchange.bytes)
+            let bytes =
+                exchange.script.map { scripts.bytes(for: exchange, script: $0, mayWrap: mayWrap) }
+                ?? exchange.bytes
+            if batch.readableBytes + bytes.readableBytes <= 1 << 16 {
+                batch.writeImmutableBuffer(bytes)
             } else {
                 channel.write(batch, promise: nil)
-                channel.write(exchange.bytes, promise: nil)
+                channel.write(bytes, promise: nil)
                 batch = ByteBuffer()
             }
         }
@@ -101,7 +116,7 @@ final class ConnectionHandler: ChannelInboundHandler {
         parser.append(Self.unwrapInboundIn(data))
         defer { resumeCallers() }
         do {
-            while phase != .closed, let frame = try parser.next() {
+            while phase != .closed, let frame = try nextFrame() {
                 switch frame {
                 case .reply(let reply): try receive(reply)
                 case .push(let push):
@@ -118,6 +133,14 @@ final class ConnectionHandler: ChannelInboundHandler {
         }
     }
 
+    /// A reply above a limit fails its own command, and not the others on the connection.
+    private func nextFrame() throws(ClientError) -> ReplyParser.Frame? {
+        guard phase == .ready, let exchange = sent.first, exchange !== question else {
+            return try parser.next()
+        }
+        return try parser.next { exchange.fail($0.code, $0.message) }
+    }
+
     func channelReadComplete(context: ChannelHandlerContext) {
         writesSinceRead = 0
         stopHolding()
@@ -128,6 +151,14 @@ final class ConnectionHandler: ChannelInboundHandler {
         guard let exchange = sent.first else {
             throw ClientError(.malformedReply, "\(connection.endpoint) sent a reply to no request")
         }
+        if exchange === question {
+            sent.removeFirst()
+            scripts.hasMarks = if case .error = reply { false } else { true }
+            let waiting = unsent
+            unsent = []
+            return accept(waiting)
+        }
+        if exchange.script != nil { return receive(reply, toScript: exchange) }
         var reply = reply
         if exchange.commandCount > 1 || exchange.isAsking {
             partial.append(reply)
@@ -138,6 +169,19 @@ final class ConnectionHandler: ChannelInboundHandler {
         sent.removeFirst()
         connection.pendingCount.subtract(1, ordering: .relaxed)
         answered.append((exchange, reply))
+    }
+
+    private func receive(_ reply: Reply, toScript exchange: Exchange) {
+        guard let outcome = scripts.take(reply, isBulkError: parser.wasBulkError, for: exchange) else {
+            return
+        }
+        sent.removeFirst()
+        switch outcome {
+        case .sendAgain: return accept([exchange], mayWrap: false)
+        case .reply(let reply): answered.append((exchange, reply))
+        case .scriptError(let message): exchange.fail(.server, message)
+        }
+        connection.pendingCount.subtract(1, ordering: .relaxed)
     }
 
     /// Resuming a task from the event loop can wake another thread, so a batch crosses over once and is resumed there.

@@ -15,6 +15,7 @@ final class Exchange: Sendable {
 
     let bytes: ByteBuffer
     let commandCount: Int
+    let script: Request.Script?
     let isAsking: Bool
     let deadline: NIODeadline
     private let state = Mutex(State())
@@ -22,6 +23,7 @@ final class Exchange: Sendable {
     init(_ request: Request, isAsking: Bool = false, deadline: NIODeadline) {
         bytes = request.bytes
         commandCount = request.commandCount
+        script = request.script
         self.isAsking = isAsking
         self.deadline = deadline
     }

@@ -21,6 +21,11 @@ struct ReplyParser {
     private var open: [Aggregate] = []
     /// The size of the finished parts of the current reply.
     private var replyBytes = 0
+    /// The element at the reader index is above a limit, but may be valid RESP.
+    private var isAboveLimit = false
+    private var skipper: ReplySkipper?
+    /// The last frame was an error in the bulk form.
+    private(set) var wasBulkError = false
 
     init(replyBytesMax: Int) {
         // A ByteBuffer holds less than 4 GiB, and doubles when it grows.
@@ -32,6 +37,24 @@ struct ReplyParser {
         // Earlier replies share the storage, so writing to it would copy them too.
         if buffer.readerIndex > 0 { buffer = ByteBuffer(buffer: buffer) }
         buffer.writeImmutableBuffer(bytes)
+    }
+
+    /// Like `next()`, but a reply above a limit does not end the stream: it is reported, skipped, and returned as null.
+    mutating func next(onRefusal: (ClientError) -> Void) throws(ClientError) -> Frame? {
+        if skipper == nil {
+            do { return try next() } catch {
+                let outermost = open.first?.type ?? Unicode.Scalar(byte(at: buffer.readerIndex))
+                guard isAboveLimit, outermost != ">" else { throw error }
+                onRefusal(error)
+                // Each open aggregate but an attribute is itself one of the elements that its parent still lacks.
+                let left = open.reduce(1) { $0 + $1.count - $1.elements.count - ($1.type == "|" ? 0 : 1) }
+                (skipper, open, replyBytes, isAboveLimit) = (ReplySkipper(elements: left), [], 0, false)
+            }
+        }
+        guard var skipping = skipper.take() else { return nil }
+        if try skipping.skip(&buffer) { return .reply(.null) }
+        skipper = skipping
+        return nil
     }
 
     /// The next whole frame, or nil if more bytes are needed.
@@ -49,7 +72,7 @@ struct ReplyParser {
                     break
                 }
                 guard length >= 0 else { throw malformed("a negative length") }
-                guard length <= replyBytesMax - replyBytes else { throw tooLarge }
+                guard length <= replyBytesMax - replyBytes else { throw aboveLimit(Self.tooLarge) }
                 guard buffer.writerIndex - next >= length + 2 else { return nil }
                 value = try string(type, at: next, length: length)
                 next += length + 2
@@ -60,8 +83,8 @@ struct ReplyParser {
                     break
                 }
                 guard count >= 0 else { throw malformed("a negative count") }
-                guard count <= replyBytesMax / 3 else { throw tooLarge }
-                guard open.count < Self.depthMax else { throw malformed("arrays nested too deeply") }
+                guard count <= replyBytesMax / 3 else { throw aboveLimit(Self.tooLarge) }
+                guard open.count < Self.depthMax else { throw aboveLimit("arrays nested too deeply") }
                 guard type != ">" || open.isEmpty else { throw malformed("a push inside a reply") }
                 open.append(Aggregate(type: type, count: type == "%" || type == "|" ? 2 * count : count))
                 open[open.count - 1].elements.reserveCapacity(min(count, 1024))
@@ -70,8 +93,9 @@ struct ReplyParser {
                 value = try scalar(type, buffer.getString(at: start + 1, length: max(0, end - start - 1)))
             }
             replyBytes += next - start
-            guard replyBytes <= replyBytesMax else { throw tooLarge }
+            guard replyBytes <= replyBytesMax else { throw aboveLimit(Self.tooLarge) }
             buffer.moveReaderIndex(to: next)
+            wasBulkError = type == "!" && open.isEmpty
             if let frame = finish(value) {
                 replyBytes = 0
                 return frame
@@ -129,7 +153,7 @@ struct ReplyParser {
     }
 
     /// The index of the carriage return that ends the next line.
-    private func lineEnd() throws(ClientError) -> Int? {
+    private mutating func lineEnd() throws(ClientError) -> Int? {
         var index = buffer.readerIndex
         while index + 1 < buffer.writerIndex {
             if byte(at: index) == 13 {
@@ -137,7 +161,7 @@ struct ReplyParser {
                 return index
             }
             index += 1
-            guard index - buffer.readerIndex <= Self.lineMax else { throw malformed("a line above 64 KiB") }
+            guard index - buffer.readerIndex <= Self.lineMax else { throw aboveLimit("a line above 64 KiB") }
         }
         return nil
     }
@@ -159,7 +183,12 @@ struct ReplyParser {
 
     private func byte(at index: Int) -> UInt8 { buffer.getInteger(at: index) ?? 0 }
 
-    private var tooLarge: ClientError { malformed("a reply above maxReplyBytes") }
+    private static let tooLarge = "a reply above maxReplyBytes"
+
+    private mutating func aboveLimit(_ what: String) -> ClientError {
+        isAboveLimit = true
+        return malformed(what)
+    }
 
     private func malformed(_ what: String) -> ClientError {
         ClientError(.malformedReply, "the server sent \(what)", mayHaveRun: true)

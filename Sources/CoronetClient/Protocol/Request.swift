@@ -21,7 +21,16 @@ package struct Request: Sendable {
         case write
     }
 
+    /// The first command is an application's script, whose errors prove nothing.
+    struct Script: Sendable {
+        /// The size of that command in `bytes`.
+        let length: Int
+        /// It may be sent between `MULTI` and `EXEC`.
+        var mayWrap = false
+    }
+
     var bytes = ByteBuffer()
+    var script: Script?
     /// With more than one command, the reply is the array of their replies.
     var commandCount = 1
     /// Why it must not be sent.

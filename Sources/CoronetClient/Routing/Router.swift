@@ -91,7 +91,9 @@ final class Router: Sendable {
     func send(_ request: Request, check: (Reply) throws(ClientError) -> Void) async throws(ClientError)
         -> Reply
     {
-        try await route(request) { node, isAsking, deadline throws(ClientError) in
+        var request = request
+        request.script?.mayWrap = isCluster
+        return try await route(request) { [request] node, isAsking, deadline throws(ClientError) in
             let reply = try await node.send(request, isAsking: isAsking, deadline: deadline)
             try check(reply)
             return reply
@@ -153,6 +155,8 @@ final class Router: Sendable {
     )
         -> Duration?
     {
+        // A script's own error is its result, whatever it says.
+        if error.code == .server, error.mayHaveRun { return nil }
         progress.attempts += 1
         let wait = backoff(
             afterFailures: progress.attempts, from: .milliseconds(4), limit: .milliseconds(200))

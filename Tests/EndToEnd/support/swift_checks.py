@@ -40,8 +40,8 @@ class Scenario:
     def request(self):
         return self.process.stdout.readline().strip()
 
-    def answer(self):
-        self.process.stdin.write("done\n")
+    def answer(self, line="done"):
+        self.process.stdin.write(f"{line}\n")
         self.process.stdin.flush()
 
     @contextlib.contextmanager
