@@ -20,14 +20,16 @@ package enum ReplyScan {
     package static func fail(from start: Int, in writer: inout ReplyWriter, with error: String) {
         let replies = writer.buffer.bytes.from(start).copied()
         writer.buffer.truncate(to: start)
+        // A script chooses the length of its status or error.
+        let anyLine = ReplyParser.Limits(maxLineLength: replies.count)
         var (first, position, missing) = (0, 0, 1)
         while position < replies.count,
-            case .element(let element) = ReplyElement.read(replies.span.raw, at: position)
+            case .element(let element) = ReplyElement.read(replies.span.raw, at: position, limits: anyLine)
         {
             position = element.end
             missing += element.parts - 1
             guard missing == 0 else { continue }
-            if "->".utf8.contains(replies[first]) {
+            if "-!>".utf8.contains(replies[first]) {
                 writer.buffer.append(replies[first..<position])
             } else {
                 writer.error(error)
