@@ -227,6 +227,9 @@ class Run:
         assert not lines, report(lines, "the data that nobody writes")
         for kind in set(self.busy.types) - {"zset"}:
             assert (0, self.busy.large_key(kind)) in found, f"the large {kind} that is being written is gone"
+        self.wait(self._check_accounts)
+
+    def _check_accounts(self) -> None:
         for site in self.sites:
             with Router([shard.primary for shard in site.shards()]) as router:
                 for account in self.ledger.accounts:
