@@ -22,6 +22,7 @@ package final class SubscriptionDirectory: Sendable {
                 entries.cores[core, default: 0] + change
             )
             entries.names[kind.rawValue][name] = holders > 0 ? holders : nil
+            entries.names[kind.rawValue].shrinkIfSparse()
             entries.cores[core] = names > 0 ? names : nil
             coreCount.store(entries.cores.count, ordering: .releasing)
         }

@@ -52,7 +52,9 @@ package struct Subscriptions {
             subscribers[last]?.places[kind.rawValue][name] = place
         } else if place == 0 {
             lists[kind.rawValue][name] = nil
+            lists[kind.rawValue].shrinkIfSparse()
         }
+        subscribers[client]?.places[kind.rawValue].shrinkIfSparse()
         subscribers[client]?.bytes -= name.count + Self.overheadBytes
         if subscribers[client]?.bytes == 0 { subscribers[client] = nil }
     }
@@ -95,6 +97,11 @@ package struct Subscriptions {
 
     /// Memory of a client's subscriptions; 0 if it has none.
     package func bytes(of client: Client) -> Int { subscribers[client]?.bytes ?? 0 }
+
+    /// `bytes(of:)` with the hash tables that hold them.
+    package func memoryBytes(of client: Client) -> Int {
+        subscribers[client].map { $0.places.reduce($0.bytes) { $0 + $1.capacity * 72 } } ?? 0
+    }
 
     private static func matches(_ pattern: [UInt8], _ name: [UInt8]) -> Bool {
         Glob.matches(pattern: pattern.span.raw, text: name.span.raw)

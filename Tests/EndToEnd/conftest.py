@@ -105,6 +105,8 @@ def start(request):
 
     def begin(directives=(), **options):
         server = Server(directives=directives, **options)
+        if request.node.get_closest_marker("memory_limited"):
+            server.heap_growth_max = 1 << 30
         servers.append(server)
         return server.start()
 

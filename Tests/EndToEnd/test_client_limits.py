@@ -9,6 +9,8 @@ import pytest
 from support.resp import encode
 from support.waiting import wait_for
 
+pytestmark = pytest.mark.memory_limited
+
 MIB = 1 << 20
 VALUE = b"x" * 500_000
 KEYS = ["a", "b"] * 200  # 200 MB of replies, from both cores

@@ -14,6 +14,8 @@ from support.server import free_port
 from support.slots import keys_on_each_core
 from support.waiting import wait_for
 
+pytestmark = pytest.mark.memory_limited
+
 MIB = 1 << 20
 OOM = b"-OOM command not allowed when used memory > 'maxmemory'.\r\n"
 ALLKEYS = ["allkeys-lru", "allkeys-lfu", "allkeys-random", "allkeys-s3fifo"]

@@ -10,6 +10,8 @@ from support.hostile import Bystander, Flood
 from support.resp import Connection, encode
 from support.server import Server, raise_file_limit
 
+pytestmark = pytest.mark.memory_limited
+
 MIB = 1 << 20
 SLOW_SECONDS = 0.25  # what a bystander may wait at the 99th percentile; both cores are busy with the test itself
 

@@ -9,6 +9,8 @@ from support.commands import ALL, NOT_AT_RANDOM
 from support.resp import encode, shown
 from support.waiting import wait_for
 
+pytestmark = pytest.mark.memory_limited
+
 MIB = 1 << 20
 OOM = b"-OOM command not allowed when used memory > 'maxmemory'.\r\n"
 # Would end, hold or silence the connection, or answer with clocks.

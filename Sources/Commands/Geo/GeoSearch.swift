@@ -62,7 +62,7 @@ struct GeoSearch: SpanningCommand {
         }
         guard let destination = query.destination else {
             reply.array(matches.count)
-            for match in matches { write(match, reply: &reply) }
+            for match in matches where !reply.isOverLimit { write(match, reply: &reply) }
             return .done
         }
         reply.integer(matches.count)

@@ -60,6 +60,12 @@ struct HyperLogLogUnion: SpanningCommand {
         return .sketch(try HyperLogLog(shard.value(of: id)))
     }
 
+    func fold(_ piece: inout Piece, into first: inout Piece) {
+        guard case .sketch(var union) = piece else { return }
+        if case .sketch(let earlier) = first { union.merge(earlier) }
+        (first, piece) = (.sketch(union), .missing)
+    }
+
     mutating func decide(_ call: borrowing Call, _ pieces: Pieces<Piece>, reply: inout ReplyWriter)
         throws(CommandError)
         -> Decision

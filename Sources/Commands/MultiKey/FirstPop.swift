@@ -5,7 +5,7 @@ import Wire
 /// ZMPOP and BZMPOP. Across cores one round finds that key and a second one pops from it.
 struct FirstPop: SpanningCommand {
     /// Nil for an empty key. Otherwise the reply, which has no bytes in the first round.
-    typealias Piece = [UInt8]?
+    typealias Piece = ReplyPart?
 
     private let kind: ValueKind
     private let version: RESPVersion
@@ -16,6 +16,7 @@ struct FirstPop: SpanningCommand {
     private var timeoutMillis: Int64?
     /// The argument index of the key to pop from.
     private var chosen: Int?
+    var replyRoom = Int.max
 
     init(_ call: borrowing Call, version: RESPVersion) throws(CommandError) {
         let (command, last) = (call.command, call.arguments.count - 1)
@@ -71,10 +72,10 @@ struct FirstPop: SpanningCommand {
         guard chosen == nil || chosen == index else { return nil }
         var collection = try shard.writeCollection(kind, call, key: index)
         guard collection.exists else { return nil }
-        guard chosen == index else { return [] }
-        var reply = ReplyWriter(version: version)
+        guard chosen == index else { return ReplyPart() }
+        var reply = ReplyWriter(version: version, room: replyRoom)
         pop(&collection, call, key: index, on: &shard, reply: &reply, journal: &journal)
-        return reply.buffer.bytes.copied()
+        return ReplyPart(reply)
     }
 
     mutating func decide(
@@ -83,7 +84,7 @@ struct FirstPop: SpanningCommand {
         if let index = chosen.take() {
             // It may have expired between the rounds.
             guard let popped = try pieces[index - keys.lowerBound] else { return .readAgain }
-            reply.raw(popped.span.raw)
+            reply.append(popped)
             return .done
         }
         for position in 0..<pieces.count where try pieces[position] != nil {

@@ -20,6 +20,25 @@ protocol SpanningCommand: Sendable {
     mutating func decide(
         _ call: borrowing Call, _ pieces: Pieces<Piece>, reply: inout ReplyWriter
     ) throws(CommandError) -> Decision
+
+    /// Bytes that the client's output limit leaves for the next piece. Stored by commands whose pieces are parts of the reply.
+    var replyRoom: Int { get set }
+
+    /// How much of `replyRoom` a piece has used.
+    func replyBytes(in piece: Piece) -> Int
+
+    /// May move what a piece holds into the first piece of its shard, so that memory does not grow with the number of keys.
+    func fold(_ piece: inout Piece, into first: inout Piece)
+}
+
+extension SpanningCommand {
+    var replyRoom: Int {
+        get { .max }
+        set {}
+    }
+
+    func replyBytes(in piece: Piece) -> Int { 0 }
+    func fold(_ piece: inout Piece, into first: inout Piece) {}
 }
 
 /// How a command goes on after a round.
@@ -79,8 +98,10 @@ package struct Plan: Sendable {
     }
 
     /// Reads the keys at these argument indices, which lie on this shard.
+    /// - Parameter replyRoom: bytes that the reply may have. Changes are made in full, whatever it is.
     package func read(
-        _ call: borrowing Call, keys: [Int], on shard: inout Shard, effects: inout EffectLog
+        _ call: borrowing Call, keys: [Int], replyRoom: Int = .max, on shard: inout Shard,
+        effects: inout EffectLog
     ) -> [(index: Int, image: KeyImage)] {
         switch state {
         case .simple: return keys.isEmpty ? [] : MultiKey.gather(call, keys: keys, on: &shard)
@@ -88,7 +109,7 @@ package struct Plan: Sendable {
         case .spanning(let command):
             var records = effects.isOn ? effects.beginRecords() : Records()
             let changes = shard.changes
-            let images = command.images(call, keys: keys, on: &shard, journal: &records)
+            let images = command.images(call, keys: keys, room: replyRoom, on: &shard, journal: &records)
             if records.isOn { effects.endRecords(&records, of: call, on: &shard) }
             if shard.changes != changes { shard.wakeWaiters(of: call) }
             return images
@@ -102,23 +123,28 @@ package struct Plan: Sendable {
     {
         let place = reply.place()
         do throws(CommandError) {
-            switch state {
-            case .simple: return MultiKey.combine(call, images, copiesValues: false, reply: &reply)
-            case .failed(let error): throw error
-            case .spanning(var command):
-                let decision = try command.decide(call, images: images, reply: &reply)
-                state = .spanning(command)
-                switch decision {
-                case .done: return []
-                case .readAgain: return nil
-                case .write(let writes): return writes
-                }
+            if case .failed(let error) = state { throw error }
+            guard var command = takeCommand() else {
+                return MultiKey.combine(call, images, copiesValues: false, reply: &reply)
+            }
+            defer { state = .spanning(command) }
+            switch try command.decide(call, images: images, reply: &reply) {
+            case .done: return []
+            case .readAgain: return nil
+            case .write(let writes): return writes
             }
         } catch {
             reply.discard(from: place)
             error.write(for: call, reply: &reply)
             return []
         }
+    }
+
+    /// Moves the command out, so that changing it does not copy what it has collected.
+    private mutating func takeCommand() -> (any SpanningCommand)? {
+        guard case .spanning(let command) = state else { return nil }
+        state = .simple
+        return command
     }
 
     /// All rounds and writes on one shard.
@@ -128,7 +154,8 @@ package struct Plan: Sendable {
         var plan = Plan(call, version: reply.version)
         let keys = Array(call.keyIndices)
         while true {
-            let images = plan.read(call, keys: keys, on: &shard, effects: &effects).map(\.image)
+            let images = plan.read(call, keys: keys, replyRoom: reply.room, on: &shard, effects: &effects)
+                .map(\.image)
             guard let writes = plan.decide(call, images, reply: &reply) else { continue }
             for write in writes.filter({ !$0.frees }) + writes.filter(\.frees) {
                 guard MultiKey.apply(write, of: call, on: &shard, effects: &effects) else {
@@ -142,18 +169,29 @@ package struct Plan: Sendable {
 
 extension SpanningCommand {
     fileprivate func images(
-        _ call: borrowing Call, keys: [Int], on shard: inout Shard, journal: inout Records
+        _ call: borrowing Call, keys: [Int], room: Int, on shard: inout Shard, journal: inout Records
     ) -> [(index: Int, image: KeyImage)] {
         var images: [(index: Int, image: KeyImage)] = []
+        var (command, room) = (self, room)
+        var first: (position: Int, piece: Piece)?
         for index in call.command.readsUndeclaredKeys(call.arguments) ? keys + [Plan.wholeShard] : keys {
             var image = KeyImage.missing
             do throws(CommandError) {
-                image.piece = try read(call, key: index, on: &shard, journal: &journal)
+                command.replyRoom = room
+                var piece = try command.read(call, key: index, on: &shard, journal: &journal)
+                room = max(0, room - command.replyBytes(in: piece))
+                if var earlier = first.take() {
+                    fold(&piece, into: &earlier.piece)
+                    (first, image.piece) = (earlier, piece)
+                } else {
+                    first = (images.count, piece)
+                }
             } catch {
                 image.error = error
             }
             images.append((index, image))
         }
+        if let first { images[first.position].image.piece = first.piece }
         return images
     }
 

@@ -10,6 +10,8 @@ struct Sort: SpanningCommand {
         var elements: [[UInt8]] = []
         /// By element and pattern: `place * patterns.count + pattern`.
         var values: [Int: [UInt8]] = [:]
+        /// The values exceed the client's output limit.
+        var isCut = false
     }
 
     private enum Round { case elements, weights, results }
@@ -21,6 +23,7 @@ struct Sort: SpanningCommand {
     private var destination: Int?
     private var round = Round.elements
     private var elements: [[UInt8]] = []
+    var replyRoom = Int.max
 
     init(_ call: borrowing Call, version: RESPVersion) throws(CommandError) {
         var index = 2
@@ -64,12 +67,25 @@ struct Sort: SpanningCommand {
             piece.kind = kind
             shard.view(of: source).forEach { piece.elements.append($0.key.copied()) }
         } else if round != .elements, index == Plan.wholeShard {
-            let patterns = round == .weights ? [by].compactMap { $0 } : gets
+            return lookUp(round == .weights ? [by].compactMap { $0 } : gets, call, on: &shard)
+        }
+        return piece
+    }
+
+    private func lookUp(_ patterns: [SortPattern], _ call: borrowing Call, on shard: inout Shard) -> Piece {
+        var piece = Piece()
+        var room = round == .results && destination == nil ? replyRoom : .max
+        for (number, pattern) in patterns.enumerated() {
+            // An element that a list holds many times shares one copy of a large value.
+            var large: [[UInt8]: [UInt8]] = [:]
             for (place, element) in elements.enumerated() {
-                for (number, pattern) in patterns.enumerated() {
-                    piece.values[place * patterns.count + number] = pattern.value(
-                        for: element, call, on: &shard)
+                guard let value = large[element] ?? pattern.value(for: element, call, on: &shard) else {
+                    continue
                 }
+                if value.count > 256 { large[element] = value }
+                room -= value.count + 6
+                guard room >= 0 else { return Piece(isCut: true) }
+                piece.values[place * patterns.count + number] = value
             }
         }
         return piece
@@ -79,6 +95,10 @@ struct Sort: SpanningCommand {
         _ call: borrowing Call, _ pieces: Pieces<Piece>, reply: inout ReplyWriter
     ) throws(CommandError) -> Decision {
         let all = try pieces.all()
+        if all.contains(where: \.isCut) {
+            reply.exceedLimit()
+            return .done
+        }
         let values = all.reduce(into: [Int: [UInt8]]()) { $0.merge($1.values) { first, _ in first } }
         if round == .elements {
             elements = all[0].elements
@@ -123,17 +143,18 @@ struct Sort: SpanningCommand {
     private func finish(_ values: [Int: [UInt8]], _ call: borrowing Call, _ reply: inout ReplyWriter)
         -> Decision
     {
-        var results: [[UInt8]?] = gets.isEmpty ? elements : []
-        for (place, element) in elements.enumerated() {
-            for (number, pattern) in gets.enumerated() {
-                results.append(
-                    pattern.isElement
-                        ? element : pattern.namesKeys ? values[place * gets.count + number] : nil)
-            }
+        let width = max(1, gets.count)
+        let results = (0..<elements.count * width).lazy.map { [elements, gets] position -> [UInt8]? in
+            gets.isEmpty || gets[position % width].isElement ? elements[position / width] : values[position]
         }
         guard let destination else {
             reply.array(results.count)
-            for result in results { if let result { reply.bulk(result.span.raw) } else { reply.null() } }
+            for result in results {
+                if let result { reply.bulk(result.span.raw) } else { reply.null() }
+                guard reply.buffer.count > reply.limit else { continue }
+                reply.exceedLimit()
+                break
+            }
             return .done
         }
         var image = CollectionImage(kind: .list)

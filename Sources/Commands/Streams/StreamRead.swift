@@ -9,7 +9,7 @@ import Wire
 struct StreamRead: SpanningCommand {
     struct Piece: Sendable {
         /// The stream's part of the reply; nil if it is left out.
-        var entries: [UInt8]?
+        var entries: ReplyPart?
         var lastID = StreamID.zero
         var exists = true
         var hasGroup = true
@@ -29,6 +29,7 @@ struct StreamRead: SpanningCommand {
     private var keys = 0..<0
     private var starts: [Start] = []
     private var delivers = true
+    var replyRoom = Int.max
 
     init(_ call: borrowing Call, version: RESPVersion) throws(CommandError) {
         self.version = version
@@ -58,7 +59,7 @@ struct StreamRead: SpanningCommand {
     {
         let found = try shard.readCollection(.stream, call, key: index)
         var piece = Piece(lastID: shard.view(of: found).header.lastID, exists: found.exists)
-        var part = ReplyWriter(version: version)
+        var part = ReplyWriter(version: version, room: replyRoom)
         let start = starts[index - keys.lowerBound]
         if let group {
             guard
@@ -77,15 +78,19 @@ struct StreamRead: SpanningCommand {
             guard !ranks.isEmpty else { return piece }
             part.streamEntries(at: ranks, of: shard.view(of: found))
         }
-        piece.entries = part.buffer.bytes.copied()
+        piece.entries = ReplyPart(part)
         return piece
+    }
+
+    func replyBytes(in piece: Piece) -> Int {
+        piece.entries.map { $0.isCut ? replyRoom : $0.bytes.count } ?? 0
     }
 
     mutating func decide(_ call: borrowing Call, _ pieces: Pieces<Piece>, reply: inout ReplyWriter)
         throws(CommandError)
         -> Decision
     {
-        var found: [(key: Int, entries: [UInt8])] = []
+        var found: [(key: Int, entries: ReplyPart)] = []
         var fixedStarts: [Int: [UInt8]] = [:]
         for (position, key) in keys.enumerated() {
             let piece = try pieces[position]
@@ -116,7 +121,7 @@ struct StreamRead: SpanningCommand {
             for (key, entries) in found {
                 if version == .v2 { reply.array(2) }
                 reply.bulk(call.arguments[key])
-                reply.raw(entries.span.raw)
+                reply.append(entries)
             }
         } else if let timeoutMillis, call.mayBlock {
             reply.block(

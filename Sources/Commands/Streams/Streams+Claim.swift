@@ -117,7 +117,7 @@ extension Streams {
     /// An entry that was deleted has a null in place of its fields.
     static func write(_ ids: [StreamID], asIDs: Bool, of stream: CollectionView, reply: inout ReplyWriter) {
         reply.array(ids.count)
-        for id in ids {
+        for id in ids where !reply.isOverLimit {
             if asIDs {
                 reply.bulk(id)
             } else if let rank = stream.find(.entries.adding(id)) {

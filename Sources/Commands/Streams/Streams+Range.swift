@@ -52,7 +52,7 @@ extension Streams {
         let place = reply.place()
         var count = 0
         for rank in stream.ranks(under: prefix, from: filter.first, through: filter.last) {
-            guard count < filter.count else { break }
+            guard count < filter.count, !reply.isOverLimit else { break }
             let id = stream.id(at: rank)
             guard let entry = stream.pendingEntry(id, of: group),
                 entry.idleMillis(at: call.now) >= filter.idleMillisMin

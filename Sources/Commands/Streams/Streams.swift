@@ -81,7 +81,10 @@ extension ReplyWriter {
 
     mutating func streamEntries(at ranks: some Collection<Int>, of stream: CollectionView) {
         array(ranks.count)
-        for rank in ranks { streamEntry(at: rank, of: stream) }
+        for rank in ranks {
+            if isOverLimit { return }
+            streamEntry(at: rank, of: stream)
+        }
     }
 
     /// The error for a subcommand's wrong options.

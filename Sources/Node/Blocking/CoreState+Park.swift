@@ -66,6 +66,7 @@ extension CoreState {
         fulfil(socket, ticket: ticket, with: wait == nil && attempt.wantsReply ? reply : RawSpan())
         guard let wait else { return unblock(socket) }
         park(Int(socket.slot), attempt, wait)
+        enforceLimits(Int(socket.slot))
     }
 
     private mutating func park(_ index: Int, _ attempt: BlockingState.Attempt, _ wait: Wait) {

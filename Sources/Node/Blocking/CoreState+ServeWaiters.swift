@@ -1,6 +1,7 @@
 import Cluster
 import Commands
 import Keyspace
+import PubSub
 import Reactor
 import Wire
 
@@ -31,6 +32,7 @@ extension CoreState {
             blocking.queues[hash] = nil
             shard.awaited.remove(hash)
         }
+        blocking.queues.shrinkIfSparse()
     }
 
     /// The keys that a waiter waits for here, each once.
@@ -182,15 +184,18 @@ extension CoreState {
                 isWrite: waiter.isWrite, now: now)
             shared.plan = Plan(call, version: waiter.version)
             shared.retried = (waiter, hash)
+            for part in shared.parts { part.charge(to: waiter.account) }
             blocking.queues[hash]?.isBusy = true
             return launch(shared)
         }
         var reply = ReplyWriter(version: waiter.version)
+        waiter.account?.limit(&reply)
         if effects.isOn {
             Executor.execute(call, on: &shard, reply: &reply, effects: &effects)
         } else {
             Executor.execute(call, on: &shard, reply: &reply)
         }
+        waiter.account?.dropIfOverLimit(&reply)
         conclude(waiter, reply: reply.buffer.bytes)
     }
 

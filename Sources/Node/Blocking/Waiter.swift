@@ -43,6 +43,8 @@ final class Waiter: Sendable {
     let deadline: Instant?
     /// The cores of the keys that it waits for.
     let cores: [CoreID]
+    /// What its reply counts against.
+    let account: OutputAccount?
     private let state = Mutex(State())
 
     init(
@@ -53,6 +55,7 @@ final class Waiter: Sendable {
         (socket, descriptor) = (connection.socket, connection.descriptor)
         (database, version) = (connection.database, connection.reply.version)
         (command, wantsReply) = (attempt.command, attempt.wantsReply)
+        account = attempt.wantsReply ? connection.account : .discarding
         flags = attempt.flags.union([.mayBlock, .retries])
         deadline =
             wait.timeoutMillis == 0
@@ -63,6 +66,12 @@ final class Waiter: Sendable {
             bytes += argument
         }
         request = RequestCopy(bytes: bytes, ranges: ranges)
+    }
+
+    /// Memory that it takes on all cores, about: its request, and a place in the queue of each key.
+    var byteCount: Int {
+        512 + request.bytes.count + request.ranges.count * MemoryLayout<ArgumentRange>.stride + wait.keys
+            .count * 180
     }
 
     var isWrite: Bool { CommandTable.profile(of: command).flags.contains(.write) }

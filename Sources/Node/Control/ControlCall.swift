@@ -54,6 +54,8 @@ struct ControlRound {
     var finish: Finish
     /// Whether the answers lead to another question.
     var sequel: Sequel.Choice?
+    /// What the reply counts against.
+    var account: OutputAccount?
 
     typealias Body = @Sendable (inout CoreState) -> any Sendable
     typealias Finish = @Sendable (inout CoreState, [any Sendable], inout ReplyWriter) -> Void
@@ -110,16 +112,20 @@ extension CoreState {
         if coreCount == 1 {
             let answer = body(&self)
             // Written into a reply of its own: `finish` may change anything of this core, connections included.
-            var reply = ReplyWriter(version: connections[slot].reply.version)
+            var reply = ReplyWriter(
+                version: connections[slot].reply.version, room: connections[slot].reply.room)
             finish(&self, [answer], &reply)
+            if reply.isOverLimit { connections[slot].reply.exceedLimit() }
             connections[slot].reply.raw(reply.buffer.bytes)
             return .goOn
         }
         control.begun += 1
+        let account = replyAccount(slot)
         control.rounds[control.begun] = ControlRound(
             asker: connections[slot].socket, ticket: awaitPlace(slot: slot),
             version: connections[slot].reply.version, coreCount: coreCount, settlesWrites: settlesWrites,
             finish: { state, answers, reply in finish(&state, answers.compactMap { $0 as? Answer }, &reply) })
+        control.rounds[control.begun]?.account = account
         block(slot: slot)
         ask(in: control.begun) { body(&$0) }
         return .stopAfter
@@ -267,7 +273,9 @@ extension CoreState {
         var round = round
         var reply = ReplyWriter(version: round.version)
         let began = Cycles.now()
+        round.account?.limit(&reply)
         round.finish(&self, round.answers.compactMap { $0 }, &reply)
+        round.account?.dropIfOverLimit(&reply)
         round.cycles += Cycles.now() &- began
         note(round, reply: reply.buffer.bytes)
         fulfil(round.asker, ticket: round.ticket, with: reply.buffer.bytes)

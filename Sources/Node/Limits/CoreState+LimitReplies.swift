@@ -25,7 +25,8 @@ extension CoreState {
         return connections[index].account
     }
 
-    private func updateAccount(_ index: Int) {
+    /// Shows the connection's output and limits to the cores that build its replies.
+    func updateAccount(_ index: Int) {
         guard let account = connections[index].account else { return }
         let flags = connections[index].flags
         account.update(

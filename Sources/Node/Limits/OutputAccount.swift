@@ -76,6 +76,16 @@ final class OutputAccount: Sendable {
         if exceededLimit == nil { exceeded.store(limit.rawValue, ordering: .relaxed) }
     }
 
+    /// Limits a writer that will hold one whole reply.
+    func limit(_ reply: inout ReplyWriter) { reply.limit = room.bytes }
+
+    /// Empties such a writer and marks the account if the reply did not fit.
+    func dropIfOverLimit(_ reply: inout ReplyWriter) {
+        guard reply.isOverLimit else { return }
+        mark(room.limit)
+        reply.buffer.removeAll(keepingCapacity: false)
+    }
+
     fileprivate func addInTransit(_ bytes: Int) {
         inTransit.add(bytes, ordering: .relaxed)
         memory.inTransit.add(bytes, ordering: .relaxed)
@@ -138,7 +148,8 @@ final class ReplyCharge {
         (charged, uncharged) = (0, 0)
     }
 
-    private func add(_ bytes: Int) {
+    /// Counts a reply that fits.
+    func add(_ bytes: Int) {
         uncharged += bytes
         guard uncharged >= OutputAccount.granularity else { return }
         account.addInTransit(uncharged)

@@ -11,16 +11,21 @@ extension CoreState {
         let request = call.request
         let mine = self.call(of: call, request.arguments)
         let keys = part.keyIndices ?? mine.keyIndices.filter { owner(of: request.arguments[$0]) == id }
-        part.images = call.plan?.read(mine, keys: keys, on: &shard, effects: &effects) ?? []
+        let room = part.charge?.account.room.bytes ?? .max
+        part.images = call.plan?.read(mine, keys: keys, replyRoom: room, on: &shard, effects: &effects) ?? []
     }
 
     /// All keys have been read: decides what to write where, or returns false for another round. On the origin.
     mutating func combine(_ call: MultiCall) -> Bool {
         let images = call.parts.flatMap(\.images).sorted { $0.index < $1.index }.map(\.image)
+        for part in call.parts { part.images = [] }
         var reply = ReplyWriter(version: call.version)
-        let request = call.request
+        let (request, charge) = (call.request, call.parts[0].charge)
+        charge?.account.limit(&reply)
         guard let writes = call.plan?.decide(self.call(of: call, request.arguments), images, reply: &reply)
         else { return false }
+        charge?.account.dropIfOverLimit(&reply)
+        charge?.add(reply.buffer.count)
         call.reply = reply.buffer.bytes.copied()
         for write in writes {
             let owner = owner(of: request.arguments[write.keyIndex])

@@ -136,6 +136,9 @@ struct LockTable<Call, Request> {
     /// Whether a request for `key` must wait.
     func isLocked(_ key: Key) -> Bool { isGateClosed || held.index(of: key.hash) != nil }
 
+    /// Whether a call holds the whole shard or waits for it.
+    var isWholeShardLocked: Bool { isGateClosed }
+
     /// Whether a request for these keys must wait; nil for one that looks at the whole shard.
     func areLocked(_ keys: [Key]?) -> Bool { keys?.contains(where: isLocked) ?? !isIdle }
 

@@ -3,6 +3,7 @@
 extension ReplyWriter {
     /// A floating-point number with 17 significant digits; in RESP2 a bulk.
     public mutating func double(_ value: Double) {
+        guard buffer.count <= limit else { return exceedLimit() }
         var text = ByteBuffer()
         FloatText.append(value, to: &text)
         if version == .v2 {
@@ -32,6 +33,7 @@ extension ReplyWriter {
     public mutating func verbatim(_ text: RawSpan, format: StaticString = "txt") {
         precondition(format.utf8CodeUnitCount == 3, "a verbatim format has three letters")
         if version == .v2 { return bulk(text) }
+        guard buffer.count &+ text.byteCount <= limit else { return exceedLimit() }
         header(UInt8(ascii: "="), text.byteCount + 4)
         buffer.append(format)
         buffer.append(UInt8(ascii: ":"))
@@ -42,6 +44,7 @@ extension ReplyWriter {
     /// An integer of any size, as decimal text; in RESP2 a bulk.
     public mutating func bigNumber(_ digits: RawSpan) {
         if version == .v2 { return bulk(digits) }
+        guard buffer.count &+ digits.byteCount <= limit else { return exceedLimit() }
         buffer.append(UInt8(ascii: "("))
         buffer.append(digits)
         buffer.append("\r\n")

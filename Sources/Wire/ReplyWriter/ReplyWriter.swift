@@ -15,8 +15,8 @@ public struct ReplyWriter: ~Copyable {
     public var buffer: ByteBuffer
     /// The dialect to write in.
     public var version: RESPVersion
-    /// A bulk string that would grow `buffer` beyond this many bytes is left out, and so is every later one. Whoever sets a
-    /// limit must check `isOverLimit` and discard the incomplete reply.
+    /// Strings, large numbers and `raw` bytes that would grow `buffer` beyond this many bytes are left out, and so are all later
+    /// ones. Whoever sets a limit must check `isOverLimit` and discard the incomplete reply.
     package var limit = Int.max
 
     /// Whether something was left out since `limit` was set.
@@ -146,6 +146,7 @@ public struct ReplyWriter: ~Copyable {
 
     /// A string that is a literal.
     public mutating func bulk(_ text: StaticString) {
+        guard buffer.count <= limit else { return exceedLimit() }
         header(UInt8(ascii: "$"), text.utf8CodeUnitCount)
         buffer.append(text)
         endLine()
@@ -156,13 +157,17 @@ public struct ReplyWriter: ~Copyable {
 
     /// An integer as a string.
     public mutating func bulk(integer value: Int64) {
+        guard buffer.count <= limit else { return exceedLimit() }
         header(UInt8(ascii: "$"), Decimal.length(value))
         Decimal.append(value, to: &buffer)
         endLine()
     }
 
     /// Replies written elsewhere, as they are.
-    public mutating func raw(_ bytes: RawSpan) { buffer.append(bytes) }
+    public mutating func raw(_ bytes: RawSpan) {
+        guard buffer.count &+ bytes.byteCount <= limit else { return exceedLimit() }
+        buffer.append(bytes)
+    }
 
     // MARK: Headers
 
@@ -186,6 +191,7 @@ public struct ReplyWriter: ~Copyable {
 
     @usableFromInline @inline(never)
     mutating func longHeader(_ mark: UInt8, _ value: Int) {
+        guard buffer.count <= limit else { return exceedLimit() }
         buffer.append(mark)
         Decimal.append(Int64(value), to: &buffer)
         endLine()

@@ -85,6 +85,8 @@ class Server:
     # Any answer to this means that it is up.
     greeting = b"*1\r\n$4\r\nPING\r\n"
     greeting_host = "127.0.0.1"
+    # Bytes that it may allocate beyond what it has mapped when it first answers; None for no limit.
+    heap_growth_max: int | None = None
 
     def __init__(self, binary: str = None, cores: int = 1, port: int = None, directives=(), environment=None,
                  file_limit: int = None):
@@ -135,7 +137,14 @@ class Server:
         _started.append(self.process)
         if wait:
             self._wait_until_it_answers()
+            if self.heap_growth_max:
+                self._limit_heap(self.heap_growth_max)
         return self
+
+    def _limit_heap(self, growth: int) -> None:
+        """Relative, because the shards reserve tens of gigabytes of address space at the start."""
+        limit = self._status("VmData") + growth
+        resource.prlimit(self.process.pid, resource.RLIMIT_DATA, (limit, limit))
 
     def _lower_file_limit(self):
         hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]

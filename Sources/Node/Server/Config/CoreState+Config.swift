@@ -181,6 +181,7 @@ extension CoreState {
         // No key has to go for buffers that nobody needs.
         bufferPool.limit(to: new.pooledBytesMax)
         countClientBytes()
+        for socket in blocking.waiters.keys where isCurrent(socket) { updateAccount(Int(socket.slot)) }
         if new.maxMemory > 0 { followMemory() }
         if new.maxMemory == 0 { eviction.noteExceeding(false, at: instant) }
         if new.maxMemory == 0, !new.compaction.isActive { shard.limitSpare(to: .max, ahead: .max) }

@@ -1,0 +1,198 @@
+"""Every data command stops building its reply at the output limit, and works in memory that follows its result."""
+
+import random
+
+import pytest
+
+from support import settings
+from support.resp import ErrorReply, encode
+from support.waiting import wait_for
+
+pytestmark = pytest.mark.memory_limited
+
+MIB = 1 << 20
+LIMIT = ("client-output-buffer-limit", ["normal", "1mb", "0", "0"])
+SMALL_PAGES = ("huge-pages", "no")
+# `a` and `b` lie on different cores.
+SHAPES = [line.split() for line in """
+    a b, 2 a b, 2 a b WITHSCORES, 2 b missing, b missing, a, a 0 COUNT 1000, a 1000, a 0 -1, a -inf +inf, a +inf -inf, a - +, a + -
+    a v GET, a ALPHA, 2 a b LEFT COUNT 1000, 2 a b MIN COUNT 1000, 1 2 a b LEFT COUNT 1000, 1 2 a b MIN COUNT 1000
+    a 0 0 0 0 0 0, a FIELDS 3 0 1 2, STREAMS a b 0 0, GROUP group reader STREAMS a b > >, a group other 0 0 COUNT 1000
+    STREAM a FULL COUNT 0, a 0 0 10 km, a FROMLONLAT 0 0 BYRADIUS 10 km
+""".replace("\n", ",").split(",") if line.strip()]
+# What the search through the command table must find at least.
+LONG_REPLIES = {
+    "string": "GET GETDEL GETEX GETRANGE GETSET MGET SET SUBSTR",
+    "list": "BLMPOP DUMP LMPOP LPOP LRANGE RPOP SORT SORT_RO",
+    "set": "SDIFF SINTER SMEMBERS SPOP SRANDMEMBER SSCAN SUNION",
+    "sorted-set": "BZMPOP ZDIFF ZINTER ZMPOP ZPOPMAX ZPOPMIN ZRANDMEMBER ZRANGE ZRANGEBYLEX ZRANGEBYSCORE ZREVRANGE ZSCAN ZUNION",
+    "hash": "HGETALL HSCAN HVALS",
+    "stream": "XINFO XRANGE XREAD XREADGROUP XREVRANGE",
+    "geo": "GEORADIUS GEORADIUS_RO GEOSEARCH",
+}
+# These sort or serialise a copy of one key before they reply.
+COPY_THEIR_INPUT = ("SORT", "DUMP", "GEO")
+
+
+def _filling(group, key, count, size):
+    """Commands that make `key` a value of the group's type, with `count` elements of `size` bytes."""
+    noise = random.Random(1).randbytes(size)
+    elements = [b"%04d" % number + noise for number in range(count)]
+    if group == "string":
+        return [("SET", key, b"".join(elements))]
+    adding = {
+        "list": lambda _: ("RPUSH", key),
+        "set": lambda _: ("SADD", key),
+        "sorted-set": lambda _: ("ZADD", key, 0),
+        "hash": lambda number: ("HSET", key, number),
+        "stream": lambda _: ("XADD", key, "*", "field"),
+        "geo": lambda _: ("GEOADD", key, 0, 0),
+    }[group]
+    commands = [(*adding(number), element) for number, element in enumerate(elements)]
+    return [*commands, ("XGROUP", "CREATE", key, "group", 0)] if group == "stream" else commands
+
+
+RESTORE_KEYS = [("COPY", "original", "a", "REPLACE"), ("COPY", "original", "b", "REPLACE")]
+
+
+def _calls_with_long_replies(client, group):
+    """For each command of the group, a call that returns several elements, if one of the shapes makes it do so."""
+    docs = client.ask("COMMAND", "DOCS")
+    groups = {name.decode().upper(): doc[doc.index(b"group") + 1].decode() for name, doc in zip(docs[::2], docs[1::2], strict=True)}
+    names = [name for name in sorted(groups) if groups[name] == group and not name.startswith(("LEASE.", "LCS"))]
+    client.pipeline(_filling(group, "original", 3, 1000))
+    calls = {}
+    for name in names + (["SORT", "SORT_RO", "DUMP"] if group == "list" else []):
+        replies = client.pipeline([call for shape in SHAPES for call in (*RESTORE_KEYS, (name, *shape))])[2::3]
+        shapes = [shape for shape, reply in zip(SHAPES, replies, strict=True) if len(reply) > 2000]
+        if shapes:
+            calls[name] = (name, *shapes[0])
+    client.ask("FLUSHALL")
+    return calls
+
+
+def _watch_growth(server, client):
+    client.ask("MEMORY", "PURGE")
+    server.forget_peak()
+    before = server.rss()
+    return lambda: server.peak_rss() - before
+
+
+def _assert_disconnected(server, command, trigger=None):
+    count = int(server.info()["closed_for_output_limit"])
+    with server.connect(timeout=30) as client:
+        client.send(encode(*command))
+        if trigger:
+            wait_for(lambda: server.info("clients")["blocked_clients"] == "1")
+            trigger()
+        assert client.read_to_close() == b"", command
+    assert int(server.info()["closed_for_output_limit"]) == count + 1, command
+
+
+@pytest.mark.parametrize("group", LONG_REPLIES)
+def test_every_long_reply_stops_at_the_limit(start, cores, group):
+    server = start([LIMIT, SMALL_PAGES], cores=cores)
+    with server.connect(timeout=60) as client:
+        calls = _calls_with_long_replies(client, group)
+        assert set(calls) >= set(LONG_REPLIES[group].split())
+        client.pipeline([*_filling(group, "original", 200, 100_000), *RESTORE_KEYS])
+        for name, call in calls.items():
+            if name == "HMGET":
+                call = (*call, *[0] * 200)
+            elif "FIELDS" in call:
+                call = (*call[:3], 200, *range(200))
+            growth = _watch_growth(server, client)
+            _assert_disconnected(server, call)
+            assert growth() < (70 if name.startswith(COPY_THEIR_INPUT) else 12) * MIB, call
+            if b"+write\r\n" in client.command("COMMAND", "INFO", name):
+                client.pipeline(RESTORE_KEYS)
+
+
+def test_other_ways_to_a_long_reply(start, cores):
+    server = start([LIMIT, SMALL_PAGES], cores=cores)
+    with server.connect(timeout=60) as client, server.connect() as subscriber:
+        client.pipeline([("SET", "page:x", b"x" * 100_000), ("RPUSH", "names", *["x"] * 400), *_filling("stream", "log", 4, 100_000)])
+        subscriber.ask("CLIENT", "SETNAME", "n" * 2 * MIB)
+        for call in [
+            ("SORT", "names", "BY", "nosort", "GET", "page:*"),
+            ("SORT", "names", "BY", "nosort", *["GET", "missing"] * 8000),
+            ("XREAD", "STREAMS", *["log"] * 100, *[0] * 100),
+            ("CLIENT", "LIST"),
+            ("EVAL", "return string.rep('x', 2e6)", 0),
+        ]:
+            growth = _watch_growth(server, client)
+            _assert_disconnected(server, call)
+            assert growth() < 12 * MIB, call[:6]
+
+
+def test_a_write_is_whole_although_its_reply_is_cut(start, cores):
+    server = start([LIMIT, SMALL_PAGES, ("appendonly", "yes")], cores=cores)
+    with server.connect(timeout=60) as client:
+        for group, keys in [("list", ["{b}list", "{a}later"]), ("sorted-set", ["{b}scores"]), ("stream", ["{a}log", "{b}log"])]:
+            for key in keys:
+                client.pipeline(_filling(group, key, 30, 100_000))
+        client.ask("RPUSH", "{a}one", b"x" * 2 * MIB)
+        _assert_disconnected(server, ("LMPOP", 2, "{a}none", "{b}list", "LEFT", "COUNT", 25))
+        _assert_disconnected(server, ("ZMPOP", 2, "{a}none", "{b}scores", "MIN", "COUNT", 25))
+        _assert_disconnected(server, ("LMOVE", "{a}one", "{b}list", "LEFT", "LEFT"))
+        _assert_disconnected(server, ("XREADGROUP", "GROUP", "group", "reader", "STREAMS", "{a}log", "{b}log", ">", ">"))
+        _assert_disconnected(
+            server, ("BLMPOP", 0, 2, "{b}none", "{a}queue", "LEFT", "COUNT", 25), lambda: client.ask("RENAME", "{a}later", "{a}queue"))
+
+    def state():
+        with server.connect() as client:
+            pending = [client.ask("XPENDING", key, "group")[0] for key in ("{a}log", "{b}log")]
+            lengths = [client.ask("LLEN", key) for key in ("{a}one", "{b}list", "{a}queue")]
+            return pending, lengths, client.ask("ZCARD", "{b}scores")
+
+    assert state() == ([30, 30], [0, 6, 5], 5)
+    server.stop()
+    server.start()
+    assert state() == ([30, 30], [0, 6, 5], 5)
+
+
+def test_working_memory_does_not_grow_with_the_number_of_keys(start, cores):
+    server = start([SMALL_PAGES], cores=cores)
+    count = settings.by_tier(60, 300)
+    with server.connect(timeout=120) as client:
+        members = [b"%0200d" % number for number in range(2000)]
+        singles = [f"seen:{number}" for number in range(1500)]
+        sketches = [f"visitors:{number}" for number in range(1500)]
+        client.pipeline([("SADD", "all", *members), ("SET", "weight:x", b"1" * 100_000), ("RPUSH", "names", *["x"] * 400)])
+        client.pipeline([("SADD", key, member) for key, member in zip(singles, members, strict=False)])
+        client.pipeline([("PFADD", key, "visitor") for key in sketches])
+        for call, expected in [
+            (("SDIFFSTORE", "out", "all", *singles), 500),
+            (("ZDIFFSTORE", "out", 1501, "all", *singles), 500),
+            (("SUNIONSTORE", "out", *["all"] * count), 2000),
+            (("ZUNIONSTORE", "out", count, *["all"] * count), 2000),
+            (("SINTERCARD", 5 * count, *["all"] * 5 * count), 2000),
+            (("PFCOUNT", *sketches), 1),
+            (("SORT", "names", "BY", "weight:*", "ALPHA", "LIMIT", 0, 1), [b"x"]),
+        ]:
+            growth = _watch_growth(server, client)
+            assert client.ask(*call) == expected, call[0]
+            assert growth() < 10 * MIB, call[0]
+
+
+def test_set_algebra_in_many_batches_equals_redis(node, redis):
+    chance = random.Random(38)
+    keys = ["a", "b", "c", "d", "missing"]
+    sizes = {"a": 1500, "b": 1200, "c": 1400, "d": 3}
+    filling = [
+        ("ZADD", key, *[word for number in chance.sample(range(2000), size) for word in (chance.random(), b"%01500d" % number)])
+        for key, size in sizes.items()]
+    with node.connect(timeout=60) as ours, redis.connect() as theirs:
+        for client in (ours, theirs):
+            client.pipeline(filling)
+        for sources in (keys[:3], keys[:4], keys, ["b", "a", "b"], ["a", *["d"] * 20], ["missing", "a"]):
+            weights = ["WEIGHTS", *[chance.choice([0.1, 3, -7]) for _ in sources]] if len(set(sources)) == len(sources) else []
+            for name, options in [
+                ("ZUNION", [*weights, "WITHSCORES"]), ("ZINTER", [*weights, "WITHSCORES"]), ("ZINTER", ["AGGREGATE", "MAX", "WITHSCORES"]),
+                ("ZDIFF", ["WITHSCORES"]), ("ZINTERCARD", []), ("ZINTERCARD", ["LIMIT", 100]),
+            ]:
+                call = (name, len(sources), *sources, *options)
+                expected = theirs.ask(*call)
+                assert not isinstance(expected, ErrorReply)
+                is_equal = ours.ask(*call) == expected
+                assert is_equal, call
