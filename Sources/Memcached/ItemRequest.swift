@@ -71,6 +71,9 @@ package struct ItemRequest {
 
     private static func bit(_ flag: Unicode.Scalar) -> UInt64 { 1 &<< UInt64(flag.value & 63) }
 
+    /// Whether the key's old value is removed if this one is too large or finds no memory, as in memcached.
+    package var removesOnFailure: Bool { verb == .set || verb == .ms }
+
     package var access: Access {
         switch verb {
         case .get, .gets, .me: .read

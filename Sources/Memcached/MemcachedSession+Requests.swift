@@ -119,7 +119,7 @@ extension MemcachedSession {
             guard let decoded = request.has("b") ? Base64.decode(key) : [] else { throw .keyEncoding }
             if let length, length > valueBytesMax {
                 // A failed overwrite must not leave the old value in the cache.
-                if request.mode == .set, request.cas == nil {
+                if request.removesOnFailure {
                     begin(3, ItemRequest.Access.alter.command, .silence, &out)
                     if decoded.isEmpty { out.bulk(key) } else { out.bulk(decoded.span.raw) }
                     out.bulk("delete" as StaticString)

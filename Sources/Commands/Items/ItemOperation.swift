@@ -23,6 +23,8 @@ struct ItemOperation {
     private(set) var hasWonLease = false
     /// The request set an expiry in the past. The key is removed once the reply is written.
     private var isOver = false
+    /// An MCSTORE that `maxmemory` has refused runs as MCALTER, which only removes the old value.
+    private var isRefused = false
 
     init(_ call: borrowing Call) throws(CommandError) {
         let count = call.arguments.count
@@ -33,6 +35,9 @@ struct ItemOperation {
         // Admission went by the command's flags, so MCREAD must not carry a write.
         switch (call.command, request.access) {
         case (.mcread, .read), (.mcalter, .alter), (.mcstore, .store): self.request = request
+        case (.mcalter, .store) where request.removesOnFailure && call.arguments[0].spells("mcstore"):
+            self.request = request
+            isRefused = true
         default: throw .syntax
         }
     }
@@ -48,9 +53,17 @@ struct ItemOperation {
         var operation = try ItemOperation(call)
         let changes = shard.changes
         do throws(CommandError) {
+            if operation.isRefused { throw CommandError.outOfMemory }
             let status = try operation.perform(call, on: &shard)
             operation.write(status, call, shard, reply: &reply)
         } catch {
+            if case .outOfMemory = error, operation.request.removesOnFailure,
+                let id = shard.find(call.key, call.hash, in: call.database, at: call.now, .alter),
+                shard.kind(of: id) == .string
+            {
+                shard.remove(id, in: call.database)
+                operation.id = nil
+            }
             guard shard.changes != changes else { throw error }
             // Memory ran out after a change. Throwing would keep that change out of the journal.
             error.write(for: call, reply: &reply)

@@ -47,7 +47,11 @@ enum MergedWrite {
             .mcstore, .leaseSet:
             self = .value
         // Touching a value must not make it newer than another region's DEL.
-        case .mcalter: self = arguments[2].spells("delete") || arguments[2].spells("md") ? .removal : .expiry
+        case .mcalter:
+            let isRefusedStore = arguments[0].spells("mcstore")
+            self =
+                isRefusedStore || arguments[2].spells("delete") || arguments[2].spells("md")
+                ? .removal : .expiry
         case .leaseRelease: self = .regional
         default: return nil
         }

@@ -87,11 +87,13 @@ extension CoreState {
         if command.isContainer, flags(of: command, profile, arguments)?.contains(.denyOOM) != true {
             return nil
         }
-        if isTooLarge(arguments) { return refuse(slot, command, profile) }
+        if isTooLarge(arguments) {
+            return removeOverwrittenItem(slot, command, arguments) ?? refuse(slot, command, profile)
+        }
         let keys = command.keyIndices(in: arguments).count
         return switch makeRoom(for: EvictionWork.bytesBrought(byteCount: arguments.byteCount, keys: keys)) {
         case .made: nil
-        case .none: refuse(slot, command, profile)
+        case .none: removeOverwrittenItem(slot, command, arguments) ?? refuse(slot, command, profile)
         case .later: postpone(slot)
         }
     }

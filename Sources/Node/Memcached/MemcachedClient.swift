@@ -1,4 +1,6 @@
 import BasicContainers
+import Commands
+import Keyspace
 import Memcached
 import Reactor
 import Wire
@@ -32,6 +34,25 @@ extension CoreState {
         connections[index].flags.insert(.memcached)
         connections[index].memcached = MemcachedClient(
             needsLogin: !connections[index].flags.contains(.authenticated))
+    }
+
+    /// A write finds no room under `maxmemory`. A Memcached `set` still goes to its shard, which removes the old value and replies
+    /// with the error. Nil for all other commands.
+    mutating func removeOverwrittenItem(_ index: Int, _ command: CommandID, _ arguments: Arguments)
+        -> Progress?
+    {
+        guard command == .mcstore, arguments.count == 5, arguments[0].spells("mcstore"),
+            !connections[index].flags.contains(.inTransaction), let verb = ItemVerb(arguments[2]),
+            (try? ItemRequest(verb, options: arguments[3]))?.removesOnFailure == true
+        else { return nil }
+        let profile = commands.profile(of: .mcalter)
+        if pause.isActive, mustPause(index, command, profile.flags) { return .stopBefore }
+        if conditions.contains(.synchronous), let progress = holdReplyForReplicas(index) { return progress }
+        let call = Call(
+            .mcalter, arguments, hash: shard.hash(arguments[1]), database: connections[index].database,
+            now: now,
+            flags: callFlags(index))
+        return route(index, call, profile)
     }
 
     /// Appends the commands for received bytes to the connection's query buffer.
