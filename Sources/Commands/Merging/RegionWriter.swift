@@ -12,6 +12,8 @@ package final class RegionWriter {
     /// of them than it does.
     package var writer: UInt32
     package private(set) var stampCount = 0
+    /// Bytes by which stamps have grown the shard, in all.
+    package private(set) var grownBytes = 0
     private let skewMillisMax: Int64
     private var lastTime: UInt64 = 0
     private var isExecuting = false
@@ -81,7 +83,7 @@ package final class RegionWriter {
         else { throw .outOfMemory }
         var before: MergeState?
         if write == .increment || write == .expiry {
-            before = table.state(of: call.key, on: &shard) ?? MergeState()
+            before = table.state(of: call.key, on: &shard) ?? table.stateOfUnknownKey(on: &shard)
         }
         let (changes, start) = (shard.changes, reply.buffer.count)
         let isWhole = !effects.isInTransaction && !effects.isPartOfBlock
@@ -131,7 +133,16 @@ package final class RegionWriter {
         stampCount += 1
         effects.noteRemovals(of: &shard, at: call.now)
         let bytes = state.encoded(withValue: false, isLocal: true)
-        return table.put(key, bytes.bytes, on: &shard, effects: &effects)
+        return put(key, bytes.bytes, in: table, on: &shard, effects: &effects)
+    }
+
+    private func put(
+        _ key: RawSpan, _ state: RawSpan, in table: StampTable, on shard: inout Shard,
+        effects: inout EffectLog
+    ) -> Bool {
+        let before = shard.usedBytes
+        defer { grownBytes += max(0, shard.usedBytes - before) }
+        return table.put(key, state, on: &shard, effects: &effects)
     }
 
     /// REGION.MERGE key state. Replies 1 if the write lost to a later one that its region had not seen, else 0.
@@ -181,7 +192,7 @@ package final class RegionWriter {
         effects.note(KeyWrite.remove(1, in: call.database), of: call, on: &shard)
         stampCount += 1
         let bytes = state.encoded(withValue: false)
-        guard table.put(call.key, bytes.bytes, on: &shard, effects: &effects) else { throw .outOfMemory }
+        guard put(call.key, bytes.bytes, in: table, on: &shard, effects: &effects) else { throw .outOfMemory }
     }
 
     /// REGION.APPLY key command ...: repeats a change of the active region, if the key is here to be changed. It may have been

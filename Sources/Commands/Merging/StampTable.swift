@@ -65,6 +65,15 @@ package struct StampTable {
         return MergeState(bytes)
     }
 
+    /// The state that a write to an unknown key builds on. A peer may have missed the key's deletion, whose tombstone is gone: an
+    /// increment must not be added to the deleted value there.
+    func stateOfUnknownKey(on shard: inout Shard) -> MergeState {
+        var state = MergeState()
+        let floor = floors(on: &shard).unsent
+        if floor > 0 { state.set(nil, at: Stamp(time: floor + 1, writer: 0)) }
+        return state
+    }
+
     /// The whole state of a key; nil if nothing is known of it.
     func state(of key: RawSpan, on shard: inout Shard) -> MergeState? {
         let stored = stamps(of: key, on: &shard)
@@ -119,46 +128,59 @@ package struct StampTable {
         return true
     }
 
-    /// Forgets keys that are gone and were last written before `horizon`, among about `count` fields from a cursor on.
-    /// - Returns: the next cursor, 0 at the end.
-    package static func purge(
-        slot: Int, in database: DatabaseIndex, from cursor: UInt64, count: Int, horizon: Int64,
-        peersAreCurrent: Bool,
-        at now: UnixMillis, on shard: inout Shard, effects: inout EffectLog
-    ) -> (cursor: UInt64, seen: Int) {
-        let stamps = StampTable(slot: slot, in: database, at: now)
+    /// The stamp of a key that is gone.
+    package struct Tombstone {
+        package let key: [UInt8]
+        let latest: UInt64
+    }
+
+    /// Finds the tombstones that were last written before `horizon`, among about `count` fields from a cursor on. Younger ones
+    /// are added to `ages`.
+    /// - Returns: also the next cursor, 0 at the end.
+    package static func tombstones(
+        slot: Int, in database: DatabaseIndex, from cursor: UInt64, count: Int, before horizon: Int64,
+        ages: inout TombstoneAges, at now: UnixMillis, on shard: inout Shard
+    ) -> (old: [Tombstone], cursor: UInt64, seen: Int) {
         // Touched, so that eviction does not keep considering it.
-        guard let found = stamps.open(.write, on: &shard), found.exists else { return (0, 0) }
-        var (old, seen): ([(key: [UInt8], latest: UInt64)], Int) = ([], 0)
+        guard let found = StampTable(slot: slot, in: database, at: now).open(.write, on: &shard), found.exists
+        else { return ([], 0, 0) }
+        var (old, seen) = ([Tombstone](), 0)
         let next = shard.view(of: found).scan(from: cursor, count: count) { element in
             seen += 1
-            guard element.value.byteCount >= 13, element.value.word(at: 1) < Stamp.time(atMillis: horizon),
-                !Shard.isReserved(element.key), let state = MergeState(element.value),
-                state.latest < Stamp.time(atMillis: horizon)
+            guard element.value.byteCount >= 13, !Shard.isReserved(element.key),
+                shard.locate(element.key, shard.hash(element.key), in: database) == nil,
+                let latest = MergeState(element.value)?.latest
             else { return }
-            old.append((element.key.copied(), state.latest))
+            if latest < Stamp.time(atMillis: horizon) {
+                old.append(Tombstone(key: element.key.copied(), latest: latest))
+            } else {
+                ages.add(element.key.byteCount + element.value.byteCount + 16, writtenAt: Int64(latest >> 16))
+            }
         }
-        old.removeAll { entry in
-            let key = entry.key
-            return shard.locate(key.span.raw, shard.hash(key.span.raw), in: database) != nil
-        }
-        guard let latest = old.map(\.latest).max() else { return (next, seen) }
+        return (old, next, seen)
+    }
 
+    /// Removes tombstones of one slot, and raises its floors so that their keys' older values stay refused.
+    package static func purge(
+        _ old: [Tombstone], slot: Int, in database: DatabaseIndex, peersAreCurrent: Bool,
+        at now: UnixMillis, on shard: inout Shard, effects: inout EffectLog
+    ) {
+        guard let latest = old.map(\.latest).max() else { return }
+        let stamps = StampTable(slot: slot, in: database, at: now)
         let (floors, name) = (stamps.floors(on: &shard), stamps.name)
         var bytes = ByteBuffer()
         bytes.append(word: max(floors.all, latest), length: 8)
         bytes.append(word: peersAreCurrent ? floors.unsent : max(floors.unsent, latest), length: 8)
         guard stamps.put(name.span.raw, bytes.bytes, on: &shard, effects: &effects),
             var table = stamps.open(.alter, on: &shard)
-        else { return (next, seen) }
+        else { return }
         effects.begin(2 + old.count, in: database, at: now)
         effects.word("HDEL")
         effects.word(name.span.raw)
-        for (key, _) in old {
+        for key in old.map(\.key) {
             _ = shard.remove(key.span.raw, from: &table)
             effects.word(key.span.raw)
         }
-        return (next, seen)
     }
 
     /// The keys among about `count` fields from a cursor on, and the next cursor.

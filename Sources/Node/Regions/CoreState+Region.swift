@@ -20,8 +20,7 @@ struct RegionState {
     /// The slots that this node writes, as of the last turn.
     var slots = SlotSet.empty
     var seenRoutes = -1
-    /// Where the purge of tombstones stands.
-    var purge: (database: Int, slot: Int, cursor: UInt64, stampCount: Int) = (0, 0, 0, 0)
+    var purge = TombstonePurge()
 }
 
 extension Conditions {
@@ -42,6 +41,7 @@ extension CoreState {
         effects.regionWriter = regions.writer
         journaling.spare.regionWriter = regions.writer
         shard.reservesKeys = identity.merges
+        regions.purge.beginPass(memoryLimit: 0, at: now.rawValue)
         regions.writeRefusal = context.writeRefusal
         conditions.insert(.region)
         setJournals(true, for: .regions)
@@ -55,7 +55,7 @@ extension CoreState {
         if isDue { regions.nextTick = instant.advanced(byMillis: RegionState.tickMillis) }
         followOwnSlots()
         if let driver = regions.driver { driveLinks(driver, isDue: isDue) }
-        if isDue, shard.reservesKeys { purgeTombstones() }
+        if shard.reservesKeys { purgeTombstones(isTick: isDue) }
     }
 
     var regionDeadline: Instant? { regions.driver != nil || shard.reservesKeys ? regions.nextTick : nil }
@@ -101,34 +101,46 @@ extension CoreState {
     }
 
     /// A slice of the walk over this core's stamp tables, sized to keep ahead of the writes.
-    private mutating func purgeTombstones() {
-        guard let writer = regions.writer, let context = node.region, !regions.slots.isEmpty,
-            ordering.locks.isIdle,
-            !pause.isActive
+    private mutating func purgeTombstones(isTick: Bool) {
+        guard let writer = regions.writer, isTick || tuning.maxMemory > 0 && regions.purge.isBehind(writer),
+            !regions.slots.isEmpty, !pause.isActive, !ordering.locks.isWholeShardLocked
         else { return }
-        var (number, slot, cursor, stampCount) = regions.purge
-        var budget = min(2048, 64 + 2 * (writer.stampCount - stampCount))
-        stampCount = writer.stampCount
+        var budget = regions.purge.takeBudget(writer, hasShare: tuning.maxMemory > 0, isTick: isTick)
         // Tombstones cannot be evicted, so near the limit they go early.
         let isTight = tuning.maxMemory > 0 && pressure.used > tuning.maxMemory / 10 * 9
         let age = isTight ? min(10_000, tuning.region.tombstoneMillis) : tuning.region.tombstoneMillis
-        let peersAreCurrent = age >= 10_000 && context.peersAreCurrent.load(ordering: .relaxed)
+        let horizon = max(now.rawValue - age, min(now.rawValue, regions.purge.shareHorizon ?? .min))
         while budget > 0 {
-            let database = DatabaseIndex(number: number)
-            budget -= 1
-            if shard.count(in: database) == 0 {
-                (slot, cursor) = (Slot.count, 0)
-            } else if regions.slots.contains(slot), owner(of: Slot(UInt16(slot))) == id {
-                let step = StampTable.purge(
-                    slot: slot, in: database, from: cursor, count: 64, horizon: now.rawValue - age,
-                    peersAreCurrent: peersAreCurrent, at: now, on: &shard, effects: &effects)
-                (cursor, budget) = (step.cursor, budget - step.seen)
-            } else {
-                cursor = 0
+            let (slot, database) = (regions.purge.slot, DatabaseIndex(number: regions.purge.database))
+            let isEmpty = shard.count(in: database) == 0
+            let isOwn = !isEmpty && regions.slots.contains(slot) && owner(of: Slot(UInt16(slot))) == id
+            let step = isOwn ? purgeTable(of: slot, in: database, before: horizon) : (cursor: 0, seen: 0)
+            budget -= 1 + step.seen
+            if regions.purge.advance(to: step.cursor, skipsDatabase: isEmpty, databaseCount: tuning.databases)
+            {
+                let limit = (tuning.maxMemory + coreCount - 1) / coreCount
+                return regions.purge.beginPass(memoryLimit: limit, at: now.rawValue)
             }
-            if cursor == 0 { slot += 1 }
-            if slot >= Slot.count { (number, slot) = ((number + 1) % tuning.databases, 0) }
         }
-        regions.purge = (number, slot, cursor, stampCount)
+    }
+
+    private mutating func purgeTable(of slot: Int, in database: DatabaseIndex, before horizon: Int64)
+        -> (cursor: UInt64, seen: Int)
+    {
+        func isLocked(_ key: [UInt8]) -> Bool {
+            !ordering.locks.isIdle && ordering.locks.isLocked(.init(hash: shard.hash(key.span.raw).rawValue))
+        }
+        if isLocked(StampTable.names[slot]) { return (0, 0) }
+        let found = StampTable.tombstones(
+            slot: slot, in: database, from: regions.purge.cursor, count: 64, before: horizon,
+            ages: &regions.purge.ages, at: now, on: &shard)
+        // The writes of a call that holds its keys may not be in the journal yet.
+        let old = found.old.filter { !isLocked($0.key) }
+        let peersAreCurrent =
+            now.rawValue - horizon >= 10_000 && node.region?.peersAreCurrent.load(ordering: .relaxed) == true
+        StampTable.purge(
+            old, slot: slot, in: database, peersAreCurrent: peersAreCurrent, at: now, on: &shard,
+            effects: &effects)
+        return (found.cursor, found.seen)
     }
 }
