@@ -39,6 +39,8 @@ final class ClusterContext: Sendable {
     /// Bus connections and the bytes of their buffers, for INFO; as of the last tick.
     let linkCount = Atomic<Int>(0)
     let linkBytes = Atomic<Int>(0)
+    /// nodes.conf cannot be saved, and no more messages may wait for it (`HeldMessages`).
+    let refusesMessages = Atomic<Bool>(false)
 
     /// Reads nodes.conf, or creates it with a new node ID.
     init(_ settings: Settings, disk: any Disk, seed: UInt64? = nil) throws(Failure) {

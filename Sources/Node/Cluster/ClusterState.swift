@@ -57,6 +57,7 @@ final class ClusterBus {
     /// Frames that wait for nodes.conf, oldest first, and their size. Bounded like a link.
     var heldFrames: [(link: LinkID, frame: [UInt8], version: Int)] = []
     var heldBytes = 0
+    var heldMessages = HeldMessages()
     /// Replies that wait for it; at most one per client.
     var heldReplies: [(reply: PendingClusterReply, bytes: [UInt8], version: Int)] = []
     var savedVersion = 0

@@ -51,6 +51,14 @@ extension CoreState {
         }
     }
 
+    /// Tells a core that the messages of its batch have been taken, once there is room for more. On core 0.
+    mutating func acknowledgeMessages(batch: UInt64, of origin: CoreID) {
+        if let bus = cluster.bus, bus.heldMessages.isFull, bus.nextSaveAttempt == nil {
+            return bus.heldMessages.waiting.append((origin, batch))
+        }
+        tell(origin) { $0.delivered(batch, to: []) }
+    }
+
     /// Brings the machine's inputs up to date before an event.
     mutating func prepare(_ bus: ClusterBus) {
         let machine = bus.machine
@@ -189,8 +197,14 @@ extension CoreState {
             attach(openLink(host: host, port: port, usesTLS: tuning.tls.coversCluster), as: id, to: bus)
             bus.connecting.insert(id)
         case .send(let id, let frame, let version):
-            // The protocol repeats what is lost.
-            guard bus.heldBytes <= max(bus.linkBytesMax, 16 << 20) else { return }
+            if BusMessage.isPublication(frame) {
+                bus.heldMessages.bytes += frame.count
+            } else {
+                // The protocol repeats what is lost.
+                guard bus.heldBytes - bus.heldMessages.bytes <= max(bus.linkBytesMax, 16 << 20) else {
+                    return
+                }
+            }
             bus.heldFrames.append((id, frame, version))
             bus.heldBytes += frame.count
         case .close(let id):

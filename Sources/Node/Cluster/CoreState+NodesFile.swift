@@ -1,5 +1,6 @@
 import Cluster
 import Reactor
+import Synchronization
 import Wire
 
 // Saves nodes.conf on a thread of its own. Frames and replies that depend on a change leave only after it is on disk.
@@ -40,16 +41,32 @@ extension CoreState {
                 $0.error("ERR the cluster configuration is in effect but could not be saved: \(error)")
             }
         }
-        (bus.heldFrames, bus.heldBytes, bus.heldReplies) = ([], 0, [])
+        bus.heldFrames.removeAll { !BusMessage.isPublication($0.frame) }
+        (bus.heldBytes, bus.heldReplies) = (bus.heldMessages.bytes, [])
     }
 
     private mutating func release(_ bus: ClusterBus) {
         let saved = bus.savedVersion
         let frames = Array(bus.heldFrames.prefix { $0.version <= saved })
         bus.heldFrames.removeFirst(frames.count)
+        var lost = 0
         for held in frames {
             bus.heldBytes -= held.frame.count
+            if BusMessage.isPublication(held.frame) {
+                bus.heldMessages.bytes -= held.frame.count
+                if bus.links[held.link] == nil { lost += 1 }
+            }
             sendFrame(held.frame, on: held.link, bus)
+        }
+        if lost > 0 {
+            node.logger.warning("\(lost) pub/sub messages were not sent: their cluster bus links have closed")
+        }
+        let refuses = bus.heldMessages.isFull && bus.nextSaveAttempt != nil
+        if bus.context.refusesMessages.load(ordering: .relaxed) != refuses {
+            bus.context.refusesMessages.store(refuses, ordering: .relaxed)
+        }
+        for (origin, batch) in exchange(&bus.heldMessages.waiting, with: []) {
+            acknowledgeMessages(batch: batch, of: origin)
         }
         // CLUSTER RESET also waits until the node is an empty primary.
         let isSettled = !bus.isPromoting && bus.purging.isEmpty && bus.toPurge.isEmpty

@@ -3,6 +3,7 @@ import PubSub
 import Commands
 import Keyspace
 import Reactor
+import Synchronization
 import Wire
 
 /// One core's subscribers, and its messages on their way to other cores. Lives on that core.
@@ -15,6 +16,8 @@ struct PubSubState: ~Copyable {
         var publishers: [(socket: SocketID, ticket: UInt32)?] = []
         var bytes = 0
         var coresAwaited = 0
+        /// The publishers also wait until core 0 has taken the messages for the cluster bus, which bounds its queue.
+        var awaitsBus = false
     }
 
     var subscriptions = Subscriptions()
@@ -48,6 +51,14 @@ extension CoreState {
             }
         }
         if pause.isTimed, mustPause(index, call.command, .write) { return .stopBefore }
+        let usesBus = cluster.isOn && !isPrimaryLink(index)
+        if usesBus, node.cluster?.refusesMessages.load(ordering: .relaxed) == true {
+            return reject(index, StatIndex(call.command)) {
+                $0.error(
+                    "MISCONF the cluster configuration cannot be saved, and too many messages wait for it"
+                        as StaticString)
+            }
+        }
         if !shard.events.isEmpty { publishKeyEvents() }
         let message = Publication(
             channel: call.arguments[1].copied(), payload: call.arguments[2].copied(),
@@ -57,7 +68,9 @@ extension CoreState {
         let start = beginReply(slot: index)
         connections[index].lastCommand = StatIndex(call.command)
         noteExecution(index, of: StatIndex(call.command), replySince: start, call)
-        if otherCoresListen {
+        let awaitsBus = usesBus && cluster.bus?.heldMessages.isFull != false
+        if awaitsBus { pubsub.open.awaitsBus = true }
+        if otherCoresListen || awaitsBus || pubsub.unanswered[socket] != nil {
             pubsub.unanswered[socket, default: 0] += 1
             enqueue(message, receivers: receivers, publisher: (socket, awaitPlace(slot: index, for: call)))
         } else {
@@ -182,10 +195,14 @@ extension CoreState {
         pubsub.batchCount += 1
         let (origin, number, messages) = (id, pubsub.batchCount, batch.messages)
         let cores = node.subscriptions.listeningCores.filter { $0 != origin.index }
-        batch.coresAwaited = max(1, cores.count)
+        batch.coresAwaited = max(1, cores.count + (batch.awaitsBus ? 1 : 0))
         pubsub.sent[number] = batch
         pubsub.sentBytes += batch.bytes
-        if cores.isEmpty { tell(origin) { $0.delivered(number, to: []) } }
+        if batch.awaitsBus {
+            tell(Self.director) { $0.acknowledgeMessages(batch: number, of: origin) }
+        } else if cores.isEmpty {
+            tell(origin) { $0.delivered(number, to: []) }
+        }
         for core in cores {
             tell(CoreID(core)) { state in
                 let receivers = messages.map { state.deliver($0) }
@@ -194,7 +211,8 @@ extension CoreState {
         }
     }
 
-    private mutating func delivered(_ number: UInt64, to receivers: [Int]) {
+    /// A core has handled a batch; `receivers` counts its subscribers by message.
+    mutating func delivered(_ number: UInt64, to receivers: [Int]) {
         guard var batch = pubsub.sent.removeValue(forKey: number) else {
             preconditionFailure("a batch of messages is answered once by each core")
         }
