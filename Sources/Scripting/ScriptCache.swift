@@ -3,7 +3,8 @@ import Synchronization
 /// The node's scripts by their SHA-1. Shared; cores look into it through a `ScriptCache.View`.
 ///
 /// Bound: scripts that only EVAL has brought are dropped, the older half at once, beyond `evaluatedMax` or
-/// `evaluatedBytesMax`. Those of SCRIPT LOAD stay, and more than `bytesMax` are refused.
+/// `evaluatedBytesMax`. Those of SCRIPT LOAD stay, and more than `bytesMax` are refused. Scripts count toward `maxmemory` and
+/// cannot be evicted, so both byte limits are lower under it.
 package final class ScriptCache: Sendable {
     package static var evaluatedMax: Int { 10_000 }
     static var evaluatedBytesMax: Int { 128 << 20 }
@@ -41,7 +42,13 @@ package final class ScriptCache: Sendable {
     package func find(_ digest: SHA1) -> Script? { contents.withLock { $0.scripts[digest]?.script } }
 
     /// - Parameter isLoaded: whether SCRIPT LOAD brings it.
-    package func add(_ script: Script, as digest: SHA1, isLoaded: Bool) throws(ScriptError) {
+    /// - Parameter maxMemory: the node's `maxmemory`; 0 if it has none.
+    package func add(_ script: Script, as digest: SHA1, isLoaded: Bool, maxMemory: Int = 0)
+        throws(ScriptError)
+    {
+        let memory = maxMemory > 0 ? maxMemory : .max
+        let bytesMax = min(Self.bytesMax, max(4 << 20, memory / 8))
+        let evaluatedBytesMax = min(Self.evaluatedBytesMax, max(1 << 20, memory / 32))
         let bytes = script.source.text.count + 256
         let fits = contents.withLock { contents in
             if contents.scripts[digest] != nil {
@@ -49,10 +56,10 @@ package final class ScriptCache: Sendable {
                 return true
             }
             if isLoaded {
-                guard contents.bytes + bytes <= Self.bytesMax else { return false }
+                guard contents.bytes + bytes <= bytesMax else { return false }
             } else {
                 if contents.evaluated.count >= Self.evaluatedMax
-                    || contents.evaluatedBytes > Self.evaluatedBytesMax
+                    || contents.evaluatedBytes > evaluatedBytesMax
                 {
                     contents.dropOlderHalf()
                     removals.add(1, ordering: .releasing)
@@ -64,7 +71,9 @@ package final class ScriptCache: Sendable {
             contents.bytes += bytes
             return true
         }
-        if !fits { throw ScriptError("OOM the script cache holds 512 MiB; empty it with SCRIPT FLUSH") }
+        if !fits {
+            throw ScriptError("OOM the script cache holds \(bytesMax >> 20) MiB; empty it with SCRIPT FLUSH")
+        }
     }
 
     package func flush() {
@@ -81,9 +90,14 @@ package final class ScriptCache: Sendable {
 
         package init() {}
 
-        package mutating func find(_ digest: SHA1, in cache: ScriptCache) -> Script? {
+        /// Empties the copy if the cache has lost scripts since it was filled.
+        package mutating func forgetRemoved(from cache: ScriptCache) {
             let latest = cache.epoch
             if epoch != latest { (scripts, epoch) = ([:], latest) }
+        }
+
+        package mutating func find(_ digest: SHA1, in cache: ScriptCache) -> Script? {
+            forgetRemoved(from: cache)
             if let script = scripts[digest] { return script }
             let script = cache.find(digest)
             scripts[digest] = script

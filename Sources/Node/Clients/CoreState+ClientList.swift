@@ -198,7 +198,7 @@ extension CoreState {
         line.add("obl", connections[slot].outputBytes)
         line.add("oll", 0)
         line.add("omem", 0)
-        line.add("tot-mem", connections[slot].bytes)
+        line.add("tot-mem", connections[slot].bytes + stateBytes(of: slot))
     }
 
     /// Redis's letters, but for `d`: only the cores that own what it watches know that (`changed`).

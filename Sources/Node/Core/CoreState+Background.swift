@@ -139,6 +139,7 @@ extension CoreState {
         bufferPool.trim()
         trimConnections()
         shard.giveBackUnused()
+        freeFlushedScripts()
         countClientBytes()
     }
 

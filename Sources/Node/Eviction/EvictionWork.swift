@@ -21,6 +21,8 @@ struct EvictionWork {
     var clientBytes = 0
     /// Those of them that no connection uses.
     var spareBufferBytes = 0
+    /// Those of them that scripts and functions take.
+    var scriptBytes = 0
     /// Connections have gone since.
     var clientBytesAreStale = false
 

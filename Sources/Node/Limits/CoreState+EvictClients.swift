@@ -13,6 +13,26 @@ struct ClientBudget {
     var largestBytes = 0
     /// The connection whose command is writing its reply at this moment.
     var replying: Int?
+    /// By connection index: pipelined input that waits for the node and is left out of `bytes`.
+    private var backlogs: [Int: Int] = [:]
+    /// Their sum.
+    private(set) var backlogBytes = 0
+
+    /// As much as a core's receive buffers hold by default, which can arrive before receiving is paused.
+    static var backlogBytesMax: Int { 32 << 20 }
+
+    /// Notes how much input of a connection waits for the node, and returns how much of that is exempt from the limit.
+    ///
+    /// The client is not to blame for it: the node reads ahead, and stops doing so by itself. A publisher's backlog would
+    /// otherwise make it larger than each of the subscribers that fill the memory.
+    mutating func exemptBacklog(_ bytes: Int, of index: Int) -> Int {
+        if backlogBytes > 0, let old = backlogs.removeValue(forKey: index) { backlogBytes -= old }
+        let exempt = min(bytes, Self.backlogBytesMax - backlogBytes)
+        guard exempt >= OutputAccount.granularity else { return 0 }
+        backlogs[index] = exempt
+        backlogBytes += exempt
+        return exempt
+    }
 }
 
 // `maxmemory-clients`: as soon as the buffers of all clients together take more, the node's largest clients are disconnected.
@@ -34,7 +54,8 @@ extension CoreState {
             tuning.clientBytesMax > 0
             && connections[index].flags.intersection([.open, .replicationLink]) == .open
             && !connections[index].isDisconnected
-        let bytes = counts ? connections[index].usedBytes : 0
+        let exempt = clientBudget.exemptBacklog(counts ? connections[index].backlogBytes : 0, of: index)
+        let bytes = counts ? connections[index].usedBytes + stateBytes(of: index) - exempt : 0
         clientBudget.bytes += bytes - connections[index].countedBytes
         connections[index].countedBytes = bytes
         if mayEvictClient(index) { clientBudget.largestBytes = max(clientBudget.largestBytes, bytes) }
@@ -88,6 +109,12 @@ extension CoreState {
 }
 
 extension Connection {
+    /// Input that waits for other cores or for its turn, not for the client to read or for a key.
+    fileprivate var backlogBytes: Int {
+        flags.contains(anyOf: [.blocked, .resuming]) && !flags.contains(anyOf: [.throttled, .openEnded])
+            ? carry.count : 0
+    }
+
     /// Bytes in use, not capacities: a client is not to blame for the size of a buffer that the pool has lent it.
     fileprivate var usedBytes: Int {
         MemoryLayout<Connection>.stride + carry.count + (transaction?.usedBytes ?? 0) + reply.buffer.count

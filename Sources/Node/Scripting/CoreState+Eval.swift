@@ -149,7 +149,7 @@ extension CoreState {
             ? idleInterpreter(for: script)
             : Interpreter(forFunctions: false, limit: tuning.scripts.memoryLimit)
         try interpreter.prepare(script)
-        try cache.add(script, as: digest, isLoaded: isLoaded)
+        try cache.add(script, as: digest, isLoaded: isLoaded, maxMemory: tuning.maxMemory)
         return script
     }
 

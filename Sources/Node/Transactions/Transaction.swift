@@ -94,7 +94,8 @@ final class Transaction: @unchecked Sendable {
         for key in keys {
             if watchedNames.insert(key.name).inserted {
                 watched.append(key)
-                watchedBytes += 2 * key.key.capacity + MemoryLayout<Watched>.stride
+                // Two arrays, the set of names, and the shard's note of a missing key.
+                watchedBytes += 2 * key.key.capacity + MemoryLayout<Watched>.stride + 160
             } else {
                 repeated.append(key)
             }

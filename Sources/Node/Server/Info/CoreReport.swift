@@ -23,6 +23,8 @@ struct CoreReport: Sendable {
     var clients = 0
     /// Bytes of the table of connections and of their buffers.
     var clientBytes = 0
+    /// The part of them that scripts and functions take.
+    var scriptBytes = 0
     /// Those of them that no connection uses.
     var spareBufferBytes = 0
     var monitors = 0
@@ -106,6 +108,7 @@ extension CoreState {
 
     private func addClients(to report: inout CoreReport) {
         report.clients = connectionCount
+        report.scriptBytes = eviction.scriptBytes
         (report.clientBytes, report.spareBufferBytes) = (eviction.clientBytes, eviction.spareBufferBytes)
         report.clientsBlocked = logWaits.count + blocking.waiters.count + caching.leaseWaits.count
         for slot in 0..<connections.count where connections[slot].flags.contains(.open) {

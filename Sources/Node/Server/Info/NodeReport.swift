@@ -57,7 +57,9 @@ struct NodeReport: Sendable {
     var usedBytes: Int { sum(\.usedBytes) + sum(\.clientBytes) }
 
     /// What the clients take that are there.
-    var bytesOfClients: Int { sum(\.clientBytes) - sum(\.spareBufferBytes) - sum(\.caching.bytes) }
+    var bytesOfClients: Int {
+        sum(\.clientBytes) - sum(\.spareBufferBytes) - sum(\.caching.bytes) - sum(\.scriptBytes)
+    }
 
     /// Pages with something in them: `used_memory` and the waste between blocks.
     var activeBytes: Int { sum(\.heldBytes) + sum(\.clientBytes) }

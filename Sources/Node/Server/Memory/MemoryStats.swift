@@ -1,3 +1,4 @@
+import Scripting
 import Wire
 
 /// MEMORY STATS: the figures of INFO memory under the names that this command gives them, in Redis's order.
@@ -27,7 +28,8 @@ struct MemoryStats {
         add("clients.normal", report.bytesOfClients)
         add("cluster.links", 0)
         add("aof.buffer", report.cores.reduce(0) { $0 + $1.log.pendingBytes })
-        for name in ["lua.caches", "functions.caches"] { add(name, 0) }
+        add("lua.caches", report.facts.scripts.scripts.bytes)
+        add("functions.caches", report.facts.scripts.functions.bytes)
         for database in report.databases {
             fields.append(
                 (

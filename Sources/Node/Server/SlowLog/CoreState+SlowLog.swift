@@ -77,7 +77,8 @@ extension CoreState {
                 id: node.takeSlowLogID(), seconds: now.rawValue / 1000, micros: Int64(Cycles.micros(cycles)),
                 arguments: words,
                 address: client.map { peerAddress($0) } ?? "",
-                clientName: client.flatMap { connections[$0].identity?.name } ?? []),
+                clientName: Array(
+                    (client.flatMap { connections[$0].identity?.name } ?? []).prefix(SlowLog.nameBytesMax))),
             keeping: tuning.slowLogEntriesMax)
     }
 

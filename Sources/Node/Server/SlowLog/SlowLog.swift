@@ -25,6 +25,8 @@ struct SlowLog {
     static let argumentsMax = 32
     /// Bytes of an argument, not counting the note that says how many are missing.
     static let argumentBytesMax = 128
+    /// Bytes of a client's name.
+    static let nameBytesMax = 1024
 
     mutating func add(_ entry: SlowLogEntry, keeping count: Int) {
         entries.append(entry)
