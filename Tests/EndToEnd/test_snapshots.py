@@ -122,10 +122,10 @@ def test_a_snapshot_that_waits_for_a_rewrite(cores):
 
 def test_latency_shows_what_takes_the_place_of_a_fork():
     with Server(cores=2, directives={"latency-monitor-threshold": 1}) as node:
-        call(node, "SET", "big", b"x" * (64 << 20))
+        call(node, "RPUSH", "big", b"x" * (64 << 20))
         call(node, "SAVE")
         events = {row[0] for row in call(node, "LATENCY", "LATEST")}
-        # 64 MiB are copied in one slice.
+        # One element is copied in one slice.
         assert b"snapshot-slice" in events
         assert {b"snapshot-slice", b"fork", b"command", b"fast-command", b"rdb-unlink-temp-file"} >= events
 

@@ -6,14 +6,14 @@ extension Keys {
     /// DUMP key
     static func dump(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter) {
         guard let id = shard.read(call) else { return reply.null() }
-        var payload = ByteBuffer()
-        if shard.kind(of: id) == .string {
-            DumpPayload.append(
-                string: shard.value(of: id), tag: shard.tag(of: id), compressing: true, to: &payload)
-        } else {
-            DumpPayload.append(shard.view(of: id), compressing: true, to: &payload)
+        DumpPayload.writeBulk(to: &reply) { payload in
+            if shard.kind(of: id) == .string {
+                DumpPayload.append(
+                    string: shard.value(of: id), tag: shard.tag(of: id), compressing: true, to: &payload)
+            } else {
+                DumpPayload.append(shard.view(of: id), compressing: true, to: &payload)
+            }
         }
-        reply.bulk(payload.bytes)
     }
 
     /// RESTORE key ttl payload [REPLACE] [ABSTTL] [IDLETIME seconds | FREQ frequency]
@@ -30,7 +30,12 @@ extension Keys {
         guard DumpPayload.isWhole(call.arguments[3]) else { throw .payloadFooter }
         var value = ByteBuffer()
         var collection: CollectionImage?
-        if !DumpPayload.unpack(call.arguments[3], into: &value) {
+        var large = PartialValue(in: call.database, isLoad: false)
+        defer { shard.discard(&large) }
+        let plain = DumpPayload.plainString(in: call.arguments[3])
+        if let outcome = DumpPayload.build(&large, from: call.arguments[3], in: &shard) {
+            try check(outcome)
+        } else if plain == nil, !DumpPayload.unpack(call.arguments[3], into: &value) {
             collection = DumpPayload.collection(in: call.arguments[3])
             guard collection != nil else { throw .payloadFormat }
         }
@@ -41,10 +46,15 @@ extension Keys {
             return reply.ok()
         }
         let expiry: ExpiryChange = ttl == 0 ? .clear : .at(due)
-        if let collection {
-            let outcome = shard.store(
-                collection, call.key, call.hash, in: call.database, expiry: expiry, at: call.now)
-            guard outcome == .stored else { throw outcome == .noRoom ? .outOfMemory : .payloadFormat }
+        if !large.isEmpty {
+            try check(shard.store(&large, call.key, call.hash, expiry: ttl == 0 ? nil : due, at: call.now))
+        } else if let collection {
+            try check(
+                shard.store(collection, call.key, call.hash, in: call.database, expiry: expiry, at: call.now))
+        } else if let plain {
+            let text = call.arguments[3].extracting(plain)
+            try shard.store(
+                text, .natural(for: text), expiry, tag: DumpPayload.tag(of: call.arguments[3]), for: call)
         } else {
             try shard.store(
                 value.bytes, .natural(for: value.bytes), expiry, tag: DumpPayload.tag(of: call.arguments[3]),
@@ -52,6 +62,10 @@ extension Keys {
         }
         noteUsage(options, call, on: &shard)
         reply.ok()
+    }
+
+    private static func check(_ outcome: LoadOutcome) throws(CommandError) {
+        guard outcome == .stored else { throw outcome == .noRoom ? .outOfMemory : .payloadFormat }
     }
 
     /// What the caller knows of the key's use, as far as the policy in force keeps it.

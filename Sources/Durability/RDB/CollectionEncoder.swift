@@ -12,6 +12,8 @@ struct CollectionEncoder {
     /// A slice ends early after so many bytes.
     static let sliceBytes = 64 << 10
 
+    private static let unannouncedDeadlinesMax = 128
+
     init(compresses: Bool) { self.compresses = compresses }
 
     static func type(of kind: ValueKind) -> UInt8 {
@@ -45,6 +47,24 @@ struct CollectionEncoder {
     private mutating func append(_ string: RawSpan, to buffer: inout ByteBuffer) {
         if compresses { return compression.append(value: string, to: &buffer) }
         buffer.appendRDB(string: string, compressing: false)
+    }
+
+    /// Appends the next slice of a huge string, uncompressed, and returns whether it was the last.
+    mutating func append(sliceOf string: RawSpan, to buffer: inout ByteBuffer) -> Bool {
+        if rank == 0 { buffer.appendRDB(length: UInt64(string.byteCount)) }
+        let end = min(rank + Self.sliceBytes, string.byteCount)
+        buffer.append(string.extracting(rank..<end))
+        rank = end
+        return end == string.byteCount
+    }
+
+    /// Names the key before the first of many deadlines, so that a loader can store them as they come.
+    func announceDeadlines(of view: CollectionView, key: RawSpan, to buffer: inout ByteBuffer) {
+        guard deadlineRank == 0, view.deadlineCount > Self.unannouncedDeadlinesMax else { return }
+        buffer.append(RDB.Opcode.fact.rawValue)
+        buffer.appendRDB(length: UInt64(RDB.deadlineKeyName.utf8CodeUnitCount))
+        buffer.append(RDB.deadlineKeyName)
+        buffer.appendRDB(string: key, compressing: false)
     }
 
     /// The same of the AUX fields with the deadlines of a hash's fields.
@@ -81,9 +101,7 @@ extension DumpPayload {
     package static func writeRestore(
         _ key: RawSpan, _ view: CollectionView, expiry: UnixMillis?, to writer: inout ReplyWriter
     ) {
-        var payload = ByteBuffer()
-        append(view, compressing: false, to: &payload)
-        writeRestore(key, payload: payload.bytes, expiry: expiry, to: &writer)
+        writeRestore(key, expiry: expiry, to: &writer) { append(view, compressing: false, to: &$0) }
     }
 
     /// The collection of a payload that `isWhole`. Nil where it holds none, an empty one, or is damaged.
@@ -103,8 +121,16 @@ extension DumpPayload {
     /// Bytes that a key's value takes in a snapshot file.
     package static func valueBytes(of id: EntryID, in shard: borrowing Shard) -> Int {
         if shard.kind(of: id) == .string { return valueBytes(ofString: shard.value(of: id)) }
-        var payload = ByteBuffer()
-        append(shard.view(of: id), compressing: true, to: &payload)
-        return payload.count - 1 - footerLength
+        let view = shard.view(of: id)
+        var (encoder, total, isDone) = (CollectionEncoder(compresses: true), 0, false)
+        var slice = ByteBuffer()
+        while !isDone {
+            isDone =
+                encoder.appendValue(of: view, to: &slice, atMost: 1024)
+                ? encoder.appendDeadlines(of: view, to: &slice) : false
+            total += slice.count
+            slice.removeAll()
+        }
+        return total
     }
 }

@@ -19,12 +19,41 @@ public enum DumpPayload {
         let start = buffer.count
         buffer.append(RDB.typeString)
         buffer.appendRDB(string: string, compressing: compressing)
+        appendVersion(after: tag, to: &buffer)
+        buffer.append(word: CRC64.of(buffer.bytes.from(start)), length: 8)
+    }
+
+    /// What stands between the value and the checksum.
+    static func appendVersion(after tag: ItemTag, to buffer: inout ByteBuffer) {
         if !tag.isEmpty {
             buffer.append(RDB.Opcode.fact.rawValue)
             buffer.append(word: tag.rawValue, length: 8)
         }
         buffer.append(word: UInt64(RDB.versionWritten), length: 2)
-        buffer.append(word: CRC64.of(buffer.bytes.from(start)), length: 8)
+    }
+
+    /// Writes a payload as a bulk string. `append` encodes it straight into the reply, so that there is no second copy.
+    package static func writeBulk(to writer: inout ReplyWriter, _ append: (inout ByteBuffer) -> Void) {
+        guard !writer.isOverLimit else { return }
+        let start = writer.buffer.count
+        append(&writer.buffer)
+        guard writer.buffer.count <= writer.limit else {
+            writer.buffer.truncate(to: start)
+            return writer.exceedLimit()
+        }
+        var header = ByteBuffer()
+        header.append(bulkLength: writer.buffer.count - start)
+        writer.buffer.insert(header.bytes, at: start)
+        writer.buffer.append("\r\n" as StaticString)
+    }
+
+    /// Where the string lies in a payload that holds it uncompressed.
+    package static func plainString(in payload: RawSpan) -> Range<Int>? {
+        var cursor = RDBCursor(payload)
+        guard (try? cursor.byte()) == RDB.typeString, case .plain(let range)? = try? cursor.string() else {
+            return nil
+        }
+        return range
     }
 
     /// The tag in a payload that unpacks.
@@ -40,18 +69,18 @@ public enum DumpPayload {
     package static func writeRestore(
         _ key: RawSpan, _ value: RawSpan, tag: ItemTag, expiry: UnixMillis?, to writer: inout ReplyWriter
     ) {
-        var payload = ByteBuffer(capacity: value.byteCount + 64)
-        append(string: value, tag: tag, compressing: false, to: &payload)
-        writeRestore(key, payload: payload.bytes, expiry: expiry, to: &writer)
+        writeRestore(key, expiry: expiry, to: &writer) {
+            append(string: value, tag: tag, compressing: false, to: &$0)
+        }
     }
 
     static func writeRestore(
-        _ key: RawSpan, payload: RawSpan, expiry: UnixMillis?, to writer: inout ReplyWriter
+        _ key: RawSpan, expiry: UnixMillis?, to writer: inout ReplyWriter, payload: (inout ByteBuffer) -> Void
     ) {
         writer.bulk("RESTORE" as StaticString)
         writer.bulk(key)
         writer.bulk(integer: expiry.map { max(1, $0.rawValue) } ?? 0)
-        writer.bulk(payload)
+        writeBulk(to: &writer, payload)
         writer.bulk("REPLACE" as StaticString)
         writer.bulk("ABSTTL" as StaticString)
     }

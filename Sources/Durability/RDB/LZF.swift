@@ -8,6 +8,9 @@ public enum LZF {
     /// What is longer is kept as it is: the core that writes it has other things to do within the millisecond.
     public static let lengthMax = 128 << 10
 
+    /// Three bytes become 264 at most.
+    static let ratioMax: UInt64 = 88
+
     /// Appends the compressed form of `bytes`; returns its length, or nil where it would save less than five bytes, and
     /// then nothing has been appended.
     public static func compress(_ bytes: RawSpan, into buffer: inout ByteBuffer) -> Int? {
@@ -57,8 +60,8 @@ public enum LZF {
         return false
     }
 
-    /// Three bytes become 264 at most: a length beyond that is a lie, for which nothing is allocated.
+    /// A length beyond `ratioMax` is a lie, for which nothing is allocated.
     private static func isPossible(length: Int, from count: Int) -> Bool {
-        count > 0 && count <= Int(UInt32.max) && length <= Int(UInt32.max) && length / 88 <= count
+        count > 0 && count <= Int(UInt32.max) && length <= Int(UInt32.max) && length / Int(ratioMax) <= count
     }
 }

@@ -43,6 +43,7 @@ public struct RDBCheck: ~Copyable {
     private var scratch = ByteBuffer()
     /// Hashes of all keys with their databases: some 20 bytes a key.
     private var seen: Set<UInt64> = []
+    private var large = LargeEntryCheck()
     /// What has been found so far.
     public private(set) var report = Report()
     /// There is nothing more to look at.
@@ -68,10 +69,14 @@ public struct RDBCheck: ~Copyable {
     /// Looks at items until it needs the bytes of `wanted`, or is done.
     public mutating func run() {
         do throws(RDBReader.Failure) {
-            while !isDone, let item = try reader.next() {
+            while !isDone, let unit = try reader.nextUnit() {
                 if report.version == 0 { beginParts() }
-                try checkForZeros(item)
-                try look(at: item)
+                switch unit {
+                case .item(let item):
+                    try checkForZeros(item)
+                    try look(at: item)
+                case .piece(let piece): try look(at: piece)
+                }
             }
         } catch {
             report.failure = error
@@ -92,6 +97,20 @@ public struct RDBCheck: ~Copyable {
         throw RDBReader.Failure(.zeros(from: zerosStart), at: reader.itemOffset)
     }
 
+    private mutating func look(at piece: RDBPiece) throws(RDBReader.Failure) {
+        guard reader.itemEndOffset <= zerosStart else {
+            throw RDBReader.Failure(.zeros(from: zerosStart), at: piece.entryOffset)
+        }
+        large.add(piece, of: reader.window, version: reader.version)
+        guard piece.isLast else { return }
+        let entry = large.readableEntry
+        large = LargeEntryCheck()
+        guard let entry else { return report.damagedEntries.append(piece.entryOffset) }
+        scratch.removeAll()
+        scratch.append(reader.splitter.key)
+        count(readable: entry, from: piece.entryOffset)
+    }
+
     private mutating func look(at item: RDBItem) throws(RDBReader.Failure) {
         switch item {
         case .entry(let entry): count(entry)
@@ -99,6 +118,9 @@ public struct RDBCheck: ~Copyable {
             database = number
             keepItem()
         case .resize: keepItem()
+        // It is kept or dropped with the entry that it announces.
+        case .fact(.plain(let name), _) where reader.window.bytes.extracting(name).spells(RDB.deadlineKeyName):
+            break
         case .fact(let name, let value):
             note(name, value)
             keepItem()
@@ -130,15 +152,20 @@ public struct RDBCheck: ~Copyable {
             report.damagedEntries.append(reader.itemOffset)
             return
         }
+        count(readable: entry, from: reader.itemOffset)
+    }
+
+    /// Its key is in `scratch`.
+    private mutating func count(readable entry: RDBEntry, from offset: Int) {
         guard seen.insert(hashOfKey()).inserted else {
-            if report.repeatedEntries.count == 0 { report.repeatedEntries.first = reader.itemOffset }
+            if report.repeatedEntries.count == 0 { report.repeatedEntries.first = offset }
             report.repeatedEntries.count += 1
             return
         }
         report.keys[database, default: 0] += 1
         report.types[entry.type, default: 0] += 1
         if entry.expiry != nil { report.expiring += 1 }
-        keepItem()
+        keepItem(from: offset)
     }
 
     /// What is not supported counts as readable.
@@ -180,8 +207,8 @@ public struct RDBCheck: ~Copyable {
         return reader.window.unpack(string, into: &scratch)
     }
 
-    private mutating func keepItem() {
-        let item = reader.itemOffset..<reader.itemEndOffset
+    private mutating func keepItem(from offset: Int? = nil) {
+        let item = (offset ?? reader.itemOffset)..<reader.itemEndOffset
         if let last = report.wholeParts.last, last.upperBound == item.lowerBound {
             report.wholeParts[report.wholeParts.count - 1] = last.lowerBound..<item.upperBound
         } else {

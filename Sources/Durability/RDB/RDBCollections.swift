@@ -6,6 +6,9 @@ extension RDB {
     /// passes over it and keeps the field for good.
     static var deadlineName: StaticString { "field-ttl" }
 
+    /// The AUX field that stands before many of those and holds their hash's key.
+    static var deadlineKeyName: StaticString { "field-ttl-key" }
+
     package static func holds(type: UInt8) -> Bool { kind(ofType: type) != nil }
 
     /// What a type's number holds; nil for one that is not supported.
@@ -26,19 +29,22 @@ extension RDB {
 extension RDBCursor {
     mutating func collection(type: UInt8, version: Int) throws(RDBError) -> CollectionImage {
         guard let kind = RDB.kind(ofType: type), kind != .string else { throw .typeNotHeld(type) }
-        if kind == .stream { return try stream(type: type) }
         var image = CollectionImage(kind: kind)
         switch type {
+        case 15, 19, 21, 26, 27:
+            var decoder = CollectionDecoder(type: type, version: version)
+            try decoder.decode(&self, until: .max, into: &image)
         case 9: try readPacked(.zipmap, into: &image)
         case 10, 12, 13: try readPacked(.ziplist, into: &image)
         case 11: try readPacked(.intset, into: &image)
         case 16, 17, 20: try readPacked(.listpack, into: &image)
-        case 14: for _ in 0..<(try count()) { try readPacked(.ziplist, into: &image) }
-        case 18: for _ in 0..<(try count()) { try readQuicklistNode(into: &image) }
         case 23, 25:
             if type == 25 { try skip(8) }
             try readPacked(.listpack, hasDeadlines: true, into: &image)
-        default: try readElements(type: type, isValkey: version == RDB.valkeyVersion, into: &image)
+        default:
+            var elements = ElementReader(type: type, version: version)
+            if type == 24 { try elements.readDeadlineBase(&self) }
+            for _ in 0..<(try count()) { try elements.read(&self, into: &image) }
         }
         return image
     }
@@ -50,32 +56,7 @@ extension RDBCursor {
         guard append(string, to: &buffer) else { throw .compression }
     }
 
-    private mutating func readElements(type: UInt8, isValkey: Bool, into image: inout CollectionImage)
-        throws(RDBError)
-    {
-        var key = ByteBuffer()
-        var value = ByteBuffer()
-        // Deadlines count from the earliest one, and from 1: 0 stands for none.
-        let base = type == 24 ? try littleEndian(8) &- 1 : 0
-        for _ in 0..<(try count()) {
-            var deadline = type == 24 || type == 22 && !isValkey ? try length() : 0
-            if deadline != 0 { deadline &+= base }
-            try readText(into: &key)
-            switch image.kind {
-            case .sortedSet: image.append(key.bytes, score: try score(isBinary: type == 5))
-            case .hash:
-                try readText(into: &value)
-                if type == 22, isValkey { deadline = try littleEndian(8) }
-                image.append(key.bytes, value: value.bytes)
-                if deadline != 0, deadline != .max {
-                    try image.setDeadline(of: key.bytes, checking: deadline)
-                }
-            default: image.append(key.bytes)
-            }
-        }
-    }
-
-    private mutating func score(isBinary: Bool) throws(RDBError) -> Double {
+    fileprivate mutating func score(isBinary: Bool) throws(RDBError) -> Double {
         if isBinary { return try Self.checked(score: Double(bitPattern: littleEndian(8))) }
         let length = Int(try byte())
         if length >= 253 { return try Self.checked(score: [.nan, .infinity, -.infinity][length - 253]) }
@@ -88,7 +69,7 @@ extension RDBCursor {
         return score
     }
 
-    private mutating func readQuicklistNode(into image: inout CollectionImage) throws(RDBError) {
+    fileprivate mutating func readQuicklistNode(into image: inout CollectionImage) throws(RDBError) {
         switch try length() {
         case 1:
             var element = ByteBuffer()
@@ -99,7 +80,7 @@ extension RDBCursor {
         }
     }
 
-    private mutating func readPacked(
+    fileprivate mutating func readPacked(
         _ format: PackedItems.Format, hasDeadlines: Bool = false, into image: inout CollectionImage
     ) throws(RDBError) {
         var packed = ByteBuffer()
@@ -137,6 +118,43 @@ extension RDBCursor {
             else { throw .value("a field's deadline is malformed") }
             try image.setDeadline(
                 of: bytes.extracting(range.dropFirst(8)), checking: bytes.word(at: range.lowerBound))
+        }
+    }
+}
+
+/// Decodes the elements of a collection that has a count before them, one at a time.
+struct ElementReader: ~Copyable {
+    private let type: UInt8
+    private let isValkey: Bool
+    private var deadlineBase: UInt64 = 0
+    private var key = ByteBuffer()
+    private var value = ByteBuffer()
+
+    init(type: UInt8, version: Int) {
+        self.type = type
+        isValkey = version == RDB.valkeyVersion
+    }
+
+    /// Deadlines count from the earliest one, and from 1: 0 stands for none.
+    mutating func readDeadlineBase(_ cursor: inout RDBCursor) throws(RDBError) {
+        deadlineBase = try cursor.littleEndian(8) &- 1
+    }
+
+    /// A member, a field with its value, or a node of a list.
+    mutating func read(_ cursor: inout RDBCursor, into image: inout CollectionImage) throws(RDBError) {
+        if type == 14 { return try cursor.readPacked(.ziplist, into: &image) }
+        if type == 18 { return try cursor.readQuicklistNode(into: &image) }
+        var deadline = type == 24 || type == 22 && !isValkey ? try cursor.length() : 0
+        if deadline != 0 { deadline &+= deadlineBase }
+        try cursor.readText(into: &key)
+        switch image.kind {
+        case .sortedSet: image.append(key.bytes, score: try cursor.score(isBinary: type == 5))
+        case .hash:
+            try cursor.readText(into: &value)
+            if type == 22, isValkey { deadline = try cursor.littleEndian(8) }
+            image.append(key.bytes, value: value.bytes)
+            if deadline != 0, deadline != .max { try image.setDeadline(of: key.bytes, checking: deadline) }
+        default: image.append(key.bytes)
         }
     }
 }

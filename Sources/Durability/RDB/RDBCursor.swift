@@ -28,6 +28,8 @@ public struct RDBCursor: ~Escapable {
     public var offset: Int
     /// An end beyond which lengths are not believed: the rest of the file, or of the payload.
     let limit: Int
+    /// What the compressed strings that were passed unpack to.
+    var unpackedBytes = 0
 
     /// A cursor at an offset of these bytes, which are the beginning of `limit` bytes.
     @_lifetime(copy bytes)
@@ -103,9 +105,28 @@ public struct RDBCursor: ~Escapable {
             let packed = try length()
             let unpacked = try length()
             guard unpacked <= RDBCursor.stringLengthMax else { throw .stringTooLong(unpacked) }
+            unpackedBytes += Int(unpacked)
             return .packed(try range(packed), length: Int(unpacked))
         default: throw .stringEncoding(0xC0 | UInt8(value))
         }
+    }
+
+    /// Reads only the lengths of a string whose text is longer than `lengthMax`; its bytes need not be there yet. For any other
+    /// string it returns nil and stays where it is.
+    mutating func string(longerThan lengthMax: Int) throws(RDBError) -> RDBString? {
+        let start = offset
+        let (value, isEncoding) = try lengthOrEncoding()
+        let isPacked = isEncoding && value == 3
+        let stored = isPacked ? try length() : value
+        let text = isPacked ? try length() : value
+        guard text > lengthMax, text / LZF.ratioMax <= stored else {
+            offset = start
+            return nil
+        }
+        guard max(stored, text) <= RDBCursor.stringLengthMax else { throw .stringTooLong(max(stored, text)) }
+        let range = offset..<offset + Int(stored)
+        guard range.upperBound <= limit else { throw .tooShort(needed: range.upperBound) }
+        return isPacked ? .packed(range, length: Int(text)) : .plain(range)
     }
 
     private mutating func range(_ length: UInt64) throws(RDBError) -> Range<Int> {

@@ -11,6 +11,7 @@ package struct RDBEntryStore: ~Copyable {
     private var waiting: [Waiting] = []
     private var key = ByteBuffer()
     private var value = ByteBuffer()
+    private var large = LargeEntryStore()
     package private(set) var keysLoaded = 0
     /// Keys left out because they have expired.
     package private(set) var keysExpired = 0
@@ -49,6 +50,12 @@ package struct RDBEntryStore: ~Copyable {
         let (start, version) = (batch.block.start, batch.block.version)
         for index in indices {
             let place = batch.places[index]
+            if place.isPiece {
+                let piece = batch.block.pieces[place.offset]
+                bytesDone += piece.range.count
+                try add(piece, of: window, version: version, to: place.database, &shard, at: now)
+                continue
+            }
             var cursor = RDBCursor(window.bytes, at: place.offset)
             let item: RDBItem
             do throws(RDBError) { item = try cursor.item(version: version) } catch {
@@ -104,6 +111,26 @@ package struct RDBEntryStore: ~Copyable {
         waiting.append(next)
         if waiting.count == Self.waitingMax { try flush(window, into: &shard, at: now) }
     }
+
+    /// Takes the next piece of a large entry.
+    mutating func add(
+        _ piece: RDBPiece, of window: borrowing ByteBuffer, version: Int, to database: DatabaseIndex,
+        _ shard: inout Shard, at now: UnixMillis
+    ) throws(RDBReader.Failure) {
+        try flush(window, into: &shard, at: now)
+        do throws(RDBError) {
+            switch try large.add(piece, of: window, version: version, to: database, &shard, at: now) {
+            case .loaded: keysLoaded += 1
+            case .expired: keysExpired += 1
+            case .incomplete, .empty: break
+            }
+        } catch {
+            throw RDBReader.Failure(error, at: piece.entryOffset)
+        }
+    }
+
+    /// The load is over, well or badly: frees what there is of an incomplete entry.
+    package mutating func finish(_ shard: inout Shard) { large.abandon(&shard) }
 
     /// Stores the entries that wait.
     mutating func flush(

@@ -41,6 +41,8 @@ public struct RDBEntry: Equatable, Sendable {
     package var tag: ItemTag = []
     /// Where the AUX fields with the deadlines of its hash's fields lie.
     var deadlines: Range<Int>?
+    /// The value has not been read: it follows in pieces, and only the lengths in `string` mean something.
+    var isSplit = false
 }
 
 extension RDBCursor {
@@ -65,13 +67,18 @@ extension RDBCursor {
     ///   - version: of the file.
     ///   - passing: whether to pass over values of types that are not held, instead of refusing them.
     public mutating func item(version: Int, passing: Bool = false) throws(RDBError) -> RDBItem {
+        try item(version: version, passing: passing, wholeBytesMax: nil)
+    }
+
+    /// - Parameter wholeBytesMax: if set, it stops before a long string, and before a collection of more bytes than this.
+    mutating func item(version: Int, passing: Bool, wholeBytesMax: Int?) throws(RDBError) -> RDBItem {
         var entry = RDBEntry(type: 0, key: .number(0), value: 0..<0)
         while true {
             let start = offset
             let first = try byte()
             guard let opcode = RDB.Opcode(rawValue: first) else {
                 entry.type = first
-                return .entry(try self.entry(entry, version: version, passing: passing))
+                return .entry(try self.entry(entry, version: version, passing: passing, wholeBytesMax))
             }
             switch opcode {
             case .expirySeconds:
@@ -116,14 +123,18 @@ extension RDBCursor {
     }
 
     private mutating func entry(
-        _ begun: RDBEntry, version: Int, passing: Bool
+        _ begun: RDBEntry, version: Int, passing: Bool, _ wholeBytesMax: Int?
     ) throws(RDBError) -> RDBEntry {
         guard RDB.typeName(begun.type) != nil else { throw .unknownType(begun.type) }
         var entry = begun
         entry.key = try string()
         let start = offset
         if entry.type == RDB.typeString {
-            entry.string = try string()
+            let long = wholeBytesMax == nil ? nil : try string(longerThan: RDBSplitter.wholeStringBytesMax)
+            entry.isSplit = long != nil
+            if let long { entry.string = long } else { entry.string = try string() }
+        } else if let wholeBytesMax, RDBLayout.hasParts(entry.type) {
+            entry.isSplit = try !skipValue(type: entry.type, version: version, within: wholeBytesMax)
         } else if passing || RDB.kind(ofType: entry.type) != nil {
             try skipValue(type: entry.type, version: version)
         } else {
@@ -131,5 +142,20 @@ extension RDBCursor {
         }
         entry.value = start..<offset
         return entry
+    }
+
+    /// Passes over a value unless it takes more than so many bytes, compressed or not. Returns whether it did.
+    private mutating func skipValue(type: UInt8, version: Int, within bytesMax: Int) throws(RDBError) -> Bool
+    {
+        let end = offset + bytesMax
+        var probe = RDBCursor(bytes.extracting(0..<min(end, bytes.byteCount)), at: offset, limit: limit)
+        do throws(RDBError) { try probe.skipValue(type: type, version: version) } catch {
+            if case .tooShort(let needed) = error, needed > end { return false }
+            throw error
+        }
+        let (stop, unpacked) = (probe.offset, probe.unpackedBytes)
+        guard unpacked <= bytesMax else { return false }
+        (offset, unpackedBytes) = (stop, unpackedBytes + unpacked)
+        return true
     }
 }

@@ -4,7 +4,7 @@ import Wire
 /// The one pass over a snapshot file: computes its checksum, collects what is not a key, and finds each entry's core.
 ///
 /// With several cores it decodes keys only (`split`); the owners decode and store the values in parallel (`takeBatches`).
-/// A single core stores each entry as it is read (`step`). Used by one core at a time.
+/// A single core stores each entry as it is read (`step`). A large entry is handled in pieces either way. Used by one core at a time.
 package struct RDBLoader: ~Copyable, Sendable {
     /// What a step has come to.
     package enum Progress: Equatable, Sendable {
@@ -26,6 +26,9 @@ package struct RDBLoader: ~Copyable, Sendable {
     private var trailerBytes = 0
     /// By core: the items of the reader's window that have not been handed out.
     private var places: [[RDBBatch.Place]]
+    private var pieces: [RDBPiece] = []
+    /// The core that gets the pieces of the current entry.
+    private var pieceOwner: Int?
     private var splitBytes = 0
     /// The key count that the cores were last given for a database.
     private var announcedKeys: [DatabaseIndex: UInt64] = [:]
@@ -71,25 +74,32 @@ package struct RDBLoader: ~Copyable, Sendable {
     /// A stream of unknown size has ended with the bytes taken so far.
     package mutating func endInput() { reader.endInput() }
 
-    /// Reads up to so many items and stores them all in one shard.
+    /// Reads up to so many items, or about the work of one piece, and stores them all in one shard.
     package mutating func step(
         _ items: Int, with store: inout RDBEntryStore, into shard: inout Shard, at now: UnixMillis
     ) throws(RDBReader.Failure) -> Progress {
-        for _ in 0..<items {
-            let item: RDBItem?
-            do throws(RDBReader.Failure) { item = try reader.next() } catch {
+        var effort = 0
+        for _ in 0..<items where effort < RDBSplitter.pieceBytes {
+            let unit: RDBUnit?
+            do throws(RDBReader.Failure) { unit = try reader.nextUnit() } catch {
                 // An earlier entry may be damaged too.
                 try store.flush(reader.window, into: &shard, at: now)
                 throw error
             }
-            if case .entry(let entry) = item {
+            effort += reader.splitter.effort
+            if case .piece(let piece) = unit {
+                try store.add(
+                    piece, of: reader.window, version: reader.version, to: database, &shard, at: now)
+                continue
+            }
+            if case .item(.entry(let entry)) = unit {
                 try store.add(
                     entry, of: reader.window, offset: reader.itemOffset, version: reader.version,
                     to: database, &shard, at: now)
                 continue
             }
             try store.flush(reader.window, into: &shard, at: now)
-            guard let item else { return .needsBytes }
+            guard case .item(let item) = unit else { return .needsBytes }
             if case .resize(let keys, _) = item { store.presize(database, of: &shard, fileKeys: keys) }
             if let end = try note(item) { return end }
         }
@@ -99,26 +109,46 @@ package struct RDBLoader: ~Copyable, Sendable {
     /// Reads up to so many items and notes which core has to store each.
     /// - Parameter stripeWidth: set in cluster mode, where slots are striped over the cores.
     package mutating func split(_ items: Int, stripeWidth: Int?) throws(RDBReader.Failure) -> Progress {
-        for _ in 0..<items {
-            guard let item = try reader.next() else { return .needsBytes }
-            let place = RDBBatch.Place(offset: reader.itemStart, database: database)
-            switch item {
-            case .entry(let entry):
+        var effort = 0
+        for _ in 0..<items where effort < 16 * RDBSplitter.pieceBytes {
+            guard let unit = try reader.nextUnit() else { return .needsBytes }
+            let work = UInt16(clamping: reader.splitter.effort)
+            effort += Int(work)
+            let place = RDBBatch.Place(
+                offset: reader.itemStart, database: database, effort: work, isPiece: false)
+            switch unit {
+            case .piece(let piece):
+                let owner = pieceOwner ?? owner(of: reader.splitter.key, stripeWidth: stripeWidth)
+                pieceOwner = piece.isLast ? nil : owner
+                places[owner].append(
+                    RDBBatch.Place(offset: pieces.count, database: database, effort: work, isPiece: true))
+                pieces.append(piece)
+                splitBytes += piece.range.count
+            case .item(.entry(let entry)):
                 guard reader.window.unpackUnlessPlain(entry.key, into: &key) else {
                     throw failure(.compression)
                 }
                 let slot = Slot.of(key: reader.window.text(of: entry.key, unpacked: key))
                 places[slot.owner(amongCores: places.count, stripeWidth: stripeWidth)].append(place)
                 splitBytes += reader.itemEnd - reader.itemStart
-            case .resize(let keys, _):
+            case .item(.resize(let keys, _)):
                 // A size goes to every core, so a file that is full of them must not fill the batches.
                 guard keys / 2 > announcedKeys[database, default: 0] else { break }
                 announcedKeys[database] = keys
                 for core in places.indices { places[core].append(place) }
-            default: if let end = try note(item) { return end }
+            case .item(let item): if let end = try note(item) { return end }
             }
         }
         return .busy
+    }
+
+    private func owner(of key: [UInt8], stripeWidth: Int?) -> Int {
+        Slot.of(key: key.span.raw).owner(amongCores: places.count, stripeWidth: stripeWidth)
+    }
+
+    /// How much has been read of the large entry that is incomplete; 0 between entries.
+    package var bytesOfOpenEntry: Int {
+        reader.splitter.isInsideEntry ? offset - reader.splitter.entryOffset : 0
     }
 
     /// Hands out what `split` has found, with the memory that it holds in bytes. The entries are not copied.
@@ -127,7 +157,8 @@ package struct RDBLoader: ~Copyable, Sendable {
         guard !cores.isEmpty else { return ([], 0) }
         addToSum(through: offset - trailerBytes)
         let start = reader.windowStart
-        let block = RDBBlock(reader.takeWindow(), start: start, version: reader.version)
+        let block = RDBBlock(reader.takeWindow(), start: start, version: reader.version, pieces: pieces)
+        pieces = []
         var bytes = block.bytes.capacity
         var batches: [(core: Int, batch: RDBBatch)] = []
         for core in cores {

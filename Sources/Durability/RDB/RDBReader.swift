@@ -3,7 +3,7 @@ import Wire
 /// Reads a file item by item, from bytes that are given to it piece by piece.
 ///
 /// It asks for bytes (`wanted`), is given them (`take`), and holds those from the item it stands at to the end of what was
-/// read: a block or two, or as much as the longest value takes.
+/// read: a block or two, or as much as the longest value takes. With `nextUnit`, that is the longest element.
 public struct RDBReader: ~Copyable, Sendable {
     /// Why it cannot go on, and the offset in the file of the item that is to blame.
     public struct Failure: Error, Equatable, Sendable {
@@ -34,6 +34,7 @@ public struct RDBReader: ~Copyable, Sendable {
     private(set) var itemStart = 0
     private(set) var itemEnd = 0
     private var needed = RDB.headerLength
+    private(set) var splitter = RDBSplitter()
 
     /// A reader at the beginning of a file.
     public init(fileSize: Int, passesForeign: Bool = false) {
@@ -88,31 +89,44 @@ public struct RDBReader: ~Copyable, Sendable {
 
     /// The item behind the last one; nil where it needs the bytes of `wanted`.
     public mutating func next() throws(Failure) -> RDBItem? {
+        guard case .item(let item) = try next(splitting: false) else { return nil }
+        return item
+    }
+
+    /// The same, but a large entry comes in pieces.
+    mutating func nextUnit() throws(Failure) -> RDBUnit? { try next(splitting: true) }
+
+    @inline(__always)
+    private mutating func next(splitting: Bool) throws(Failure) -> RDBUnit? {
         if version == 0, try !readHeader() { return nil }
         if window.count - itemEnd < needed, windowStart + window.count < fileSize { return nil }
         needed = 0
-        let start = itemEnd
-        let (version, passing, limit) = (version, passesForeign, fileSize - windowStart)
-        var end = start
+        itemStart = itemEnd
+        let (start, version, passing, limit) = (windowStart, version, passesForeign, fileSize - windowStart)
         do throws(RDBError) {
-            let item = try RDBReader.item(window.bytes, from: start, limit, version, passing, end: &end)
-            itemStart = start
-            itemEnd = end
-            return item
+            return try Self.unit(
+                window, at: &itemEnd, limit, splitting ? start : nil, &splitter, version, passing)
         } catch {
-            itemStart = start
             try waitForMore(error)
             return nil
         }
     }
 
-    private static func item(
-        _ bytes: RawSpan, from start: Int, _ limit: Int, _ version: Int, _ passing: Bool, end: inout Int
-    ) throws(RDBError) -> RDBItem {
-        var cursor = RDBCursor(bytes, at: start, limit: limit)
-        let item = try cursor.item(version: version, passing: passing)
-        end = cursor.offset
-        return item
+    /// Advances `offset` unless it throws. Splits only if it is told the `windowStart`.
+    @inline(__always)
+    private static func unit(
+        _ window: borrowing ByteBuffer, at offset: inout Int, _ limit: Int, _ windowStart: Int?,
+        _ splitter: inout RDBSplitter, _ version: Int, _ passing: Bool
+    ) throws(RDBError) -> RDBUnit {
+        var cursor = RDBCursor(window.bytes, at: offset, limit: limit)
+        let unit: RDBUnit
+        if let windowStart {
+            unit = try splitter.next(&cursor, windowStart: windowStart, version: version, passing: passing)
+        } else {
+            unit = .item(try cursor.item(version: version, passing: passing))
+        }
+        offset = cursor.offset
+        return unit
     }
 
     private mutating func readHeader() throws(Failure) -> Bool {
@@ -130,11 +144,12 @@ public struct RDBReader: ~Copyable, Sendable {
 
     /// An item that is not all there waits for the rest, if the file has it.
     private mutating func waitForMore(_ error: RDBError) throws(Failure) {
-        guard case .tooShort(let end) = error else { throw Failure(error, at: itemOffset) }
+        let offset = splitter.isInsideEntry ? splitter.entryOffset : itemOffset
+        guard case .tooShort(let end) = error else { throw Failure(error, at: offset) }
         guard windowStart + end <= fileSize, windowStart + window.count < fileSize else {
-            throw Failure(.tooShort(needed: windowStart + end), at: itemOffset)
+            throw Failure(.tooShort(needed: windowStart + end), at: offset)
         }
-        // Each attempt walks a collection from its start, so a long one is tried again only with twice the bytes.
+        // Each attempt walks an item from its start, so a long one is tried again only with twice the bytes.
         let held = window.count - itemEnd
         needed = max(end - itemEnd, held > Self.blockBytes ? 2 * held : 0)
     }

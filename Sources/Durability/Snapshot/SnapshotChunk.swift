@@ -2,7 +2,7 @@ import Keyspace
 public import Wire
 
 /// A piece of a snapshot file that can stand anywhere between header and end: it says itself which database its entries
-/// belong to. Owned by one core at a time.
+/// belong to. Only the chunks of a huge value must follow each other. Owned by one core at a time.
 public final class SnapshotChunk {
     /// What is in it.
     public internal(set) var content: SnapshotContent
@@ -10,13 +10,21 @@ public final class SnapshotChunk {
     public var offset = 0
     /// Its memory may be known to the kernel by address while its encoder lives.
     let isFixed: Bool
-    /// It holds one large collection that came in slices.
+    /// It holds a large value that came in slices, or a part of one.
     var isSliced = false
+    /// It ends inside an entry, so the same encoder's next chunk must follow it directly.
+    package internal(set) var continues = false
 
     /// A chunk that holds so many bytes and no more, in memory that a disk can read by itself.
     init(room: Int, isFixed: Bool = false) {
         content = SnapshotContent(room: room)
         self.isFixed = isFixed
+    }
+
+    /// Empties it for another use.
+    func reset() {
+        content.removeAll()
+        (isSliced, continues) = (false, false)
     }
 
     /// A chunk of these bytes.
@@ -84,6 +92,11 @@ public struct SnapshotContent: ~Copyable {
             self.database = database
             select(options)
         }
+        return append(continuing: part, isLast: isLast)
+    }
+
+    /// Appends the next part of an entry, which may have begun in the chunk before. Returns the length then.
+    mutating func append(continuing part: RawSpan, isLast: Bool) -> Int {
         bytes.append(part)
         precondition(bytes.capacity == room, "a chunk stays where it is")
         if isLast { entries += 1 }

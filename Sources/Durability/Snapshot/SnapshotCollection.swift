@@ -1,16 +1,15 @@
 import Keyspace
 import Wire
 
-/// One collection on its way into a snapshot, encoded a slice at a time.
-///
-/// An RDB entry must be one piece of the file, while other keys and other cores' chunks come in between: so it is collected here
-/// first. Commands (`aof-use-rdb-preamble no`) need no such care.
+/// One collection or huge string on its way into a snapshot, encoded a slice at a time.
 struct SnapshotCollection: ~Copyable {
     /// What has been encoded.
     var bytes = ByteBuffer()
     private var encoder = CollectionEncoder(compresses: false)
     private var hasHead = false
+    /// The next element, or the next byte of a string.
     private var rank = 0
+    private var restore = RestoreRecord()
 
     /// Elements in one command.
     private static let batchMax = 64
@@ -19,14 +18,31 @@ struct SnapshotCollection: ~Copyable {
     mutating func reset(compresses: Bool) {
         bytes.removeAll(keepingCapacity: bytes.capacity <= 1 << 20)
         (encoder, hasHead, rank) = (CollectionEncoder(compresses: compresses), false, 0)
+        restore = RestoreRecord()
+    }
+
+    /// Whether every slice is whole commands, so that other entries may come between two. An RDB entry, a SET and a RESTORE must
+    /// be one piece of the file.
+    static func isDivisible(_ entry: borrowing SnapshotEntry, _ options: SnapshotOptions) -> Bool {
+        options.writesRecords && entry.kind != .string && !needsRestore(entry)
+    }
+
+    /// Only RESTORE says all of these in a way that Redis 7.0 accepts.
+    private static func needsRestore(_ entry: borrowing SnapshotEntry) -> Bool {
+        entry.kind == .stream || entry.collection.deadlineCount > 0
+            || entry.kind == .string && !entry.tag.isEmpty
     }
 
     /// Encodes about so many more elements, and returns whether they were the last.
     mutating func encode(_ entry: borrowing SnapshotEntry, _ options: SnapshotOptions, atMost count: Int)
         -> Bool
     {
-        if options.writesRecords { return encodeCommands(entry, atMost: count) }
+        if options.writesRecords {
+            if Self.needsRestore(entry) { return restore.append(entry, to: &bytes, atMost: count) }
+            return entry.kind == .string ? encodeSet(entry) : encodeCommands(entry, atMost: count)
+        }
         if !hasHead {
+            encoder.announceDeadlines(of: entry.collection, key: entry.key, to: &bytes)
             guard encoder.appendDeadlines(of: entry.collection, to: &bytes, atMost: count) else {
                 return false
             }
@@ -34,18 +50,23 @@ struct SnapshotCollection: ~Copyable {
             bytes.appendRDB(string: entry.key, compressing: false)
             hasHead = true
         }
+        if entry.kind == .string { return encoder.append(sliceOf: entry.value, to: &bytes) }
         return encoder.appendValue(of: entry.collection, to: &bytes, atMost: count)
+    }
+
+    private mutating func encodeSet(_ entry: borrowing SnapshotEntry) -> Bool {
+        if rank == 0 { bytes.append(startOfSet: entry) }
+        let end = min(rank + CollectionEncoder.sliceBytes, entry.value.byteCount)
+        bytes.append(entry.value.extracting(rank..<end))
+        rank = end
+        guard end == entry.value.byteCount else { return false }
+        bytes.append(endOfSet: entry)
+        return true
     }
 
     private mutating func encodeCommands(_ entry: borrowing SnapshotEntry, atMost count: Int) -> Bool {
         var writer = ReplyWriter()
         defer { bytes.append(writer.buffer.bytes) }
-        // Only RESTORE says all of these in a way that Redis 7.0 accepts.
-        guard entry.kind != .stream, entry.collection.deadlineCount == 0 else {
-            writer.array(6)
-            DumpPayload.writeRestore(entry.key, entry.collection, expiry: entry.expiry, to: &writer)
-            return true
-        }
         let end = rank + min(count, entry.collection.count - rank)
         while rank < end { writeCommand(entry, to: &writer) }
         guard rank == entry.collection.count else { return false }

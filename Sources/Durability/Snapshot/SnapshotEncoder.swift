@@ -11,6 +11,8 @@ import Wire
 ///
 /// The walk's chunks are fixed: `fixedCount` of them, whose memory the core may register with its ring and which go round
 /// while the encoder lives. What does not fit there (a long value, more than the walk's share) goes into others.
+///
+/// A huge value is streamed through them: it fills one chunk after the other, and all but its last one `continues`.
 public final class SnapshotEncoder: SnapshotSink {
     private let options: SnapshotOptions
     private var compression = SnapshotCompression()
@@ -21,6 +23,8 @@ public final class SnapshotEncoder: SnapshotSink {
     private var isSlicing = false
     /// Once `sliced` is complete: the chunk that it is copied into, and how much has been.
     private var copying: (chunk: SnapshotChunk, count: Int)?
+    /// While a huge value is streamed: how much of `sliced.bytes` is in chunks, and whether those are its last bytes.
+    private var streaming: (count: Int, isEncoded: Bool)?
     private var ready: [SnapshotChunk] = []
     private var spare: [SnapshotChunk] = []
     private var spareFixed: [SnapshotChunk]
@@ -59,12 +63,13 @@ public final class SnapshotEncoder: SnapshotSink {
         self.options = options
         fixedChunks = chunks.isEmpty ? Self.makeFixedChunks() : chunks
         // Of a snapshot that has failed something may be left.
-        for chunk in fixedChunks { chunk.content.removeAll() }
+        for chunk in fixedChunks { chunk.reset() }
         spareFixed = fixedChunks.reversed()
     }
 
     /// Takes one entry of the walk.
     public func take(_ entry: borrowing SnapshotEntry) {
+        precondition(streaming == nil, "no entry comes while a huge one is streamed")
         guard entry.kind == .string else { return take(collection: entry) }
         let chunk = chunk(with: entry.key.byteCount + entry.value.byteCount + Self.entryOverheadMax)
         let count = chunk.content.append(entry, options, &compression)
@@ -110,8 +115,9 @@ public final class SnapshotEncoder: SnapshotSink {
     }
 
     private func close(_ chunk: SnapshotChunk) {
-        chunk.content.finish(fillsPages: options.fillsPages)
+        chunk.content.finish(fillsPages: options.fillsPages && !chunk.continues)
         closedBytes += chunk.content.bytes.count
+        if chunk.isSliced { slicedBytes += chunk.content.bytes.count }
         ready.append(chunk)
     }
 
@@ -125,6 +131,9 @@ public final class SnapshotEncoder: SnapshotSink {
     /// Whether there is a chunk to write.
     public var hasChunk: Bool { !ready.isEmpty }
 
+    /// Whether the next chunk to write ends inside an entry; nil if there is none.
+    package var nextChunkContinues: Bool? { ready.first?.continues }
+
     /// The next chunk to write. It counts as pending until `recycle`.
     public func takeChunk() -> SnapshotChunk? {
         ready.isEmpty ? nil : ready.removeFirst()
@@ -133,8 +142,8 @@ public final class SnapshotEncoder: SnapshotSink {
     /// The chunk has been written, or is given up.
     public func recycle(_ chunk: SnapshotChunk) {
         closedBytes -= chunk.content.bytes.count
-        if chunk.isSliced { (slicedBytes, chunk.isSliced) = (slicedBytes - chunk.content.bytes.count, false) }
-        chunk.content.removeAll()
+        if chunk.isSliced { slicedBytes -= chunk.content.bytes.count }
+        chunk.reset()
         putAside(chunk)
     }
 
@@ -153,11 +162,16 @@ public final class SnapshotEncoder: SnapshotSink {
 
 extension SnapshotEncoder: SlicingSnapshotSink {
     package func takeSlice(of entry: borrowing SnapshotEntry, atMost elements: Int) -> Bool {
-        if !isSlicing { sliced.reset(compresses: options.compresses) }
+        let isDivisible = SnapshotCollection.isDivisible(entry, options)
+        if !isSlicing {
+            sliced.reset(compresses: options.compresses)
+            if entry.isHuge, !isDivisible { beginStreaming(in: entry.database) }
+        }
         isSlicing = true
+        if streaming != nil { return stream(entry, atMost: elements) }
         if copying == nil {
             let isEncoded = sliced.encode(entry, options, atMost: elements)
-            if options.writesRecords || isEncoded && sliced.bytes.count <= Self.chunkBytes / 4 {
+            if isDivisible || isEncoded && sliced.bytes.count <= Self.chunkBytes / 4 {
                 append(sliced.bytes, in: entry.database, isLast: isEncoded)
                 sliced.bytes.removeAll()
                 isSlicing = !isEncoded
@@ -176,8 +190,40 @@ extension SnapshotEncoder: SlicingSnapshotSink {
             encoded: sliced.bytes.bytes.extracting(start..<end), in: entry.database, isLast: isLast, options)
         copying = isLast ? nil : (chunk, end)
         guard isLast else { return false }
+        chunk.isSliced = true
         close(chunk)
-        (slicedBytes, chunk.isSliced) = (slicedBytes + chunk.content.bytes.count, true)
+        sliced.reset(compresses: false)
+        isSlicing = false
+        return true
+    }
+
+    private func beginStreaming(in database: Int) {
+        closeChunk()
+        _ = chunk(with: 0).content.append(encoded: RawSpan(), in: database, isLast: false, options)
+        streaming = (0, false)
+    }
+
+    /// Encodes a slice if the last one is in chunks, and copies up to a slice there. Returns whether the entry is complete.
+    private func stream(_ entry: borrowing SnapshotEntry, atMost elements: Int) -> Bool {
+        guard var (start, isEncoded) = streaming else { return true }
+        if start == sliced.bytes.count {
+            sliced.bytes.removeAll()
+            (start, isEncoded) = (0, sliced.encode(entry, options, atMost: elements))
+        }
+        // There is no padding inside an entry, so these chunks are exactly full. One is closed only when more bytes follow.
+        if let full = current, full.content.bytes.count == Self.chunkBytes, start < sliced.bytes.count {
+            full.continues = true
+            closeChunk()
+        }
+        let chunk = chunk(with: 0)
+        let room = Self.chunkBytes - chunk.content.bytes.count
+        let end = min(start + min(room, 2 * CollectionEncoder.sliceBytes), sliced.bytes.count)
+        let isLast = isEncoded && end == sliced.bytes.count
+        chunk.isSliced = true
+        _ = chunk.content.append(continuing: sliced.bytes.bytes.extracting(start..<end), isLast: isLast)
+        streaming = isLast ? nil : (end, isEncoded)
+        guard isLast else { return false }
+        closeChunk()
         sliced.reset(compresses: false)
         isSlicing = false
         return true

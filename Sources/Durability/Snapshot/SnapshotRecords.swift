@@ -22,9 +22,21 @@ extension ByteBuffer {
                 entry.key, entry.value, tag: entry.tag, expiry: entry.expiry, to: &writer)
             return append(writer.buffer.bytes)
         }
+        append(startOfSet: entry)
+        append(entry.value)
+        append(endOfSet: entry)
+    }
+
+    /// What stands before the value's bytes in that SET.
+    mutating func append(startOfSet entry: borrowing SnapshotEntry) {
         append(entry.expiry == nil ? "*3\r\n$3\r\nSET\r\n" : "*5\r\n$3\r\nSET\r\n")
         append(word: entry.key)
-        append(word: entry.value)
+        append(bulkLength: entry.value.byteCount)
+    }
+
+    /// What stands behind them.
+    mutating func append(endOfSet entry: borrowing SnapshotEntry) {
+        append("\r\n")
         guard let expiry = entry.expiry else { return }
         append("$4\r\nPXAT\r\n")
         var digits = ByteBuffer()
@@ -32,10 +44,14 @@ extension ByteBuffer {
         append(word: digits.bytes)
     }
 
-    private mutating func append(word: RawSpan) {
+    mutating func append(bulkLength length: Int) {
         append(UInt8(ascii: "$"))
-        Decimal.append(Int64(word.byteCount), to: &self)
+        Decimal.append(Int64(length), to: &self)
         append("\r\n")
+    }
+
+    mutating func append(word: RawSpan) {
+        append(bulkLength: word.byteCount)
         append(word)
         append("\r\n")
     }

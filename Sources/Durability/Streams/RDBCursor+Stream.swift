@@ -1,92 +1,104 @@
 import Keyspace
 import Wire
 
-// Reading the form that `StreamEncoder` describes. Type 15 lacks the counters; 21 adds a time to each consumer; 26 and 27 add
-// what Redis 8 remembers of producers and of entries given back. Whoever stores the image finds repeated names and IDs.
-extension RDBCursor {
-    mutating func stream(type: UInt8) throws(RDBError) -> CollectionImage {
-        var image = CollectionImage(kind: .stream)
-        var top: StreamID?
-        for _ in 0..<(try count()) {
-            let (first, pack) = (try unpacked(), try unpacked())
-            guard first.count == 16 else { throw .value("a stream node's key is no entry ID") }
-            var node = StreamNode(items: try PackedItems(.listpack, pack.span.raw))
-            try node.read(from: StreamID(first.span.raw, at: 0), after: &top, into: &image)
-        }
-        guard try length() == image.count else {
-            throw .value("a stream's length is not the number of its entries")
-        }
+/// Reads the form that `StreamEncoder` describes, one `RDBLayout.Part` at a time. Type 15 lacks the counters; 21 adds a time to each
+/// consumer; 26 and 27 add what Redis 8 remembers of producers and of entries given back. Whoever stores the image finds repeated
+/// names and IDs.
+struct StreamDecoder {
+    private let type: UInt8
+    private var summary = StreamSummary(header: StreamHeader(), length: 0, firstID: .zero)
+    private var top: StreamID?
+    private var group: [UInt8] = []
+    private var consumer: [UInt8] = []
+    /// The group's pending entries whose consumer has not come yet.
+    private var unowned: [StreamID: (deliveredMillis: Int64, deliveries: Int64)] = [:]
+    private var hasReturnedEntries = false
 
-        var header = StreamHeader()
-        (header.lastID, header.entriesAdded) = (try streamID(), Int64(image.count))
-        guard header.lastID >= top ?? .zero else { throw .value("a stream has an entry after its last ID") }
-        var summary = StreamSummary(header: header, length: image.count, firstID: .zero)
-        if type > 15 {
-            _ = try streamID()
-            header.maxDeletedID = try streamID()
-            header.entriesAdded = Int64(clamping: try length())
-        } else if top != nil {
-            image.forEach { if summary.firstID == .zero { summary.firstID = StreamID($0.key, at: 1) } }
-        }
-        image.append(.header, header.bytes)
-        for _ in 0..<(try count()) { try readGroup(type: type, summary, into: &image) }
-        if type >= 26 { try skipProducers() }
-        return image
-    }
+    init(type: UInt8) { self.type = type }
 
-    private mutating func readGroup(type: UInt8, _ summary: StreamSummary, into image: inout CollectionImage)
+    mutating func read(_ part: RDBLayout.Part, _ cursor: inout RDBCursor, into image: inout CollectionImage)
         throws(RDBError)
     {
-        let (name, lastID) = (try unpacked(), try streamID())
-        let read = type > 15 ? Int64(bitPattern: try length()) : summary.entriesAdded(through: lastID) ?? -1
-        image.append(.groups.adding(name), StreamGroup(lastID: lastID, entriesRead: read).bytes)
-
-        var unowned: [StreamID: PendingEntry] = [:]
-        for _ in 0..<(try count()) {
-            let id = try rawStreamID()
-            let entry = PendingEntry(
-                consumer: [], deliveredMillis: Int64(bitPattern: try littleEndian(8)),
-                deliveries: Int64(clamping: try length()))
+        switch part {
+        case .streamNode:
+            let (first, pack) = (try cursor.unpacked(), try cursor.unpacked())
+            guard first.count == 16 else { throw .value("a stream node's key is no entry ID") }
+            var node = StreamNode(items: try PackedItems(.listpack, pack.span.raw))
+            try node.read(from: StreamID(first.span.raw, at: 0), after: &top, &summary, into: &image)
+        case .streamSummary: try readSummary(&cursor, into: &image)
+        case .group:
+            try finishGroup()
+            let (name, lastID) = (try cursor.unpacked(), try cursor.streamID())
+            let read =
+                type > 15
+                ? Int64(bitPattern: try cursor.length()) : summary.entriesAdded(through: lastID) ?? -1
+            image.append(.groups.adding(name), StreamGroup(lastID: lastID, entriesRead: read).bytes)
+            (group, hasReturnedEntries) = (name, false)
+        case .pendingEntry:
+            let id = try cursor.rawStreamID()
+            let entry = (Int64(bitPattern: try cursor.littleEndian(8)), Int64(clamping: try cursor.length()))
             guard unowned.updateValue(entry, forKey: id) == nil else {
                 throw .value("a stream entry is pending twice")
             }
-        }
-        for _ in 0..<(try count()) {
-            let consumer = try unpacked()
-            image.append(.consumers(of: name).adding(consumer), try littleEndian(8).bigEndianBytes)
-            if type >= 21 { try skip(8) }
-            try readIndex(of: consumer, in: name, from: &unowned, into: &image)
-        }
-        if type >= 27, case let returned = offset, try count() > 0 {
+        case .consumer:
+            consumer = try cursor.unpacked()
+            image.append(.consumers(of: group).adding(consumer), try cursor.littleEndian(8).bigEndianBytes)
+        case .heldID: try readIndexEntry(&cursor, into: &image)
+        case .returnedID:
             // Entries that no consumer holds go to one with an empty name, from which any can claim them.
-            offset = returned
-            image.append(.consumers(of: name).adding([]), UInt64(0).bigEndianBytes)
-            try readIndex(of: [], in: name, from: &unowned, into: &image)
+            if !hasReturnedEntries {
+                image.append(.consumers(of: group).adding([]), UInt64(0).bigEndianBytes)
+            }
+            (consumer, hasReturnedEntries) = ([], true)
+            try readIndexEntry(&cursor, into: &image)
+        case .count, .deadlineBase, .element, .producers: break
         }
+    }
+
+    /// Before the next group, and at the end of the stream.
+    func finishGroup() throws(RDBError) {
         guard unowned.isEmpty else { throw .value("a pending stream entry has no consumer") }
     }
 
-    private mutating func readIndex(
-        of consumer: [UInt8], in group: [UInt8], from unowned: inout [StreamID: PendingEntry],
-        into image: inout CollectionImage
-    ) throws(RDBError) {
-        for _ in 0..<(try count()) {
-            let id = try rawStreamID()
-            guard var entry = unowned.removeValue(forKey: id) else {
-                throw .value("a stream's consumer holds an entry that is not pending")
-            }
-            entry.consumer = consumer
-            image.append(.pending(of: group).adding(id), entry.bytes)
-            image.append(.indexes(of: group).adding(consumer).adding(id), [])
+    private mutating func readSummary(_ cursor: inout RDBCursor, into image: inout CollectionImage)
+        throws(RDBError)
+    {
+        guard try cursor.length() == summary.length else {
+            throw .value("a stream's length is not the number of its entries")
         }
+        var header = StreamHeader()
+        (header.lastID, header.entriesAdded) = (try cursor.streamID(), Int64(summary.length))
+        guard header.lastID >= top ?? .zero else { throw .value("a stream has an entry after its last ID") }
+        if type > 15 {
+            _ = try cursor.streamID()
+            header.maxDeletedID = try cursor.streamID()
+            header.entriesAdded = Int64(clamping: try cursor.length())
+        }
+        summary.header = header
+        image.append(.header, header.bytes)
     }
 
-    private mutating func streamID() throws(RDBError) -> StreamID { StreamID(try length(), try length()) }
-    private mutating func rawStreamID() throws(RDBError) -> StreamID {
+    private mutating func readIndexEntry(_ cursor: inout RDBCursor, into image: inout CollectionImage)
+        throws(RDBError)
+    {
+        let id = try cursor.rawStreamID()
+        guard let found = unowned.removeValue(forKey: id) else {
+            throw .value("a stream's consumer holds an entry that is not pending")
+        }
+        let entry = PendingEntry(
+            consumer: consumer, deliveredMillis: found.deliveredMillis, deliveries: found.deliveries)
+        image.append(.pending(of: group).adding(id), entry.bytes)
+        image.append(.indexes(of: group).adding(consumer).adding(id), [])
+    }
+}
+
+extension RDBCursor {
+    fileprivate mutating func streamID() throws(RDBError) -> StreamID { StreamID(try length(), try length()) }
+    fileprivate mutating func rawStreamID() throws(RDBError) -> StreamID {
         StreamID(try bigEndian(8), try bigEndian(8))
     }
 
-    private mutating func unpacked() throws(RDBError) -> [UInt8] {
+    fileprivate mutating func unpacked() throws(RDBError) -> [UInt8] {
         var text = ByteBuffer()
         let string = try string()
         guard append(string, to: &text) else { throw .compression }
@@ -103,7 +115,10 @@ private struct StreamNode: ~Copyable {
 
     private static var malformed: RDBError { .value("a stream node is malformed") }
 
-    mutating func read(from first: StreamID, after top: inout StreamID?, into image: inout CollectionImage)
+    mutating func read(
+        from first: StreamID, after top: inout StreamID?, _ summary: inout StreamSummary,
+        into image: inout CollectionImage
+    )
         throws(RDBError)
     {
         let (live, deleted) = (try number(), try number())
@@ -132,7 +147,8 @@ private struct StreamNode: ~Copyable {
             }
             let key = StreamKey.entries.adding(id).bytes
             image.append(key.span.raw, value: fields.bytes)
-            (top, found.live) = (id, found.live + 1)
+            if top == nil { summary.firstID = id }
+            (top, found.live, summary.length) = (id, found.live + 1, summary.length + 1)
         }
         guard found == (live, deleted) else { throw Self.malformed }
     }

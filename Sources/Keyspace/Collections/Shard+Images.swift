@@ -72,7 +72,7 @@ extension Shard {
         return moved
     }
 
-    private func encoding(for image: CollectionImage) -> (Encoding, packBytes: Int) {
+    func encoding(for image: CollectionImage) -> (Encoding, packBytes: Int) {
         let kind = image.kind
         var (bytes, longest, longestRecord, areNumbers) = (0, 0, 0, kind == .set)
         image.forEachRecord { record in

@@ -103,6 +103,6 @@ extension Shard {
     @inline(__always) mutating func freeEntry(_ handle: Handle) {
         let entry = Entry(handle, arena.addresses)
         if entry.header.hasTrees { releaseTrees(of: entry) }
-        arena.free(handle)
+        freeUnlessPinned(handle)
     }
 }

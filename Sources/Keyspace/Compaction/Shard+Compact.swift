@@ -134,7 +134,7 @@ extension Shard {
         guard let block = arena.allocate(length, heap: databases[database].heap) else { return nil }
         // Unsafe: both blocks have at least as many bytes as the entry uses.
         unsafe addresses.address(of: block).copyMemory(from: old.base, byteCount: length)
-        arena.free(handle)
+        freeUnlessPinned(handle)
         units -= 32 + length / 16
         return block
     }

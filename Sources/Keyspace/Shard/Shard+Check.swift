@@ -39,7 +39,7 @@ extension Shard {
         }
         if entriesAside == 0 { finish(&census) }
         faults += census.faults
-        blocks += census.references.count
+        blocks += census.references.count + census.pinnedBlocks
         // The trees of what lies aside are not visited.
         if isCountKnown ? blocks != arena.blockCount : blocks > arena.blockCount {
             faults.append("the databases account for \(blocks) blocks, but the arena has \(arena.blockCount)")

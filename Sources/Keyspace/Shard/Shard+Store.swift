@@ -52,6 +52,14 @@ extension Shard {
         guard let block = makeEntry(key, value, encoding, flags: flags, clock: clock, database) else {
             return nil
         }
+        return insert(block: block, key, hash, database, expiry)
+    }
+
+    /// Inserts a new entry whose key is not there. Its block is freed where the table has no room.
+    @inline(__always)
+    mutating func insert(
+        block: Handle, _ key: RawSpan, _ hash: KeyHash, _ database: Int, _ expiry: UnixMillis?
+    ) -> EntryID? {
         guard let id = enter(block, hash, database) else {
             arena.free(block)
             return nil
@@ -100,7 +108,7 @@ extension Shard {
         _ id: EntryID, _ key: RawSpan, _ database: Int, _ value: RawSpan,
         _ encoding: Encoding, _ expiry: UnixMillis?, at now: UnixMillis, touching: Bool
     ) -> EntryID? {
-        preserve(id, in: database)
+        preserveBeforeFreeing(id, in: database)
         let old = Entry(id.handle, arena.addresses)
         let oldHeader = old.header
         var flags = flagsOfNew(key, value)
@@ -118,6 +126,7 @@ extension Shard {
                 return nil
             }
         }
+        if oldHeader.isLong, block == id.handle { unpin(block) }
         if oldHeader.isExpiring {
             if let expiry { reschedule(id, expiry, database) } else { unschedule(id, database) }
         }
@@ -140,7 +149,7 @@ extension Shard {
         changes &+= 1
         eviction.newest = block
         if block == id.handle { return id }
-        arena.free(id.handle)
+        freeUnlessPinned(id.handle)
         return Table.replace(id, with: block, arena.addresses)
     }
 
@@ -169,6 +178,7 @@ extension Shard {
     mutating func rebuild(_ id: EntryID, flags: UInt8, valueLength: Int) -> EntryID? {
         let old = entry(id)
         let oldHeader = old.header
+        if oldHeader.isLong { unpin(id.handle) }
         let keyLength = old.keyLength(oldHeader)
         let oldValue = old.valueRange
         let valueOffset = EntryHeader.valueOffset(
@@ -220,7 +230,7 @@ extension Shard {
 
     /// Takes the entry out of the table and frees its block.
     mutating func discard(_ id: EntryID, _ database: Int) {
-        preserve(id, in: database)
+        preserveBeforeFreeing(id, in: database)
         let entry = Entry(id.handle, arena.addresses)
         if entry.header.isExpiring { unschedule(id, database) }
         countRemovalInGroup(id, database)

@@ -1,17 +1,30 @@
 import Memory
 
-/// A sink that can take a large collection in slices.
+/// A sink that can take a large value in slices.
 package protocol SlicingSnapshotSink: SnapshotSink {
     /// Takes about so many more elements and returns whether that was the last. Called with the same entry until then; `take` may
-    /// be called for others in between.
+    /// be called for others in between, unless the entry `isHuge`.
     func takeSlice(of entry: borrowing SnapshotEntry, atMost elements: Int) -> Bool
 }
 
-/// A large collection as it was when the snapshot reached it: a copy of its entry, which holds a reference to each root.
+/// A large value as it was when the snapshot reached it: a copy of its entry, which holds a reference to each root.
 struct FrozenEntry {
-    let bytes: [UInt8]
+    /// Empty while `block` is set.
+    var bytes: [UInt8]
+    /// Empty for a string.
     let trees: Trees
     let database: Int
+    /// A string is read where it lies, until a write is about to change it.
+    var block: Handle?
+    /// The key has been removed or overwritten, and the block is the snapshot's to free.
+    var ownsBlock = false
+}
+
+extension SnapshotEntry {
+    /// A value above this size comes after all others, so that a sink can stream it without another entry in between.
+    package static var hugeBytes: Int { 2 << 20 }
+
+    package var isHuge: Bool { (kind == .string ? value.byteCount : collection.byteCount) > Self.hugeBytes }
 }
 
 extension Shard {
@@ -28,7 +41,12 @@ extension Shard {
             TreeNode(tree.root, arena.addresses).references += 1
         }
         let bytes = unsafe ByteRun(Address(entry.base), entry.byteCount).copied()
-        snapshot.frozen.append(FrozenEntry(bytes: bytes, trees: trees, database: database))
+        let frozen = FrozenEntry(bytes: bytes, trees: trees, database: database)
+        if trees.bytes > SnapshotEntry.hugeBytes {
+            snapshot.huge.append(frozen)
+        } else {
+            snapshot.frozen.append(frozen)
+        }
         return true
     }
 
@@ -38,13 +56,15 @@ extension Shard {
         guard let frozen = snapshot.thawing, let sink = snapshot.sink as? any SlicingSnapshotSink else {
             return
         }
-        // Unsafe: the copy is a whole entry, and only read.
-        let isDone = unsafe frozen.bytes.withUnsafeBytes { bytes in
-            let entry = unsafe Entry(ByteRun(bytes).start.pointer)
-            let found = SnapshotEntry(
-                entry, database: frozen.database, isHurried: false, at: latest,
-                frequency: frequency(entry.header.clock, at: latest), arena.addresses, memberHasher)
-            return sink.takeSlice(of: found, atMost: elements)
+        let isDone: Bool
+        if let block = frozen.block {
+            isDone = slice(Entry(block, arena.addresses), frozen.database, into: sink, atMost: elements)
+        } else {
+            // Unsafe: the copy is a whole entry, and only read.
+            isDone = unsafe frozen.bytes.withUnsafeBytes { bytes in
+                let entry = unsafe Entry(ByteRun(bytes).start.pointer)
+                return slice(entry, frozen.database, into: sink, atMost: elements)
+            }
         }
         guard isDone else { return }
         snapshot.thawing = nil
@@ -52,23 +72,39 @@ extension Shard {
         letGo(of: frozen)
     }
 
+    private func slice(
+        _ entry: Entry, _ database: Int, into sink: any SlicingSnapshotSink, atMost elements: Int
+    ) -> Bool {
+        let found = SnapshotEntry(
+            entry, database: database, isHurried: false, at: latest,
+            frequency: frequency(entry.header.clock, at: latest), arena.addresses, memberHasher)
+        return sink.takeSlice(of: found, atMost: elements)
+    }
+
     /// Hands out all that is frozen, now.
     mutating func finishFrozenEntries() {
-        while snapshot.hasFrozenEntries { continueFrozenEntry(atMost: .max) }
+        repeat {
+            while snapshot.hasFrozenEntries { continueFrozenEntry(atMost: 1024) }
+            snapshot.thawing = snapshot.huge.popLast()
+        } while snapshot.thawing != nil
     }
 
     mutating func dropFrozenEntries() {
         if let frozen = snapshot.thawing.take() { letGo(of: frozen) }
-        while let frozen = snapshot.frozen.popLast() { letGo(of: frozen) }
+        while let frozen = snapshot.frozen.popLast() ?? snapshot.huge.popLast() { letGo(of: frozen) }
     }
 
     private mutating func letGo(of frozen: FrozenEntry) {
         // A heap that was set aside is given up whole.
         guard !snapshot.aside.contains(where: { $0.heap == frozen.trees.main.heap }) else { return }
         for tree in frozen.trees.all where tree.root != .none { loose.pending.append(tree.root) }
+        guard frozen.ownsBlock, let block = frozen.block else { return }
+        loose.count(-blockBytes(ofEntry: block), heap: frozen.trees.main.heap)
+        arena.free(block)
     }
 
     func hasFrozenEntries(inHeap heap: Int) -> Bool {
         snapshot.thawing?.trees.main.heap == heap || snapshot.frozen.contains { $0.trees.main.heap == heap }
+            || snapshot.huge.contains { $0.trees.main.heap == heap }
     }
 }

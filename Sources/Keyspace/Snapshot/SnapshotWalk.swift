@@ -19,7 +19,8 @@ import Memory
 // aside with all its memory until the walk has been through it, and an empty one takes its name.
 //
 // **Large collections** are not handed out but frozen: the snapshot keeps the roots of their trees, writes copy the nodes that they
-// change, and the walk gives the sink a slice at a time.
+// change, and the walk gives the sink a slice at a time. Huge collections and strings come last, when no write has anything left to
+// hand out.
 //
 // **What costs what.** Without a snapshot a write compares one number. With one, the first write to an entry pays for
 // handing it out.
@@ -48,6 +49,8 @@ struct SnapshotState {
     /// Large collections that wait for the sink, and the one that it has part of.
     var frozen: [FrozenEntry] = []
     var thawing: FrozenEntry?
+    /// Values that wait until the walk is over. `hasFrozenEntries` does not count them.
+    var huge: [FrozenEntry] = []
     var hasFrozenEntries: Bool { thawing != nil || !frozen.isEmpty }
     /// Heaps that no database uses.
     var spareHeaps: [Int] = []
@@ -98,13 +101,14 @@ extension Shard {
             walkDatabase(index, until: end)
             if snapshot.effort >= end { return true }
         }
-        while let last = snapshot.aside.last {
-            var progress = last.snapshot
-            if progress.isPending { walk(last.table, &progress, until: end) }
-            snapshot.aside[snapshot.aside.count - 1].snapshot = progress
+        for index in snapshot.aside.indices.reversed() {
+            var progress = snapshot.aside[index].snapshot
+            if progress.isPending { walk(snapshot.aside[index].table, &progress, until: end) }
+            snapshot.aside[index].snapshot = progress
             if progress.isPending || snapshot.hasFrozenEntries { return true }
-            dropLastAside()
+            if !hasFrozenEntries(inHeap: snapshot.aside[index].heap) { dropAside(at: index) }
         }
+        if !snapshot.hasFrozenEntries { snapshot.thawing = snapshot.huge.popLast() }
         if snapshot.hasFrozenEntries { return true }
         endSnapshot()
         return false
@@ -113,13 +117,13 @@ extension Shard {
     /// Gives the snapshot under way up, if there is one.
     public mutating func endSnapshot() {
         dropFrozenEntries()
-        while !snapshot.aside.isEmpty { dropLastAside() }
+        while !snapshot.aside.isEmpty { dropAside(at: 0) }
         snapshot.sink = nil
         snapshot.number = 0
     }
 
-    private mutating func dropLastAside() {
-        let heap = snapshot.aside.removeLast().heap
+    private mutating func dropAside(at index: Int) {
+        let heap = snapshot.aside.remove(at: index).heap
         snapshot.bytesAside -= arena.usedBytes(ofHeap: heap)
         arena.reset(heap: heap)
         snapshot.spareHeaps.append(heap)
@@ -180,9 +184,11 @@ extension Shard {
         guard slots != 0, let sink = snapshot.sink else { return }
         var slots = slots
         while slots != 0 {
-            let entry = Entry(bucket.handle(slots.trailingZeroBitCount), arena.addresses)
+            let block = bucket.handle(slots.trailingZeroBitCount)
+            let entry = Entry(block, arena.addresses)
             slots &= slots &- 1
             if entry.header.hasTrees, freeze(entry, database: origin) { continue }
+            if entry.header.isLong, pin(block, database: origin) { continue }
             let found = SnapshotEntry(
                 entry, database: origin, isHurried: isHurried, at: latest,
                 frequency: frequency(entry.header.clock, at: latest), arena.addresses, memberHasher)
@@ -199,6 +205,12 @@ extension Shard {
 extension Shard {
     /// Called before an entry changes or goes.
     @inline(__always) mutating func preserve(_ id: EntryID, in database: Int) {
+        preserveBeforeFreeing(id, in: database)
+        unpin(id.handle)
+    }
+
+    /// The same, for a caller that either leaves the block unchanged and calls `freeUnlessPinned`, or calls `unpin`.
+    @inline(__always) mutating func preserveBeforeFreeing(_ id: EntryID, in database: Int) {
         guard snapshot.number | observation.copied.count != 0 else { return }
         if observation.copied.count != 0 { revokeCopy(of: id) }
         if snapshot.number != 0 { handOut(id, in: database, isNew: false) }
@@ -209,6 +221,7 @@ extension Shard {
         guard snapshot.number | observation.copied.count != 0 else { return }
         if observation.copied.count != 0 { revokeCopy(of: id) }
         if snapshot.number != 0 { handOut(id, in: owner(of: id), isNew: false) }
+        unpin(id.handle)
     }
 
     /// Called when an entry has been added: the snapshot under way does not show it.

@@ -6,6 +6,8 @@ struct TreeCensus {
     var references: [Handle: Int] = [:]
     /// Of the trees that keys hold.
     var liveBytes = 0
+    /// Strings that only the snapshot holds.
+    var pinnedBlocks = 0
     var faults: [String] = []
 }
 
@@ -87,11 +89,14 @@ extension Shard {
     /// After the trees of all keys: counts what only snapshots and pending frees hold, and compares the totals.
     func finish(_ census: inout TreeCensus) {
         for block in loose.pending { countReference(to: block, &census) }
-        for frozen in snapshot.frozen + (snapshot.thawing.map { [$0] } ?? []) {
+        var bytes = 0
+        for frozen in snapshot.frozen + snapshot.huge + (snapshot.thawing.map { [$0] } ?? []) {
             guard !snapshot.aside.contains(where: { $0.heap == frozen.trees.main.heap }) else { continue }
             for tree in frozen.trees.all where tree.root != .none { countReference(to: tree.root, &census) }
+            guard frozen.ownsBlock, let block = frozen.block else { continue }
+            bytes += blockBytes(ofEntry: block)
+            census.pinnedBlocks += 1
         }
-        var bytes = 0
         for (block, count) in census.references {
             let node = TreeNode(block, arena.addresses)
             bytes += blockBytes(of: node)

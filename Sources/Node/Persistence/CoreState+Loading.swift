@@ -10,7 +10,7 @@ import Wire
 
 extension CoreState {
     /// What a turn spends on loading before it looks at its clients.
-    private static var loadSliceMicros: Int64 { 2000 }
+    private static var loadSliceMicros: Int64 { 1000 }
 
     /// From now on this core loads its keys of the file, and tells clients to wait.
     mutating func beginLoading(_ job: LoadJob) {
@@ -57,7 +57,7 @@ extension CoreState {
     }
 
     private mutating func store(_ batch: RDBBatch, for share: LoadShare) throws(RDBReader.Failure) {
-        let items = share.itemsDone..<min(batch.count, share.itemsDone + Self.itemsPerStore)
+        let items = batch.step(from: share.itemsDone, countMax: Self.itemsPerStore)
         try share.store.store(items, of: batch, into: &shard, at: now)
         share.itemsDone = items.upperBound
         if items.upperBound == batch.count { share.batch = nil }
@@ -79,6 +79,8 @@ extension CoreState {
             case .busy: break
             case .needsBytes:
                 (part.batches, part.bytes) = loader.takeBatches()
+                // All of a huge value goes to one core, and reading far ahead of that one only takes memory.
+                if loader.bytesOfOpenEntry > 4 << 20 { part.bytes *= coreCount }
                 // The cores get their batches before this one waits for the disk.
                 if part.batches.isEmpty { hasInput = try read(job, into: &loader) }
             case .done(let checksum, let end):
@@ -116,9 +118,11 @@ extension CoreState {
             return true
         }
         let (path, disk) = (job.path, node.disk)
+        // A failed write may have left more in the file of a full sync.
+        let bytesMax = job.incoming.map { $0.fileBytes - wanted.lowerBound } ?? .max
         let got = loader.take { room in
             do throws(DiskError) {
-                return try disk.read(path, from: wanted.lowerBound, into: &room)
+                return min(bytesMax, try disk.read(path, from: wanted.lowerBound, into: &room))
             } catch {
                 return Int(-error.errno)
             }
@@ -144,6 +148,7 @@ extension CoreState {
 
     private mutating func endLoading(_ share: LoadShare) {
         loading = nil
+        share.store.finish(&shard)
         noteProgress(of: share)
         guard let outcome = share.job.end(of: share.store) else { return }
         let job = share.job

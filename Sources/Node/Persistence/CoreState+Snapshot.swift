@@ -98,6 +98,10 @@ extension CoreState {
         }
         walk(&share)
         write(&share)
+        // Nobody wakes a core when the output is free again.
+        if share.isHeldUp, share.isWalkDone || share.encoder.pendingBytes >= SnapshotEncoder.walkLimit {
+            share.restsUntil = instant.advanced(byMillis: 1)
+        }
         weigh(&share)
         snapshots.share = share
         noteLatency(Cycles.now() &- began, of: .snapshotSlice)
@@ -135,7 +139,9 @@ extension CoreState {
             // From the beginning of the turn: what it did for others is rest as well.
             let took = min(UInt64(Cycles.micros(Cycles.now() &- began)), SnapshotShare.workMicrosMax)
             let rest = share.job.diskless == nil ? SnapshotShare.restPerWork : SnapshotShare.restPerWorkOfSync
-            share.restsUntil = instant.advanced(byMicros: rest * took)
+            // A core that has the output to itself works in place of all.
+            let cores = UInt64(share.isInsideEntry ? coreCount : 1)
+            share.restsUntil = instant.advanced(byMicros: max(1, rest / cores) * took)
         }
         let entries = shard.snapshotEntries
         node.persistence.keysDone.add(entries - share.entriesCounted, ordering: .relaxed)
@@ -148,11 +154,17 @@ extension CoreState {
         guard share.mayWalk, snapshots.file != nil, !share.job.isFailed.load(ordering: .relaxed) else {
             return
         }
-        while let tag = share.freeTag, let chunk = share.encoder.takeChunk() {
-            let length = chunk.content.bytes.count
-            chunk.offset = share.job.offset.add(length, ordering: .relaxed).oldValue
-            share.job.add(
-                SummedPiece(offset: chunk.offset, length: length, sum: chunk.content.sum.value))
+        let job = share.job
+        while let tag = share.freeTag {
+            var placed: SnapshotChunk?
+            _ = share.placeChunk(core: id.index, of: coreCount) { chunk in
+                chunk.offset = job.offset.add(chunk.content.bytes.count, ordering: .relaxed).oldValue
+                placed = chunk
+            }
+            guard let chunk = placed else { break }
+            job.add(
+                SummedPiece(
+                    offset: chunk.offset, length: chunk.content.bytes.count, sum: chunk.content.sum.value))
             share.writing[tag] = chunk
             // Only now that a chunk has its pages: the kernel takes a millisecond or two to find them all at once.
             if !share.hasRegistered { snapshots.steps.append(.registerBuffers(share.encoder)) }
@@ -230,6 +242,7 @@ extension CoreState {
         let isFailed = share.job.isFailed.load(ordering: .acquiring)
         guard isFailed || share.encoder.pendingBytes == 0 else { return }
         share.hasEnded = true
+        share.job.order.withLock { [id] in $0.finish(core: id.index) }
         if share.isCongested { setCongested(false, &share) }
         snapshots.isWalking = false
         share.job.bytesHeld.add(share.bytesHeldMax, ordering: .relaxed)
@@ -249,7 +262,8 @@ extension CoreState {
         guard let share = snapshots.share, !share.hasEnded else { return false }
         if share.job.isFailed.load(ordering: .relaxed) { return true }
         guard share.mayWalk else { return false }
-        if snapshots.file != nil, share.freeTag != nil, share.encoder.hasChunk { return true }
+        let mayWrite = share.job.diskless != nil || snapshots.file != nil && share.freeTag != nil
+        if mayWrite, share.encoder.hasChunk, !share.isHeldUp { return true }
         if !share.isWalkDone, share.encoder.pendingBytes < SnapshotEncoder.walkLimit {
             return instant >= share.restsUntil
         }

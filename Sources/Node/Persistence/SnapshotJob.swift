@@ -41,6 +41,7 @@ final class SnapshotJob: Sendable {
 
     /// Where the next chunk goes. 0 until the header has its place: no chunk is written before.
     let offset = Atomic<Int>(0)
+    let order = Mutex(SnapshotOutputOrder())
     /// Writes of all shards at the instant of the snapshot.
     let changes = Atomic<UInt64>(0)
     /// The most that the cores held at their worst, added up.

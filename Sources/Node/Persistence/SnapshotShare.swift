@@ -33,6 +33,13 @@ struct SnapshotShare {
     /// Until when the walk rests after a slice, while somebody asks things.
     var restsUntil = Instant(nanoseconds: 0)
 
+    /// Its next chunk waits for the other cores, or for a replica to read.
+    var isHeldUp = false
+    /// It has the output to itself.
+    var isInsideEntry = false
+
+    /// Chunks that a core copies to the replicas' pipe in one turn.
+    static let sendsMax = 2
     /// Chunks that a core has in the kernel's hands at once.
     static let writesMax = 4
     /// Bytes between two times that the file is forced to the disk on the way.
@@ -65,6 +72,19 @@ struct SnapshotShare {
     var freeTag: Int? { writing.firstIndex { $0 == nil } }
 
     var isWriting: Bool { writing.contains { $0 != nil } }
+
+    /// Calls `place` with the next chunk, if there is one and the output takes it now. Returns whether it did.
+    mutating func placeChunk(core: Int, of coreCount: Int, _ place: (SnapshotChunk) -> Void) -> Bool {
+        guard let continues = encoder.nextChunkContinues else { return false }
+        isHeldUp =
+            continues && job.diskless?.pipe.isFull == true
+            || !job.order.withLock { $0.begin(core: core, of: coreCount, continues: continues) }
+        guard !isHeldUp, let chunk = encoder.takeChunk() else { return false }
+        place(chunk)
+        job.order.withLock { $0.end(continues: continues) }
+        isInsideEntry = continues
+        return true
+    }
 
     /// The last writes of the file are the first core's: their tags.
     static let tagOfEnd: UInt16 = 0x8000

@@ -91,9 +91,13 @@ extension CoreState {
     /// On every core: hands on the chunks that are ready, and lets the walk wait for the slowest replica.
     func send(_ share: inout SnapshotShare, to sync: OutgoingSnapshot) {
         guard share.mayWalk, !share.job.isFailed.load(ordering: .relaxed) else { return }
-        while let chunk = share.encoder.takeChunk() {
-            sync.write(chunk.content, of: share.job)
-            share.encoder.recycle(chunk)
+        let (job, encoder) = (share.job, share.encoder)
+        for _ in 0..<SnapshotShare.sendsMax {
+            let isSent = share.placeChunk(core: id.index, of: coreCount) { chunk in
+                sync.write(chunk.content, of: job)
+                encoder.recycle(chunk)
+            }
+            if !isSent { break }
         }
         if !sync.pipe.hasReaders { share.job.fail("all of its replicas have disconnected") }
     }

@@ -5,8 +5,8 @@ import Replication
 
 /// What is sent to one replica: a snapshot, perhaps, and then the journal. Lives on the core of its connection.
 ///
-/// Bound: the journal and the snapshot's pipe keep what the replica has not read. At `client-output-buffer-limit
-/// replica` it is disconnected; writers never wait for it.
+/// Bound: the journal keeps what the replica has not read. At `client-output-buffer-limit replica` it is disconnected; writers
+/// never wait for it. The snapshot does not count: its walk waits for the replica, and writes add each key to it once at most.
 final class ReplicaFeed {
     let request: SyncRequest
     /// Text that goes out before anything else.
@@ -186,11 +186,7 @@ extension CoreState {
 
     private mutating func exceedsLimit(_ feed: ReplicaFeed) -> Bool {
         let limit = tuning.outputLimits.replica
-        var bytes = feed.cursor.map { node.journal.lag(of: $0) } ?? feed.group?.lag ?? 0
-        // Writes add to the snapshot even while its walk waits.
-        if let snapshot = feed.snapshot {
-            bytes += max(0, snapshot.pipe.unread(by: snapshot.reader) - 32 << 20)
-        }
+        let bytes = feed.cursor.map { node.journal.lag(of: $0) } ?? feed.group?.lag ?? 0
         // What the backlog keeps anyway costs nothing.
         guard bytes > tuning.replication.backlogBytes else {
             feed.overSoftLimitSince = nil

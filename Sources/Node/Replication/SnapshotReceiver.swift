@@ -10,7 +10,7 @@ import PersistenceFiles
 /// A replica's side of a full sync. Lives on the first core.
 ///
 /// An empty replica loads the snapshot as it arrives. One that holds data keeps it until the snapshot is complete, since
-/// it may be the only copy if the primary dies meanwhile; what exceeds `memoryBytesMax` waits in a temporary file.
+/// it may be the only copy if the primary dies meanwhile; what is too much for memory waits in a temporary file.
 final class SnapshotReceiver {
     enum Stage {
         case starting
@@ -28,11 +28,15 @@ final class SnapshotReceiver {
     var transfer = SnapshotTransfer()
     let pipe = SnapshotPipe()
     /// Holds the bytes that are not in the file, until the cores read them.
-    let holder: Journal.Cursor
+    var holder: Journal.Cursor
     let path = "\(workingFolder())/\(SnapshotRemains.syncName())"
     var fileBytes = 0
     var isWritingFile = false
+    /// Set once the file could not be written. The rest stays in memory, up to `memoryBytesMax`.
+    var fileError: DiskError?
 
+    /// Memory holds a sixteenth of the size of the replica's data, within these bounds.
+    static let memoryBytesMin = 8 << 20
     static let memoryBytesMax = 64 << 20
 
     init(id: String, offset: Int64) {
@@ -100,26 +104,36 @@ extension CoreState {
 
     /// Moves to the file what is too much for memory. Returns whether more may arrive.
     private mutating func buffer(_ receiver: SnapshotReceiver) -> Bool {
-        guard tuning.replication.loadMode != .memory,
-            receiver.pipe.unread(by: receiver.holder) > SnapshotReceiver.memoryBytesMax
-        else { return true }
+        guard tuning.replication.loadMode != .memory else { return true }
         guard !receiver.isWritingFile else { return false }
-        let (pipe, holder, path, start, disk) = (
-            receiver.pipe, receiver.holder, receiver.path, receiver.fileBytes, node.disk
-        )
-        let count = 16 << 20
-        (receiver.isWritingFile, receiver.fileBytes) = (true, start + count)
+        let (pipe, path, start, disk) = (receiver.pipe, receiver.path, receiver.fileBytes, node.disk)
+        let held = pipe.unread(by: receiver.holder)
+        if let error = receiver.fileError {
+            guard held > SnapshotReceiver.memoryBytesMax else { return true }
+            receiver.stage = .failed(
+                "cannot write \(path): \(error) ('repl-diskless-load flushdb' needs no file)")
+            return false
+        }
+        guard held > SnapshotReceiver.memoryBytesMin,
+            held > min(node.usedBytes / 16, SnapshotReceiver.memoryBytesMax)
+        else { return true }
+        let (count, reader) = (2 << 20, pipe.openReader(at: start))
+        receiver.isWritingFile = true
         onDiskThread {
             var piece = ByteBuffer(capacity: count)
             // In steps: the core that receives needs the pipe's lock too.
-            for _ in 0..<64 { _ = pipe.read(holder, into: &piece, bytesMax: count / 64) }
+            for _ in 0..<8 { _ = pipe.read(reader, into: &piece, bytesMax: count / 8) }
             let bytes = piece.bytes.copied()
             return Result { () throws(DiskError) in try disk.commit(path, bytes, at: start, durable: false) }
         } then: { state, outcome in
-            state.snapshotReceiver?.isWritingFile = false
-            guard case .failure(let error) = outcome else { return }
-            state.snapshotReceiver?.stage = .failed(
-                "cannot write \(path): \(error) ('repl-diskless-load flushdb' needs no file)")
+            guard let receiver = state.snapshotReceiver else { return }
+            receiver.isWritingFile = false
+            if case .failure(let error) = outcome {
+                receiver.fileError = error
+                return pipe.close(reader)
+            }
+            pipe.close(receiver.holder)
+            (receiver.holder, receiver.fileBytes) = (reader, start + count)
         }
         return false
     }
@@ -196,7 +210,7 @@ extension CoreState {
     }
 
     private func removeFile(of receiver: SnapshotReceiver) {
-        if receiver.fileBytes > 0 { removeSyncFile(receiver.path) }
+        if receiver.fileBytes > 0 || receiver.fileError != nil { removeSyncFile(receiver.path) }
     }
 
     /// Removes a temporary file of a full sync, off the core's thread.

@@ -35,7 +35,7 @@ extension DataDigest {
     private mutating func mixStreamEntry(_ element: Element) {
         guard element.key.byte(at: 0) == StreamKey.entries.bytes[0] else { return }
         let id = StreamID(element.key, at: 1)
-        mix(StreamID(id.millis.byteSwapped, id.sequence.byteSwapped).bytes)
+        mix(Array("\(id.millis).\(id.sequence)".utf8))
         for range in StreamFields.ranges(in: element.value) { mix(element.value.extracting(range).copied()) }
     }
 

@@ -1,0 +1,36 @@
+import Keyspace
+import Wire
+
+extension DumpPayload {
+    /// Decodes a large collection into a shard's arena piece by piece, so that there is no copy of it beside the payload.
+    /// - Parameter payload: one that `isWhole`.
+    /// - Returns: nil if the payload holds something else or something small, and `duplicate` if it is damaged. Unless it
+    ///   returns `stored`, `value` is empty.
+    package static func build(_ value: inout PartialValue, from payload: RawSpan, in shard: inout Shard)
+        -> LoadOutcome?
+    {
+        let (type, end) = (payload.byte(at: 0), payload.byteCount - footerLength)
+        guard end > 8 * RDBSplitter.pieceBytes, RDBLayout.hasParts(type), let kind = RDB.kind(ofType: type)
+        else { return nil }
+        var cursor = RDBCursor(payload.extracting(0..<end), at: 1)
+        var decoder = CollectionDecoder(type: type, version: version(of: payload))
+        var image = CollectionImage(kind: kind)
+        var outcome = LoadOutcome.stored
+        do throws(RDBError) {
+            while outcome == .stored, !decoder.isComplete || cursor.offset < end {
+                let stop = cursor.offset + RDBSplitter.pieceBytes
+                if decoder.isComplete {
+                    try cursor.readDeadlines(until: min(stop, end), into: &image)
+                } else {
+                    try decoder.decode(&cursor, until: stop, into: &image)
+                }
+                outcome = shard.add(&image, to: &value)
+            }
+        } catch {
+            outcome = .duplicate
+        }
+        guard outcome != .stored else { return value.isEmpty ? nil : .stored }
+        shard.discard(&value)
+        return outcome
+    }
+}

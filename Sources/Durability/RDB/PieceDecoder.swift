@@ -1,0 +1,74 @@
+import Keyspace
+import Wire
+
+/// Decodes a collection that has an `RDBLayout`, in as many steps as its caller likes.
+struct CollectionDecoder: ~Copyable {
+    private var layout: RDBLayout
+    private var elements: ElementReader
+    private var stream: StreamDecoder
+
+    init(type: UInt8, version: Int) {
+        layout = RDBLayout(type: type, version: version)
+        elements = ElementReader(type: type, version: version)
+        stream = StreamDecoder(type: type)
+    }
+
+    var isComplete: Bool { layout.isComplete }
+
+    /// Decodes whole parts until the cursor has reached `end` or the collection is complete.
+    mutating func decode(_ cursor: inout RDBCursor, until end: Int, into image: inout CollectionImage)
+        throws(RDBError)
+    {
+        while !layout.isComplete, cursor.offset < end {
+            let start = cursor.offset
+            let part = try layout.skip(&cursor)
+            let stop = cursor.offset
+            cursor.offset = start
+            switch part {
+            case .deadlineBase: try elements.readDeadlineBase(&cursor)
+            case .element: try elements.read(&cursor, into: &image)
+            default: try stream.read(part, &cursor, into: &image)
+            }
+            cursor.offset = stop
+        }
+        if layout.isComplete { try stream.finishGroup() }
+    }
+}
+
+/// Decodes the pieces of one large entry.
+struct PieceDecoder: ~Copyable {
+    /// Gets a collection's elements and deadlines. The caller takes them out when it likes. Deadlines may come before the head.
+    var image = CollectionImage(kind: .hash)
+    /// The bytes of a string that the last piece held.
+    private(set) var text = ByteBuffer()
+    private var string: RDBString?
+    private var collection = CollectionDecoder(type: 1, version: 0)
+    private var unpacker = LZFStream(length: 0)
+
+    mutating func decode(_ piece: RDBPiece, in window: borrowing ByteBuffer, version: Int) throws(RDBError) {
+        // The splitter has checked the counts against the file's size.
+        var cursor = RDBCursor(window.bytes, at: piece.range.lowerBound, limit: .max / 2)
+        text.removeAll()
+        switch (piece.content, string) {
+        case (.deadlines, _): try cursor.readDeadlines(until: piece.range.upperBound, into: &image)
+        case (.head(let entry), _):
+            string = entry.string
+            if let string = entry.string {
+                unpacker = LZFStream(length: string.length)
+                return
+            }
+            guard let kind = RDB.kind(ofType: entry.type) else { throw .typeNotHeld(entry.type) }
+            if kind != image.kind { image = CollectionImage(kind: kind) }
+            collection = CollectionDecoder(type: entry.type, version: version)
+            guard let deadlines = entry.deadlines else { return }
+            cursor.offset = deadlines.lowerBound
+            try cursor.readDeadlines(until: deadlines.upperBound, into: &image)
+        case (.body, nil): try collection.decode(&cursor, until: piece.range.upperBound, into: &image)
+        case (.body, .packed):
+            guard unpacker.unpack(window.bytes.extracting(piece.range), into: &text),
+                !piece.isLast || unpacker.isComplete
+            else { throw .compression }
+        case (.body, _): text.append(window.bytes.extracting(piece.range))
+        }
+    }
+}

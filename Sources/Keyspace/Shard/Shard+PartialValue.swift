@@ -1,0 +1,160 @@
+import Memory
+
+/// A large value that is being built in a shard's arena, piece by piece. No key holds it until it is stored, so a failure changes
+/// nothing. Its owner must store or discard it. Lives on the shard's core.
+package struct PartialValue {
+    fileprivate enum Content {
+        case none
+        case string(Handle, filled: Int)
+        case collection(ValueKind, Trees)
+    }
+
+    fileprivate var content = Content.none
+    fileprivate let database: DatabaseIndex
+    fileprivate let isLoad: Bool
+    fileprivate var flushCount = 0
+    /// Deadlines whose hash field has come too.
+    fileprivate var deadlinesMatched = 0
+
+    /// - Parameter isLoad: it comes from a snapshot, so the shard's limit does not hold for it and it counts as no write.
+    package init(in database: DatabaseIndex, isLoad: Bool) {
+        (self.database, self.isLoad) = (database, isLoad)
+    }
+
+    /// Nothing has been moved into the arena yet.
+    package var isEmpty: Bool { if case .none = content { true } else { false } }
+}
+
+extension Shard {
+    // MARK: Collections
+
+    /// Moves the elements and deadlines of `image` into the value. They stay in the image while the collection could still be packed.
+    /// - Returns: `duplicate` where a member comes twice.
+    package mutating func add(_ image: inout CollectionImage, to value: inout PartialValue) -> LoadOutcome {
+        let kind = image.kind
+        if value.isEmpty {
+            guard encoding(for: image).0 == kind.treeEncoding else { return .stored }
+            begin(&value, .collection(kind, Trees(kind, heap: databases[value.database.number].heap)))
+        }
+        defer { image = CollectionImage(kind: kind) }
+        guard case .collection(_, var trees) = value.content, !isFlushed(value) else { return .stored }
+        arena.exceedsLimit = isReplaying || value.isLoad
+        var (outcome, matched) = (PutOutcome.added, 0)
+        image.forEachRecord { record in
+            outcome = append(record, kind, to: &trees)
+            if kind == .hash, holds(record.key, trees.byKey) { matched += 1 }
+            return outcome == .added
+        }
+        for (field, time) in image.deadlines where outcome == .added {
+            // Unsafe: the field is used within the closure.
+            outcome = unsafe field.withUnsafeBytes { bytes in
+                let key = unsafe ByteRun(bytes)
+                if holds(key, trees.main) { matched += 1 }
+                return putScore(Record(prefix: UInt64(max(1, time.rawValue)), key: key), in: &trees)
+            }
+        }
+        arena.exceedsLimit = isReplaying
+        value.content = .collection(kind, trees)
+        value.deadlinesMatched += matched
+        return outcome == .added ? .stored : outcome == .noRoom ? .noRoom : .duplicate
+    }
+
+    private func holds(_ field: ByteRun, _ tree: Tree) -> Bool {
+        tree.count > 0 && tree.find(memberHasher.record(field, .empty, .hashedPair), arena.addresses) != nil
+    }
+
+    // MARK: Strings
+
+    /// Makes room for a string that `append` fills. Returns whether there is room.
+    package mutating func beginString(
+        _ value: inout PartialValue, key: RawSpan, length: Int, tag: ItemTag, expires: Bool,
+        at now: UnixMillis
+    ) -> Bool {
+        var flags = EntryHeader.longFlag(keyLength: key.byteCount, valueLength: length) | newFlags
+        if expires { flags |= EntryHeader.expiring }
+        if !tag.isEmpty { flags |= EntryHeader.tagged }
+        let offset = EntryHeader.valueOffset(flags: flags, keyLength: key.byteCount, valueLength: length)
+        arena.exceedsLimit = isReplaying || value.isLoad
+        defer { arena.exceedsLimit = isReplaying }
+        guard let block = arena.allocate(offset + length, heap: databases[value.database.number].heap) else {
+            return false
+        }
+        let entry = Entry(block, arena.addresses)
+        let header = EntryHeader(
+            kind: .string, encoding: .raw, flags: flags, clock: clockOfNew(hash(key), at: now),
+            keyLength: key.byteCount, valueLength: length)
+        entry.write(header, keyLength: key.byteCount, valueLength: length)
+        unsafe entry.fill(key, at: header.keyOffset)
+        if !tag.isEmpty { entry.tag = tag }
+        begin(&value, .string(block, filled: 0))
+        return true
+    }
+
+    /// The next bytes of a string.
+    package mutating func append(_ bytes: RawSpan, to value: inout PartialValue) {
+        guard case .string(let block, let filled) = value.content, !isFlushed(value) else { return }
+        let entry = Entry(block, arena.addresses)
+        precondition(bytes.byteCount <= entry.valueLength - filled, "a string gets no more than its length")
+        unsafe entry.fill(bytes, at: entry.valueRange.lowerBound + filled)
+        value.content = .string(block, filled: filled + bytes.byteCount)
+    }
+
+    // MARK: The end
+
+    /// Makes a key hold the value, which is empty afterwards. A collection replaces what the key held; a string's key must be new.
+    /// - Returns: `duplicate` where a deadline has no field.
+    package mutating func store(
+        _ value: inout PartialValue, _ key: RawSpan, _ hash: KeyHash, expiry: UnixMillis?, at now: UnixMillis
+    ) -> LoadOutcome {
+        defer { discard(&value) }
+        guard !isFlushed(value) else { return .stored }
+        let (before, index, isLoad) = (changes, value.database, value.isLoad)
+        (latest, arena.exceedsLimit) = (now, isReplaying || isLoad)
+        defer { (arena.exceedsLimit, changes) = (isReplaying, isLoad ? before : changes) }
+        switch value.content {
+        case .none: preconditionFailure("a value that was never begun is stored")
+        case .string(let block, let filled):
+            precondition(
+                filled == Entry(block, arena.addresses).valueLength, "a string is stored when it is complete")
+            guard locate(key, hash, in: index) == nil else { return .duplicate }
+            end(&value)
+            return insert(block: block, key, hash, index.number, expiry) == nil ? .noRoom : .stored
+        case .collection(let kind, let trees):
+            guard kind != .hash || value.deadlinesMatched == trees.byKey.count else { return .duplicate }
+            let change = expiry.map { ExpiryChange.at($0) } ?? .clear
+            let id = ByteRun.withScratch(MemoryLayout<Trees>.size) { scratch in
+                scratch.store(trees)
+                let bytes = ByteRun(scratch, MemoryLayout<Trees>.size)
+                return store(bytes, kind, kind.treeEncoding, key, hash, in: index, expiry: change, at: now)
+            }
+            guard let id else { return .noRoom }
+            end(&value)
+            rescheduleFields(of: entry(id), index.number)
+            return .stored
+        }
+    }
+
+    /// Frees what has been built.
+    package mutating func discard(_ value: inout PartialValue) {
+        guard !value.isEmpty else { return }
+        if !isFlushed(value) {
+            if case .string(let block, _) = value.content { arena.free(block) }
+            if case .collection(_, let trees) = value.content { for tree in trees.all { release(tree) } }
+        }
+        end(&value)
+    }
+
+    /// Counting it as an entry aside keeps a database that becomes empty from giving up its heap.
+    private mutating func begin(_ value: inout PartialValue, _ content: PartialValue.Content) {
+        (value.content, value.flushCount, value.deadlinesMatched) = (content, flushCount, 0)
+        entriesAside += 1
+    }
+
+    private mutating func end(_ value: inout PartialValue) {
+        value.content = .none
+        entriesAside -= 1
+    }
+
+    /// A flush has taken the value's memory, as it would have taken the key.
+    private func isFlushed(_ value: PartialValue) -> Bool { value.flushCount != flushCount }
+}
