@@ -85,6 +85,9 @@ extension Call {
     /// Whether a key that is to expire then is gone at once. Not where a log is replayed: what follows there may prolong it.
     func isOver(_ deadline: UnixMillis) -> Bool { deadline <= now && !flags.contains(.replays) }
 
+    /// How long a string may grow. Another node has accepted a replayed write under its own `proto-max-bulk-len`.
+    var stringLimit: Int { flags.contains(.replays) ? max(stringLengthMax, Int(Int32.max)) : stringLengthMax }
+
     /// An argument that must name a database.
     func databaseIndex(at index: Int) throws(CommandError) -> DatabaseIndex {
         let number = try narrowInteger(at: index)

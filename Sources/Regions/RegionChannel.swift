@@ -38,7 +38,16 @@ package final class RegionChannel {
     /// What a reply will be the answer to.
     enum Request {
         case setup, hello, slots, databases, scan
-        case write(RegionKey, bytes: Int, since: Int64)
+        /// A DEL whose outcome does not matter.
+        case cleanup
+        case write(RegionKey, bytes: Int, since: Int64, WriteKind)
+    }
+
+    enum WriteKind {
+        case plain
+        /// RESTORE.PIECE; without a partial key it repeats a write.
+        case piece(partialKey: [UInt8]?)
+        case rename(to: RegionKey)
     }
 
     /// A peer that owes a reply for so long is given up. A large write gets another second per megabyte.
@@ -52,6 +61,9 @@ package final class RegionChannel {
     var isWelcome = false
     private(set) var writeCount = 0
     private(set) var writeBytes = 0
+    private(set) var pieceCount = 0
+    /// How many of the unanswered requests were sent before a write was known to have failed.
+    var doubtfulCount = 0
     private var database = 0
     private var requests: [Request] = []
     private var answered = 0
@@ -66,7 +78,7 @@ package final class RegionChannel {
 
     func isSilent(at now: Int64) -> Bool {
         guard let request = unanswered.first else { return false }
-        if case .write(_, let bytes, _) = request {
+        if case .write(_, let bytes, _, _) = request {
             return now - heardAt > Self.silenceMillisMax + Int64(bytes / 1000)
         }
         return now - heardAt > Self.silenceMillisMax
@@ -84,11 +96,23 @@ package final class RegionChannel {
         send(["SELECT", "\(number)"], as: .setup)
     }
 
-    func write(_ key: RegionKey, since: Int64, _ command: (inout ReplyWriter) -> Void) {
+    func delete(_ key: RegionKey) {
+        select(key.database)
+        let name = key.name
+        output.array(2)
+        output.bulk("DEL" as StaticString)
+        output.bulk(name.span.raw)
+        requests.append(.cleanup)
+    }
+
+    func write(
+        _ key: RegionKey, since: Int64, as kind: WriteKind = .plain, _ command: (inout ReplyWriter) -> Void
+    ) {
         select(key.database)
         let start = output.buffer.count
         command(&output)
-        requests.append(.write(key, bytes: output.buffer.count - start, since: since))
+        requests.append(.write(key, bytes: output.buffer.count - start, since: since, kind))
+        if case .piece(.some) = kind { pieceCount += 1 }
         writeCount += 1
         writeBytes += output.buffer.count - start
     }
@@ -100,7 +124,8 @@ package final class RegionChannel {
             requests.removeFirst(answered)
             answered = 0
         }
-        if case .write(_, let bytes, _) = request {
+        if case .write(_, let bytes, _, let kind) = request {
+            if case .piece(.some) = kind { pieceCount -= 1 }
             (writeCount, writeBytes) = (writeCount - 1, writeBytes - bytes)
         }
         return request

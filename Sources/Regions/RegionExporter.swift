@@ -100,15 +100,32 @@ package struct RegionExporter: ~Copyable {
         _ key: RegionKey, unknownOnly: Bool = false, on shard: inout Shard, isLocked: (KeyHash) -> Bool
     ) {
         let name = key.name
-        guard prefixes.isEmpty || prefixes.contains(name.span.raw) else { return }
+        guard prefixes.isEmpty || prefixes.contains(name.span.raw), !Shard.isPartial(name.span.raw) else {
+            return
+        }
         guard !isLocked(shard.hash(name.span.raw)) else {
             return begin(name.span.raw, in: key.database, words: 4)
+        }
+        if export.sendsPieces, prefixes.isEmpty, !unknownOnly, isLarge(key, on: &shard) {
+            begin(name.span.raw, in: key.database, words: 6)
+            for word in ["", "large"] { records.bulk(word) }
+            return
         }
         let command = command(for: name.span.raw, in: key.database, unknownOnly: unknownOnly, on: &shard)
         // A stray that is known here may be stale too, and stays so.
         if unknownOnly, command.isEmpty { return }
         begin(name.span.raw, in: key.database, words: 5)
         records.bulk(command.bytes)
+    }
+
+    private func isLarge(_ key: RegionKey, on shard: inout Shard) -> Bool {
+        let name = key.name
+        guard key.database < databaseCount,
+            let id = shard.find(
+                name.span.raw, shard.hash(name.span.raw), in: DatabaseIndex(number: key.database), at: now,
+                .peek)
+        else { return false }
+        return KeyReader.isLarge(id, in: shard)
     }
 
     /// What brings the peer's key up to date.

@@ -36,7 +36,7 @@ extension RegionLink {
             } else if targets.isEmpty {
                 control?.isWelcome == true ? .idle : .down
             } else {
-                targets.allSatisfy(\.unsynced.isEmpty) ? .streaming : .syncing
+                targets.contains(where: \.isSyncing) ? .syncing : .streaming
             }
         let reason =
             isRefused ? problem : targets.compactMap(\.problem).first ?? (state == .down ? problem : nil)

@@ -6,13 +6,17 @@ import Wire
 // What a link does with the node's journal and with the replies to its writes.
 extension RegionLink {
     /// The journal record of an export: `region.export peer target key [command]`. Without a command the key was locked; with an
-    /// empty one there is nothing to send.
+    /// empty one there is nothing to send. A word after the command says that the key must be sent in pieces.
     package static let exportRecord: StaticString = "region.export"
 
     /// One command of the journal, other than SELECT.
     package func journaled(_ arguments: Arguments, in database: Int) {
         guard !targets.isEmpty else { return lastSet = nil }
         if arguments[0].spells(Self.exportRecord) { return exported(arguments, in: database) }
+        if arguments[0].spells(KeySender.markerRecord) {
+            for target in targets { target.large.current?.sender.noteMarker(arguments) }
+            return
+        }
         guard let command = CommandTable.find(arguments[0]) else { return }
         func key(_ index: Int, in number: Int = database) -> RegionKey {
             RegionKey(database: number, name: arguments[index].copied())
@@ -23,6 +27,10 @@ extension RegionLink {
         case .flushall, .flushdb, .swapdb: resync()
         case .del, .unlink, .mset:
             for index in keys {
+                if command == .mset, isTooLong(arguments[index + 1].byteCount, for: key(index)) {
+                    markStale(key(index))
+                    continue
+                }
                 send(key(index), isWhole: true) {
                     $0.array(command == .mset ? 3 : 2)
                     $0.bulk(command == .mset ? "SET" as StaticString : "DEL")
@@ -37,19 +45,58 @@ extension RegionLink {
             for index in written + 1..<arguments.count {
                 if let number = Decimal.parse(arguments[index]) { markStale(key(written, in: Int(number))) }
             }
-        case _ where keys.count == 1:
-            let isWhole = Self.replacesKey(command, arguments)
-            send(key(keys[0]), isWhole: isWhole) {
-                $0.array(arguments.count + (isWhole ? 0 : 2))
-                if !isWhole {
-                    $0.bulk("REGION.APPLY" as StaticString)
-                    $0.bulk(arguments[keys[0]])
-                }
-                for index in 0..<arguments.count { $0.bulk(arguments[index]) }
-            }
+        case .rename, .renamenx: rename(key(1), to: key(2))
+        case _ where keys.count == 1: pass(command, arguments, keyIndex: keys[0], key: key(keys[0]))
         default:
-            // The keys may lie on different nodes over there.
-            for index in keys { markStale(key(index)) }
+            // The keys may lie on different nodes over there, so the result is sent.
+            for index in command.writtenKeyIndices(in: arguments) { markStale(key(index)) }
+        }
+    }
+
+    /// Passes on a write to one key.
+    private func pass(_ command: CommandID, _ arguments: Arguments, keyIndex: Int, key: RegionKey) {
+        let isWhole = Self.replacesKey(command, arguments)
+        if !isWhole, let current = targetOfSlot[key.slot]?.large.current, current.key == key {
+            return current.sender.noteWrite(command, arguments, keyIndex: keyIndex)
+        }
+        var longest = 0
+        for index in 0..<arguments.count { longest = max(longest, arguments[index].byteCount) }
+        if isTooLong(longest, for: key) {
+            guard KeySender.isIncremental(command) else { return markStale(key) }
+            return send(key, isWhole: false, as: .piece(partialKey: nil)) {
+                KeySender.writeChange(arguments, keyIndex: keyIndex, to: &$0)
+            }
+        }
+        send(key, isWhole: isWhole) {
+            $0.array(arguments.count + (isWhole ? 0 : 2))
+            if !isWhole {
+                $0.bulk("REGION.APPLY" as StaticString)
+                $0.bulk(arguments[keyIndex])
+            }
+            for index in 0..<arguments.count { $0.bulk(arguments[index]) }
+        }
+    }
+
+    /// Whether an argument may be above the peer's `proto-max-bulk-len`, and can be divided.
+    private func isTooLong(_ byteCount: Int, for key: RegionKey) -> Bool {
+        byteCount > KeySender.argumentBytesMax && targetOfSlot[key.slot]?.large.isSupported == true
+    }
+
+    /// RENAME is passed on if the peer has the current value, and can run the command on one node.
+    private func rename(_ key: RegionKey, to name: RegionKey) {
+        let (old, new) = (key.name, name.name)
+        guard let target = targetOfSlot[key.slot], target === targetOfSlot[name.slot],
+            !target.isCluster || key.slot == name.slot, target.hasRoom, let channel = target.open,
+            target.stale[key] == nil, target.unsynced.isEmpty, !Shard.isPartial(old.span.raw)
+        else {
+            markStale(key)
+            return markStale(name)
+        }
+        channel.write(key, since: target.markFresh(name) ?? context.now, as: .rename(to: name)) {
+            $0.array(3)
+            $0.bulk("RENAME" as StaticString)
+            $0.bulk(old.span.raw)
+            $0.bulk(new.span.raw)
         }
     }
 
@@ -92,17 +139,24 @@ extension RegionLink {
     }
 
     private func markStale(_ key: RegionKey) {
-        guard !targets.isEmpty else { return }
-        targetOfSlot[key.slot]?.markStale(key, since: context.now, now: context.now)
+        let name = key.name
+        guard !targets.isEmpty, let target = targetOfSlot[key.slot], !Shard.isPartial(name.span.raw) else {
+            return
+        }
+        if target.large.current?.key == key { target.cancelTransfer() }
+        target.markStale(key, since: context.now, now: context.now)
     }
 
-    private func send(_ key: RegionKey, isWhole: Bool, _ command: (inout ReplyWriter) -> Void) {
-        let slot = key.slot
-        guard let target = targetOfSlot[slot] else { return }
+    private func send(
+        _ key: RegionKey, isWhole: Bool, as kind: RegionChannel.WriteKind = .plain,
+        _ command: (inout ReplyWriter) -> Void
+    ) {
+        let (slot, name) = (key.slot, key.name)
+        guard let target = targetOfSlot[slot], !Shard.isPartial(name.span.raw) else { return }
         guard target.hasRoom, let channel = target.open,
             isWhole || (target.stale[key] == nil && !target.unsynced.contains(slot))
         else { return markStale(key) }
-        channel.write(key, since: target.markFresh(key) ?? context.now, command)
+        channel.write(key, since: target.markFresh(key) ?? context.now, as: kind, command)
     }
 
     private func exported(_ arguments: Arguments, in database: Int) {
@@ -110,7 +164,10 @@ extension RegionLink {
         guard arguments[1].isEqual(to: peer.utf8.span.raw), let target = targetOfSlot[key.slot],
             Decimal.parse(arguments[2]) == Int64(target.id)
         else { return }
-        guard arguments.count == 5, let channel = target.open else { return markStale(key) }
+        if arguments.count == 6 { return target.markLarge(key, now: context.now) }
+        guard arguments.count == 5, let channel = target.open else {
+            return target.markStale(key, since: context.now, now: context.now)
+        }
         let since = target.markFresh(key) ?? context.now
         if !arguments[4].isEmpty { channel.write(key, since: since) { $0.raw(arguments[4]) } }
     }
@@ -125,7 +182,21 @@ extension RegionLink {
         targets.first { $0.id == id }?.finishExport(positions: positions)
     }
 
-    func acknowledged(_ key: RegionKey, since: Int64, _ reply: Reply, by target: RegionTarget) {
+    /// - Parameter isDoubtful: an earlier write has failed since this one was sent.
+    func acknowledged(
+        _ key: RegionKey, since: Int64, _ kind: RegionChannel.WriteKind, _ reply: Reply, isDoubtful: Bool,
+        by target: RegionTarget
+    ) {
+        switch kind {
+        case .plain: break
+        case .piece(let partialKey):
+            pieceAnswered(key, partialKey: partialKey, failure: reply.failure, by: target)
+        case .rename(let name):
+            // The value that was renamed may have lacked the failed write.
+            guard isDoubtful || reply.failure != nil else { break }
+            target.markStale(name, since: since, now: context.now)
+            target.channel?.doubtfulCount = target.channel?.unanswered.count ?? 0
+        }
         guard let failure = reply.failure else {
             writesSent += 1
             if identity.merges, reply == .integer(1) { conflicts += 1 }
@@ -133,15 +204,20 @@ extension RegionLink {
             return
         }
         target.markStale(key, since: since, now: context.now)
-        if failure.hasPrefix("NOKEY") { return }
-        if failure.hasPrefix("FENCED"), let channel = target.channel {
+        target.channel?.doubtfulCount = target.channel?.unanswered.count ?? 0
+        // Only the error code is the peer's own: the rest may quote keys and values.
+        let code = failure.prefix { $0 != " " }
+        // A partial key that the peer has evicted may not fit the next time either, so that is retried after a pause.
+        if case .piece(.some) = kind {} else if code == "NOKEY" || failure == "ERR no such key" { return }
+        // There is another way to send what these were for.
+        if case .piece = kind, KeySender.isUnsupported(failure) { return }
+        if case .rename = kind, code == "NOPERM" { return }
+        if code == "FENCED", let channel = target.channel {
             // Another node has written these slots meanwhile.
             target.resync(target.slots, now: context.now)
             return failed(channel, reason: failure)
         }
-        if ["MOVED", "ASK", "CLUSTERDOWN", "READONLY"].contains(where: { failure.hasPrefix($0) }) {
-            askForMap()
-        }
+        if ["MOVED", "ASK", "CLUSTERDOWN", "READONLY"].contains(code) { askForMap() }
         (target.problem, target.retryAt) = ("\(target.address): \(failure)", context.now + Self.retryMillis)
     }
 

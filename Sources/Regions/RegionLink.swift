@@ -97,7 +97,7 @@ package final class RegionLink {
             }
             guard let channel = target.channel else { continue }
             greet(
-                channel, lagMillis: target.unsynced.isEmpty ? target.lagMillis(at: now) : -1,
+                channel, lagMillis: target.isSyncing ? -1 : target.lagMillis(at: now),
                 slots: target.slots)
             continueListing(target)
         }
@@ -132,12 +132,15 @@ package final class RegionLink {
             return failed(channel, reason: "a reply to no request")
         }
         channel.heardAt = context.now
-        if case .write(let key, _, let since) = request, let target = target(of: channel) {
-            return acknowledged(key, since: since, reply, by: target)
+        let isDoubtful = channel.doubtfulCount > 0
+        if isDoubtful { channel.doubtfulCount -= 1 }
+        if case .write(let key, _, let since, let kind) = request, let target = target(of: channel) {
+            return acknowledged(key, since: since, kind, reply, isDoubtful: isDoubtful, by: target)
         }
+        if case .cleanup = request { return }
         if let failure = reply.failure { return refused(channel, request, failure) }
         switch request {
-        case .setup, .write: break
+        case .setup, .write, .cleanup: break
         case .hello:
             guard let welcome = RegionWelcome(reply) else {
                 return failed(channel, reason: "malformed greeting")
@@ -150,10 +153,11 @@ package final class RegionLink {
     }
 
     private func refused(_ channel: RegionChannel, _ request: RegionChannel.Request, _ failure: String) {
-        if failure.hasPrefix("REGION ") {
+        // An error may quote its request, so only its first words count.
+        if case .hello = request, failure.hasPrefix("REGION ") {
             return failed(channel, reason: String(failure.dropFirst(7)), isRefusal: true)
         }
-        if failure.contains("SELECT is not allowed") || failure.contains("DB index") {
+        if failure.hasPrefix("ERR SELECT is not allowed") || failure.hasPrefix("ERR DB index") {
             return failed(
                 channel, reason: "region \(peer) lacks a database that has keys here", isRefusal: true)
         }
@@ -195,6 +199,7 @@ package final class RegionLink {
             }
             if !channel.isWelcome { (target.problem, target.isRefused) = (nil, false) }
             target.history = welcome.history
+            target.isCluster = welcome.kind == .cluster
         } else {
             (problem, isRefused) = (nil, false)
             if welcome.kind == .primary {

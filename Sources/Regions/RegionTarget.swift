@@ -1,4 +1,6 @@
 import Cluster
+import Commands
+import Keyspace
 import Wire
 
 /// A request to the node to put the current state of keys into the journal, addressed to one target.
@@ -15,6 +17,8 @@ package struct RegionExport: Sendable {
     package var strays: [RegionKey] = []
     /// A slice of a walk over all keys.
     package var scan: Scan?
+    /// Large keys are only named, and then sent in pieces.
+    package var sendsPieces = true
 }
 
 /// What a link has yet to get to one primary of the other region.
@@ -50,6 +54,8 @@ final class RegionTarget {
     /// Why it is not connected, or why its latest write was refused.
     var problem: String?
     var isRefused = false
+    var isCluster = true
+    var large = LargeKeyQueue()
 
     private(set) var unsynced = SlotSet.empty
     var sync = Sync.none
@@ -79,15 +85,20 @@ final class RegionTarget {
         open.map { $0.writeCount < Self.windowCount && $0.writeBytes < Self.windowBytes } ?? false
     }
 
+    var isSyncing: Bool { !unsynced.isEmpty || large.endsSync }
+
     var pendingCount: Int { stale.count + (channel?.writeCount ?? 0) }
 
     /// How long the oldest write that the peer has not acknowledged has waited.
     func lagMillis(at now: Int64) -> Int64 {
         var oldest = unsynced.isEmpty ? now : unsyncedSince
-        for case .write(_, _, let since) in channel?.unanswered.prefix(8) ?? [] {
+        for case .write(_, _, let since, _) in channel?.unanswered.prefix(8) ?? [] {
             oldest = min(oldest, since)
         }
         for key in queue[queueStart...].prefix(8) + (exporting?.keys.prefix(8) ?? []) {
+            oldest = min(oldest, stale[key] ?? now)
+        }
+        for key in large.waiting.prefix(8) + [large.current?.key].compactMap({ $0 }) {
             oldest = min(oldest, stale[key] ?? now)
         }
         return now - oldest
@@ -115,6 +126,7 @@ final class RegionTarget {
         (sync, strays) = (.sending([]), [])
         exporting?.scans = false
         ignoresListing = true
+        cancelTransfer()
     }
 
     func finishSync() { (sync, unsynced) = (.none, .empty) }
@@ -123,8 +135,12 @@ final class RegionTarget {
         guard let channel = channel.take() else { return }
         channel.isClosed = true
         isListing = false
-        for case .write(let key, _, let since) in channel.unanswered {
+        cancelTransfer()
+        large.isSupported = true
+        for case .write(let key, _, let since, let kind) in channel.unanswered {
             markStale(key, since: since, now: now)
+            if case .rename(let name) = kind { markStale(name, since: since, now: now) }
+            if case .piece(let partialKey?) = kind { large.discard(partialKey, in: key.database) }
         }
     }
 
@@ -138,6 +154,44 @@ final class RegionTarget {
         guard staleBytes > Self.staleBytesMax || queue.count > Self.staleBytesMax / 32 else { return }
         resync(slots, now: now)
         (stale, queue, queueStart, staleBytes) = ([:], [], 0, 0)
+        (large.waiting, large.keys) = ([], [])
+    }
+
+    /// An export has found a key too large. It stays stale until its last piece has been sent.
+    func markLarge(_ key: RegionKey, now: Int64) {
+        if stale[key] == nil {
+            stale[key] = unsynced.contains(key.slot) ? unsyncedSince : now
+            staleBytes += key.name.count + Self.bytesPerStaleKey
+        }
+        if unsynced.contains(key.slot) { large.endsSync = true }
+        if large.keys.insert(key).inserted { large.waiting.append(key) }
+    }
+
+    /// Returns the sender of the next large key, if one starts now. A write during a full sync would make its key stale again.
+    func startTransfer() -> KeySender? {
+        while large.current == nil, unsynced.isEmpty || large.waiting.count > LargeKeyQueue.waitingMax,
+            let key = large.waiting.popFirst()
+        {
+            guard stale[key] != nil, large.isSupported else {
+                large.keys.remove(key)
+                if stale[key] != nil { queue.append(key) }
+                continue
+            }
+            let sender = KeySender(
+                key: key.name, in: DatabaseIndex(number: key.database), window: LargeKeyQueue.window)
+            large.current = (key, sender)
+            return sender
+        }
+        return nil
+    }
+
+    /// Ends the current transfer. If its key is still stale, it is exported again.
+    func cancelTransfer() {
+        guard let (key, sender) = large.current.take() else { return }
+        sender.cancel()
+        large.keys.remove(key)
+        if sender.hasBegun, sender.state != .committed { large.discard(sender.partialKey, in: key.database) }
+        if stale[key] != nil { queue.append(key) }
     }
 
     /// Returns since when the key was stale.
@@ -145,16 +199,19 @@ final class RegionTarget {
     func markFresh(_ key: RegionKey) -> Int64? {
         guard !stale.isEmpty, let since = stale.removeValue(forKey: key) else { return nil }
         staleBytes -= key.name.count + Self.bytesPerStaleKey
+        if large.current?.key == key { cancelTransfer() }
         return since
     }
 
     func nextExport() -> RegionExport? {
         guard exporting == nil, hasRoom else { return nil }
-        var export = RegionExport(target: id)
+        var export = RegionExport(target: id, sendsPieces: large.isSupported)
         var taken: Set<RegionKey> = []
         while queueStart < queue.count, export.keys.count < Self.keysPerExport {
             let key = queue[queueStart]
-            if stale[key] != nil, taken.insert(key).inserted { export.keys.append(key) }
+            if stale[key] != nil, !large.keys.contains(key), taken.insert(key).inserted {
+                export.keys.append(key)
+            }
             queueStart += 1
         }
         if queueStart > 0, 2 * queueStart >= queue.count {
@@ -163,7 +220,7 @@ final class RegionTarget {
         }
         export.strays = strays.suffix(Self.keysPerExport)
         strays.removeLast(export.strays.count)
-        if case .sending(let positions) = sync {
+        if case .sending(let positions) = sync, large.waiting.count <= LargeKeyQueue.waitingMax {
             export.scan = RegionExport.Scan(slots: unsynced, positions: positions)
         }
         guard !export.keys.isEmpty || !export.strays.isEmpty || export.scan != nil else { return nil }
@@ -176,7 +233,7 @@ final class RegionTarget {
     /// The journal has been read past the export's records.
     func finishExport(positions: [RegionExporter.Position?]) {
         guard let (keys, scans) = exporting.take() else { return }
-        queue += keys.filter { stale[$0] != nil }
+        queue += keys.filter { stale[$0] != nil && !large.keys.contains($0) }
         if scans { sync = positions.allSatisfy { $0 == nil } ? .listingDatabases : .sending(positions) }
     }
 }

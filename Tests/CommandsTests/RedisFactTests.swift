@@ -371,7 +371,7 @@ import Testing
         "mcread", "mcalter", "mcstore",
         "mcflush", "mcstats", "lease.get", "lease.set", "lease.release", "hotkeys", "hexpire", "hexpireat",
         "hexpiretime", "hpersist", "hpexpire", "hpexpireat", "hpexpiretime", "hpttl", "httl", "region",
-        "region.apply", "region.merge", "region|activate", "region|hello", "region|help",
+        "region.apply", "region.merge", "restore.piece", "region|activate", "region|hello", "region|help",
     ]
 
     @Test func tableAgreesWithTheServer() {

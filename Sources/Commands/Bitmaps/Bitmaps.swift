@@ -14,7 +14,7 @@ enum Bitmaps {
         let isField = fieldWidth > 0 && !text.isEmpty && text.byte(at: 0) == UInt8(ascii: "#")
         guard let number = Decimal.parse(isField ? text.from(1) : text) else { throw .bitOffset }
         let offset = number &* (isField ? Int64(fieldWidth) : 1)
-        guard offset >= 0, Int(offset >> 3) < call.stringLengthMax else { throw .bitOffset }
+        guard offset >= 0, Int(offset >> 3) < call.stringLimit else { throw .bitOffset }
         return Int(offset)
     }
 

@@ -28,7 +28,7 @@ extension EffectLog {
     public mutating func note(_ call: borrowing Call, on shard: inout Shard) {
         switch CommandTable.profile(of: call.command).propagation {
         case .never, .asRecorded: break
-        case .verbatim: repeatCall(call)
+        case .verbatim: if !recordsPerKey || !noteResult(of: call, on: &shard) { repeatCall(call) }
         case .valueIfOptions where call.arguments.count <= 3: repeatCall(call)
         case .value, .valueIfOptions:
             noteValue(call.key, call.hash, in: call.database, at: call.now, on: &shard)

@@ -38,6 +38,8 @@ public struct EffectLog: ~Copyable {
     private(set) var isPartOfBlock = false
     /// Set on a node in a region.
     package var regionWriter: RegionWriter?
+    /// Set while keys are copied to another node one by one. LMOVE and SMOVE are then recorded as a command for each key.
+    package var recordsPerKey = false
     var spareRecords = Records()
 
     /// A stream that nobody reads yet.

@@ -5,6 +5,8 @@ import Wire
 struct Records: ~Copyable {
     /// Whether the journal has a consumer.
     var isOn = false
+    /// See `EffectLog.recordsPerKey`.
+    var isPerKey = false
     fileprivate var writer = ReplyWriter(version: .v2)
     /// Where each command ends in `writer`.
     fileprivate var ends: [Int] = []
@@ -25,6 +27,7 @@ extension EffectLog {
         var records = Records()
         swap(&records, &spareRecords)
         records.isOn = true
+        records.isPerKey = recordsPerKey
         return records
     }
 

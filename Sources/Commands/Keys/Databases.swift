@@ -5,7 +5,8 @@ extension Keys {
     /// DBSIZE
     static func dbsize(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter) {
         let reserved = shard.reservesKeys ? StampTable.count(in: call.database, on: shard) : 0
-        reply.integer(shard.count(in: call.database) - shard.hiddenKeyCount - reserved)
+        let hidden = shard.hiddenKeyCount + shard.partialKeyCount(in: call.database)
+        reply.integer(shard.count(in: call.database) - hidden - reserved)
     }
 
     /// FLUSHDB [ASYNC | SYNC]

@@ -34,12 +34,25 @@ struct ListMove: SpanningCommand {
         shard.remove(ranks: move.from.ranks(1, of: source.count), from: &source)
         shard.notifyRemoval(move.from == .front ? "lpop" : "rpop", .list, from: source, call)
         reply.bulk(element.span.raw)
+        if journal.isPerKey { return move.recordPerKey(element, call, &journal) }
         journal.record(5) { words in
             words.bulk("LMOVE" as StaticString)
             words.bulk(call.key)
             words.bulk(call.arguments[2])
             words.bulk(move.from == .front ? "LEFT" as StaticString : "RIGHT")
             words.bulk(move.to == .front ? "LEFT" as StaticString : "RIGHT")
+        }
+    }
+
+    private func recordPerKey(_ element: [UInt8], _ call: borrowing Call, _ journal: inout Records) {
+        journal.record(3) { words in
+            words.bulk(to == .front ? "LPUSH" as StaticString : "RPUSH")
+            words.bulk(call.arguments[2])
+            words.bulk(element.span.raw)
+        }
+        journal.record(2) { words in
+            words.bulk(from == .front ? "LPOP" as StaticString : "RPOP")
+            words.bulk(call.key)
         }
     }
 

@@ -204,25 +204,11 @@ package final class RegionWriter {
     {
         let arguments = Arguments(
             bytes: call.arguments.bytes, ranges: call.arguments.ranges.extracting(2..<call.arguments.count))
-        guard let command = CommandTable.find(arguments[0]), command != .regionApply, command != .regionMerge,
-            case let profile = CommandTable.profile(of: command),
-            profile.accepts(argumentCount: arguments.count),
-            profile.flags.contains(.write), profile.route != .connection,
-            case let keys = command.keyIndices(in: arguments), keys.count == 1,
-            arguments[keys[0]].isEqual(to: call.key)
-        else { throw .message("ERR not a write to that key alone") }
-        guard shard.write(call) != nil else { throw .message("NOKEY the whole value is needed") }
-        let inner = Call(
-            command, arguments, hash: call.hash, database: call.database, now: call.now,
-            flags: call.flags.intersection([.noTouch, .holdsKeys, .tracksFrequency]).union(.replays),
-            stringLengthMax: call.stringLengthMax, databaseCount: call.databaseCount)
         var answer = ReplyWriter()
-        Executor.execute(inner, on: &shard, reply: &answer, effects: &effects)
+        try KeyReceiver.repeatWrite(
+            arguments, on: call.key, call, on: &shard, answer: &answer, effects: &effects)
         if answer.buffer.bytes.byte(at: 0) == UInt8(ascii: "-") {
             reply.raw(answer.buffer.bytes)
-        } else if command == .hpexpireat || command == .hpersist, answer.buffer.bytes.text.contains(":-") {
-            // The field's old deadline may have passed here before its renewal arrived.
-            throw .message("NOKEY the whole value is needed")
         } else {
             reply.ok()
         }

@@ -13,7 +13,7 @@ extension Strings {
         }
         let length = shard.value(of: id).byteCount
         let total = length + addition.byteCount
-        guard total <= call.stringLengthMax else { throw .stringTooLong }
+        guard total <= call.stringLimit else { throw .stringTooLong }
         try shard.write(addition, at: length, of: id, growingTo: total)
         reply.integer(total)
     }
@@ -29,7 +29,7 @@ extension Strings {
         let length = old.map { shard.value(of: $0).byteCount } ?? 0
         guard !patch.isEmpty else { return reply.integer(length) }
         let (end, overflows) = offset.addingReportingOverflow(Int64(patch.byteCount))
-        guard !overflows, end <= call.stringLengthMax else { throw .stringTooLong }
+        guard !overflows, end <= call.stringLimit else { throw .stringTooLong }
         let id = if let old { old } else { try shard.storeZeros(Int(end), for: call) }
         try shard.write(patch, at: Int(offset), of: id, growingTo: max(length, Int(end)))
         reply.integer(max(length, Int(end)))

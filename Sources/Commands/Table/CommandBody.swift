@@ -6,10 +6,14 @@ struct CommandBody: Sendable {
     typealias Run = @Sendable (borrowing Call, inout Shard, inout ReplyWriter) throws(CommandError) -> Void
     typealias RunAndRecord =
         @Sendable (borrowing Call, inout Shard, inout ReplyWriter, inout Records) throws(CommandError) -> Void
+    typealias RunCommands =
+        @Sendable (borrowing Call, inout Shard, inout ReplyWriter, inout EffectLog) throws(CommandError) ->
+        Void
 
     /// On one shard; a command has one of the two, or else `spanning` runs there too.
     var run: Run?
     var runAndRecord: RunAndRecord?
+    var runCommands: RunCommands?
     /// With keys on several shards.
     var spanning: (any SpanningCommand.Type)?
     /// Which requests of a blocking command may block; nil: all.
@@ -73,7 +77,9 @@ struct CommandBody: Sendable {
             defer { if records.isOn { effects.endRecords(&records, of: call, on: &shard) } }
             return try run(call, &shard, &reply, &records)
         }
-        guard effects.isOn, CommandTable.profile(of: call.command).propagation != .verbatim else {
+        if let run = body.runCommands { return try run(call, &shard, &reply, &effects) }
+        let isSplit = effects.recordsPerKey && call.command == .smove
+        guard effects.isOn, isSplit || CommandTable.profile(of: call.command).propagation != .verbatim else {
             var unread = EffectLog()
             return try Plan.run(call, on: &shard, reply: &reply, effects: &unread)
         }

@@ -62,7 +62,7 @@ public enum CommandID: UInt16, CaseIterable, BitwiseCopyable, Sendable {
     // HyperLogLog
     case pfadd, pfcount, pfmerge
     // Regions
-    case region, regionApply, regionMerge
+    case region, regionApply, regionMerge, restorePiece
     // Geospatial indexes
     case geoadd, geodist, geohash, geopos, georadius, georadiusRO, georadiusbymember, georadiusbymemberRO,
         geosearch, geosearchstore

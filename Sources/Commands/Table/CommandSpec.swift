@@ -122,6 +122,11 @@ extension CommandSpec {
     /// The same for a function that says what is journaled in the command's place.
     func runs(_ run: @escaping CommandBody.RunAndRecord) -> CommandSpec { withBody { $0.runAndRecord = run } }
 
+    /// The same for a function that runs other commands, which are journaled in its place.
+    func runsCommands(_ run: @escaping CommandBody.RunCommands) -> CommandSpec {
+        withBody { $0.runCommands = run }
+    }
+
     /// How it runs with keys on several cores; on one core too, unless `runs` names a function.
     func spans(_ command: any SpanningCommand.Type) -> CommandSpec {
         withBody { $0.spanning = command }.route(.multiKey)

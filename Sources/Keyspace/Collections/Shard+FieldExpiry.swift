@@ -32,7 +32,7 @@ extension Shard {
 
     func hasExpiredFields(_ entry: Entry, at now: UnixMillis) -> Bool {
         guard !isReplaying, let first = entry.trees.byScore.first(arena.addresses) else { return false }
-        return Int64(first.prefix) < now.rawValue
+        return Int64(first.prefix) < now.rawValue && !isBeingReceived(entry)
     }
 
     /// Removes fields whose time is over, and returns how many. Like the expiry of a key, that is nobody's change.
@@ -115,7 +115,8 @@ extension Shard {
         }
         let exceedsLimit = arena.exceedsLimit
         arena.exceedsLimit = true
-        _ = scheduleFields(of: entry, by: first.prefix, database)
+        let earliest = isBeingReceived(entry) ? UInt64(clamping: latest.rawValue) + 1000 : 0
+        _ = scheduleFields(of: entry, by: max(first.prefix, earliest), database)
         arena.exceedsLimit = exceedsLimit
     }
 

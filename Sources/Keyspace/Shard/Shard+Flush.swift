@@ -19,6 +19,7 @@ extension Shard {
 
     mutating func clear(_ database: Int) {
         if database == 0 { groups.reset() }
+        thawCollections(inHeap: databases[database].heap)
         if preserveDatabase(database) { return }
         let heap = databases[database].heap
         forgetLooseBlocks(ofHeap: heap)

@@ -38,7 +38,9 @@ extension Shard {
         !isExpired(id, at: now) && !isHidden(key(of: id)) && !(reservesKeys && Self.isReserved(key(of: id)))
     }
 
-    package func isHidden(_ key: RawSpan) -> Bool {
+    package func isHidden(_ key: RawSpan) -> Bool { Self.isPartial(key) || isInHiddenGroup(key) }
+
+    func isInHiddenGroup(_ key: RawSpan) -> Bool {
         guard !groups.isHidden.isEmpty, let classify = groups.classify else { return false }
         return groups.isHidden[classify(key)]
     }

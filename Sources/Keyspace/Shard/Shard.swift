@@ -55,6 +55,7 @@ import Memory
     package var awaited = AwaitedKeys()
     var absences = Absences()
     var groups = KeyGroupCounts()
+    var transfers = TransferState()
     /// Versions that `noteGrowth` and `noteZeros` have given, and those before.
     var growths: [UInt64: UInt64] = [:]
     /// Which database the next expiry slice starts with.

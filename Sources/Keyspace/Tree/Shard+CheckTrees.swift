@@ -97,6 +97,9 @@ extension Shard {
             bytes += blockBytes(ofEntry: block)
             census.pinnedBlocks += 1
         }
+        for frozen in transfers.frozen.values {
+            for tree in frozen.trees.all where tree.root != .none { countReference(to: tree.root, &census) }
+        }
         for (block, count) in census.references {
             let node = TreeNode(block, arena.addresses)
             bytes += blockBytes(of: node)

@@ -106,6 +106,7 @@ extension Shard {
             let node = node(path, level)
             if node.references > 1, !relocate(level, payload: node.payloadBytes, &path, in: &tree) {
                 finishFrozenEntries()
+                thawCollections()
                 return freeLooseBlocks(atMost: .max)
             }
             level &-= 1

@@ -27,6 +27,8 @@ extension CoreState {
         publishEffects()
         journaling.audience.formSymmetricDifference(consumer)
         effects.isOn = !journaling.audience.isEmpty
+        effects.recordsPerKey = !journaling.audience.isDisjoint(with: [.migration, .regions])
+        journaling.spare.recordsPerKey = effects.recordsPerKey
         shard.notesRemovals = effects.isOn
         // A replica has passed on its primary's SELECTs, which the journal does not track.
         node.journal.forgetDatabase()

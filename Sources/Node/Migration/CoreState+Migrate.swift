@@ -4,8 +4,8 @@ import Keyspace
 import Reactor
 import Wire
 
-// MIGRATE locks its keys, sends them as RESTORE commands, deletes those that the target has stored, and unlocks. Requests for
-// other keys are served meanwhile.
+// MIGRATE locks its keys, sends them as RESTORE commands or in pieces, deletes those that the target has stored, and unlocks.
+// Requests for other keys are served meanwhile.
 extension CoreState {
     mutating func migrate(_ connection: Int, _ call: borrowing Call) -> Progress {
         guard connections[connection].order.isEmpty else { return stopUntilAnswered(connection) }
@@ -27,7 +27,7 @@ extension CoreState {
         let transfer = KeyTransfer(
             socket: connections[connection].socket, ticket: awaitPlace(slot: connection),
             to: .init(host: call.arguments[1].text, port: port, database: database, login: login),
-            timeoutMillis: timeout > 0 ? min(timeout, 1 << 40) : 1000, keepsKeys: options.keepsKeys,
+            timeoutMillis: timeout > 0 ? min(timeout, 1 << 40) : 1000, options: options,
             call: lockingCall(for: call, options, number: keyTransfers.begun))
         keyTransfers.active[keyTransfers.begun] = transfer
         launch(transfer.call)
@@ -66,17 +66,22 @@ extension CoreState {
         let step = WholeNodeStep(
             body: { [byCore] state in
                 var writer = ReplyWriter()
-                var found: [Int] = []
-                for index in byCore[state.id.index]
-                where state.writeRestore(
-                    of: index, request, in: database, replaces: options.replaces, to: &writer)
-                {
-                    found.append(index)
+                var (found, large) = ([Int](), [Int]())
+                for index in byCore[state.id.index] {
+                    if state.isLarge(request.arguments[index], in: database) {
+                        large.append(index)
+                    } else if state.writeRestore(
+                        of: index, request, in: database, replaces: options.replaces, to: &writer)
+                    {
+                        found.append(index)
+                    }
                 }
                 let commands = writer.buffer.bytes.copied()
-                state.tell(origin) { [found] state in
-                    state.keyTransfers.active[number]?.commands += commands
-                    state.keyTransfers.active[number]?.keys += found
+                state.tell(origin) { [found, large] state in
+                    guard let transfer = state.keyTransfers.active[number] else { return }
+                    transfer.commands += commands
+                    transfer.unanswered += found.map { .restore($0) }
+                    transfer.largeKeys += large
                 }
             }, whileHeld: { _ in }, finish: { $0.connectTransfer(number) }, keepsShards: true)
         let parts = byCore.indices.filter { !byCore[$0].isEmpty }.map {
@@ -87,6 +92,11 @@ extension CoreState {
             database: database,
             flags: [], version: .v2, request: request, parts: parts, isWrite: false, now: now,
             wholeNodeStep: step)
+    }
+
+    private mutating func isLarge(_ key: RawSpan, in database: DatabaseIndex) -> Bool {
+        guard let id = shard.find(key, shard.hash(key), in: database, at: now, .peek) else { return false }
+        return KeyReader.isLarge(id, in: shard)
     }
 
     /// Returns false if the key does not exist.
@@ -111,7 +121,12 @@ extension CoreState {
 
     private mutating func connectTransfer(_ number: UInt64) {
         guard let transfer = keyTransfers.active[number] else { return }
-        guard !transfer.keys.isEmpty else { return endTransfer(number) }
+        transfer.hasKeys = !transfer.isAnswered
+        guard transfer.hasKeys else { return endTransfer(number) }
+        if let index = transfer.largeKeys.first {
+            let request = transfer.call.request
+            transfer.add(.probe) { KeySender.writeProbe(key: request.arguments[index].copied(), to: &$0) }
+        }
         let destination = transfer.destination
         transfer.deadline = replicationClock + transfer.timeoutMillis
         closeIdleLinks()
@@ -142,6 +157,8 @@ extension CoreState {
             }
             if replicationClock > transfer.deadline { links.close(link, reason: "timeout") }
             if isStopping { links.close(link, reason: "this node is stopping") }
+            transfer.addPieces(at: now, isCluster: cluster.isOn)
+            if !link.isClosed { startLargeKey(of: transfer, number: number) }
             if transfer.isAnswered {
                 keyTransfers.idleLinks.append(
                     (transfer.destination, link, replicationClock + KeyTransfers.idleMillis))
@@ -154,6 +171,37 @@ extension CoreState {
                 sendPiece(of: transfer, on: link)
             }
         }
+        continueKeySenders()
+    }
+
+    private mutating func startLargeKey(of transfer: KeyTransfer, number: UInt64) {
+        guard let takesPieces = transfer.takesPieces, transfer.current == nil, !transfer.isSerializing,
+            takesPieces || transfer.commands.isEmpty, let index = transfer.largeKeys.popLast()
+        else { return }
+        let (request, database, replaces) = (
+            transfer.call.request, transfer.call.database, transfer.options.replaces
+        )
+        let (key, origin) = (request.arguments[index].copied(), id)
+        if takesPieces {
+            let sender = KeySender(
+                key: key, in: database, window: KeyTransfer.window, replaces: replaces,
+                sendsAbsoluteTime: false)
+            transfer.current = (index, sender)
+            return drive(sender, for: [])
+        }
+        // The timeout is for the target, and does not count this node's own work.
+        (transfer.isSerializing, transfer.deadline) = (true, .max)
+        tell(owner(of: key.span.raw)) { state in
+            var writer = ReplyWriter()
+            let exists = state.writeRestore(of: index, request, in: database, replaces: replaces, to: &writer)
+            let command = writer.buffer.bytes.copied()
+            state.tell(origin) { state in
+                guard let transfer = state.keyTransfers.active[number] else { return }
+                (transfer.commands, transfer.isSerializing) = (command, false)
+                transfer.deadline = state.replicationClock + transfer.timeoutMillis
+                if exists { transfer.unanswered.append(.restore(index)) }
+            }
+        }
     }
 
     /// In pieces, because the timeout bounds each wait for progress and not the whole transfer.
@@ -163,6 +211,9 @@ extension CoreState {
         let end = min(commands.count, transfer.sentBytes + pieceBytes)
         links.send(commands.span.raw.extracting(transfer.sentBytes..<end), on: link)
         (transfer.sentBytes, transfer.deadline) = (end, replicationClock + transfer.timeoutMillis)
+        // What has been sent is dropped once it is the larger part.
+        guard end == commands.count || transfer.current != nil && 2 * end > commands.count else { return }
+        (transfer.commands, transfer.sentBytes) = (Array(commands[end...]), 0)
     }
 
     private mutating func closeIdleLinks() {
@@ -178,12 +229,13 @@ extension CoreState {
     private mutating func endTransfer(_ number: UInt64) {
         guard let transfer = keyTransfers.active.removeValue(forKey: number) else { return }
         let (call, socket, ticket) = (transfer.call, transfer.socket, transfer.ticket)
-        let moved = transfer.keepsKeys ? [] : transfer.stored
+        transfer.current?.sender.cancel()
+        let moved = transfer.options.keepsKeys ? [] : transfer.stored
         var writer = ReplyWriter()
         if let error = transfer.error {
             writer.error(error)
         } else {
-            writer.status(transfer.keys.isEmpty ? "NOKEY" : "OK")
+            writer.status(transfer.hasKeys ? "OK" : "NOKEY")
         }
         let reply = writer.buffer.bytes.copied()
         collectFromCores { state in

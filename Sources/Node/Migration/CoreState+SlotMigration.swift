@@ -37,10 +37,12 @@ extension CoreState {
         case .copy(let slots, let bytesPerSecond):
             guard let sender = bus.sender else { return }
             (sender.slots, sender.bytesPerSecond) = (slots, bytesPerSecond)
+            sender.large.probe()
             beginCopy(job: sender.job)
         case .disconnect:
             guard let sender = bus.sender.take() else { return }
             links.close(sender.link, reason: "the migration has ended")
+            sender.large.sender?.cancel()
             if let cursor = sender.journalCursor { node.journal.close(cursor) }
             beginStepOnAllShards({ $0.setJournals(false, for: .migration) }, finish: { _ in })
         case .settleWrites(let job):

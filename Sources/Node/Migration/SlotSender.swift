@@ -6,8 +6,8 @@ import Wire
 
 /// The source's connection to the target of a slot migration, and what remains to be sent. Lives on core 0.
 ///
-/// It sends the current state of keys, never the commands that changed them. A scan finds every key once, and the journal names
-/// those to send again. No point-in-time snapshot is needed, so a migration can overlap a BGSAVE or a full sync.
+/// It sends the current state of small keys: a scan finds every key once, and the journal names those to send again. Large keys are
+/// left to `LargeKeyTracker`. No snapshot of the shard is needed, so a migration can overlap a BGSAVE or a full sync.
 final class SlotSender {
     /// No further round begins above these.
     static let unansweredMax = 32_768
@@ -35,6 +35,11 @@ final class SlotSender {
     /// The positions among `commandsSent` of those whose replies go to the machine.
     var questions: [Int] = []
     var heardAt: Int64
+    let large = LargeKeyTracker()
+    /// The tracker's commands that have been sent and not answered, with their positions among `commandsSent`.
+    var awaited: ArraySlice<(position: Int, purpose: LargeKeyTracker.Purpose)> = []
+    /// How far the journal has been read.
+    private(set) var journalPosition: Int64 = 0
 
     private var replyCount = 0
     private var parser = ReplyParser()
@@ -49,6 +54,12 @@ final class SlotSender {
 
     var unanswered: Int { commandsSent - replyCount }
     var isScanning: Bool { scanCursors.contains { $0 != nil } }
+    /// What the target lacks, counted in keys. Nil until everything that the scan finds has been sent once.
+    var backlog: Int? {
+        guard !isScanning, large.scanned.isEmpty else { return nil }
+        return large.isSending
+            ? .max : changed.count + large.released.count + large.purposes.count + awaited.count
+    }
     var hasRoom: Bool { unanswered < Self.unansweredMax && link.unsentBytes < Self.unsentBytesMax }
 
     /// Consumes the complete replies, and returns those to questions.
@@ -61,7 +72,13 @@ final class SlotSender {
             guard case .reply(_, let length) = outcome else {
                 throw ReplicationError("malformed reply from the target")
             }
-            if rest.byte(at: 0) == UInt8(ascii: "-") { throw Self.failure(Self.firstValue(in: rest)) }
+            let error = rest.byte(at: 0) == UInt8(ascii: "-") ? Self.firstValue(in: rest) : nil
+            var isAccepted = error == nil
+            if let first = awaited.first, first.position == replyCount {
+                awaited.removeFirst()
+                isAccepted = large.takeReply(to: first.purpose, error: error)
+            }
+            guard isAccepted else { throw Self.failure(error ?? "") }
             if questions.first == replyCount {
                 questions.removeFirst()
                 answers.append(Self.firstValue(in: rest))
@@ -90,7 +107,9 @@ final class SlotSender {
         let end = journal.end
         let position = journal.read(journalCursor, into: &journalBytes, bytesMax: 1 << 20)
         try noteCommands(in: &journalBytes)
-        guard changedBytes + Int(max(0, end - position)) <= Self.backlogBytesMax else {
+        journalPosition = position
+        guard changedBytes + large.output.buffer.count + Int(max(0, end - position)) <= Self.backlogBytesMax
+        else {
             throw ReplicationError("keys change faster than the target accepts them")
         }
         return position >= end
@@ -102,10 +121,16 @@ final class SlotSender {
     }
 
     private func noteKeys(of arguments: Arguments) -> StreamScanner.Verdict {
-        guard let command = CommandTable.find(arguments[0]) else { return .apply }
-        for index in command.keyIndices(in: arguments)
+        if arguments[0].spells(KeySender.markerRecord) { large.sender?.noteMarker(arguments) }
+        guard let command = CommandTable.find(arguments[0]),
+            case let keys = command.keyIndices(in: arguments),
+            !large.follow(command, arguments)
+        else { return .apply }
+        for index in keys.count > 1 ? command.writtenKeyIndices(in: arguments) : Array(keys)
         where slots.contains(Int(Slot.of(key: arguments[index]).rawValue)) {
-            noteChange(of: arguments[index].copied())
+            let key = arguments[index].copied()
+            large.noteReplaced(key)
+            noteChange(of: key)
         }
         return .apply
     }

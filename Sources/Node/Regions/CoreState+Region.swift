@@ -94,7 +94,7 @@ extension CoreState {
         if command == .function { return nil }
         // Resharding moves keys inside a passive region too.
         let isResharding =
-            command == .migrate || command == .restoreAsking
+            command == .migrate || command == .restoreAsking || command == .restorePiece
             || connections[slot].id == cluster.routes.importClient
         if cluster.isOn, isResharding { return nil }
         return regions.writeRefusal ?? (prefixes.isEmpty ? nil : prefixes.refusal(of: command, arguments))

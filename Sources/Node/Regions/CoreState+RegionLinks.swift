@@ -60,7 +60,7 @@ extension CoreState {
         let end = node.journal.end
         guard
             isDue || end > driver.position || links.eventCount != driver.seenLinkEvents
-                || !driver.exports.isEmpty
+                || !driver.exports.isEmpty || !keyTransfers.senders.isEmpty
         else { return }
         driver.seenLinkEvents = links.eventCount
         if cluster.isOn {
@@ -85,6 +85,9 @@ extension CoreState {
         spreadDoubtfulWrites(driver)
         readJournal(driver, upTo: end)
         for (index, link) in driver.links.enumerated() {
+            for sender in link.sendLargeKeys(journalPosition: driver.position) {
+                drive(sender, for: .regions)
+            }
             for export in link.takeExports() { run(export, forLink: index, to: link.peer) }
         }
         flushChannels(driver)

@@ -39,5 +39,15 @@ extension CommandTable {
         .keys(.at(1, [.readWrite, .update]))
         .arguments(.key(), .string("state"))
         .runs(RegionWriter.refuse)
+
+        CommandSpec(
+            .restorePiece, "restore.piece", -3, [.write, .denyOOM, .admin, .noScript, .noMulti, .asking],
+            .server,
+            since: "1.0.0", propagates: .asRecorded
+        )
+        .summary("Receives a piece of a large key from another node.", "O(N) in the size of the piece")
+        .keys(.at(1, [.readWrite, .update]))
+        .arguments(.key(), .string("step"), .string("argument").multiple.optional)
+        .runsCommands(KeyReceiver.execute)
     }
 }
