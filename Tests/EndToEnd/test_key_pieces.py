@@ -130,7 +130,7 @@ def test_a_partial_key_is_hidden_and_expires_and_takes_no_piece_out_of_order(sta
         return ask(server, "RESTORE.PIECE", "k", "ADD", PARTIAL, number, f"*3\r\n$5\r\nRPUSH\r\n${len(key)}\r\n{key}\r\n$1", "\r\nx\r\n")
 
     assert add(0) == add(1) == b"OK"
-    assert run(server, "KEYS *", "DBSIZE", "RANDOMKEY", "EXISTS k") == [[], 0, None, 0]
+    assert run(server, "KEYS *", "DBSIZE", "RANDOMKEY", "EXISTS k") == [(), 0, None, 0]
     assert 0 < ask(server, "TTL", PARTIAL) <= 30
     assert ask(server, "RESTORE.PIECE", "k", "COMMIT", PARTIAL, 3, 0).startswith("NOKEY")
     assert add(2).startswith("NOKEY")
@@ -146,7 +146,8 @@ FOLLOWED = [
     "LMOVE {b}list {b}small LEFT RIGHT", "RPOPLPUSH {b}list {b}list", "LMOVE {b}small {b}list LEFT LEFT", "BLMPOP 1 2 {b}no {b}list LEFT",
     "SMOVE {b}set {b}few member", "SINTERSTORE {b}both {b}set {b}few", "ZRANGESTORE {b}top {b}zset 0 2", "ZMPOP 2 {b}no {b}zset MIN",
     "SORT {b}list BY nosort LIMIT 0 2 STORE {b}sorted", "HINCRBY {b}hash n 1", "HEXPIRE {b}hash 1000 FIELDS 1 n", "HINCRBY {b}hash n 1",
-    "BITFIELD {b}string INCRBY u13 #999 5 GET u8 0 OVERFLOW SAT SET i64 77 -3", "APPEND {b}string x", f"PEXPIREAT {{b}}set {FAR}",
+    "BITFIELD {b}string INCRBY u13 #999 5 GET u8 0 OVERFLOW SAT SET i64 77 -3", f"BITFIELD {{b}}string SET u8 #{2**61} 9",
+    "APPEND {b}string x", f"PEXPIREAT {{b}}set {FAR}",
     "RENAME {b}list {b}renamed", "RPUSH {b}renamed x", "RENAMENX {b}hash {b}list", "HDEL {b}list 7",
 ]
 
@@ -247,7 +248,7 @@ def test_readers_never_see_half_a_key_and_a_cut_leaves_none(regions):
     network.heal()
     wait_for(lambda: stored(west) == 2, "no piece arrives", seconds=60)
     network.cut()
-    assert run(west, "LRANGE list 0 -1", "KEYS *", "DBSIZE") == [[b"old"], [b"list"], 1]
+    assert run(west, "LRANGE list 0 -1", "KEYS *", "DBSIZE") == [(b"old",), (b"list",), 1]
     network.delay = 0
     network.heal()
     assert_mirrored(east, west)

@@ -34,18 +34,10 @@ extension EffectLog {
 
     /// The pieces of a large string may show an increment already (see `KeyReader`).
     private static func recordBits(_ call: borrowing Call, in value: RawSpan, _ records: inout Records) {
-        var index = 2
-        while index + 2 < call.arguments.count {
-            let verb = call.arguments[index]
-            defer { index += verb.spells("overflow") ? 2 : verb.spells("get") ? 3 : 4 }
-            guard verb.spells("set") || verb.spells("incrby") else { continue }
-            let place = call.arguments[index + 2]
-            let isScaled = place.byte(at: 0) == UInt8(ascii: "#")
-            guard let width = Decimal.parse(call.arguments[index + 1].from(1)),
-                let number = Decimal.parse(place.from(isScaled ? 1 : 0))
-            else { preconditionFailure("a BITFIELD that has changed its key is well formed") }
-            let bit = Int(isScaled ? number * width : number)
-            let bytes = bit / 8..<min(value.byteCount, (bit + Int(width) + 7) / 8)
+        // The call has parsed these before, so that cannot fail.
+        for operation in (try? FieldOperation.parse(call)) ?? [] where operation.writes {
+            let field = operation.field
+            let bytes = field.offset / 8..<(field.offset + field.width + 7) / 8
             records.record(4) {
                 $0.bulk("SETRANGE" as StaticString)
                 $0.bulk(call.key)
