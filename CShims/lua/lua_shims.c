@@ -8,6 +8,7 @@
 #include "machine.h"
 
 enum { instructions_per_tick = 10000, buffer_bytes_kept = 16 << 10, garbage_bytes_kept = 4 << 20 };
+enum { steps_per_tick = 10000, allocated_bytes_per_tick = 1 << 20 };
 // What stays on the main thread's stack between scripts.
 enum { handler_index = 1, job_index = 2 };
 
@@ -21,6 +22,8 @@ void coronet_sha1(const void *bytes, size_t length, void *digest) {
 
 // Memory
 
+static void tick(lua_State *L, lua_Debug *unused);
+
 static void *allocate(void *context, void *block, size_t old_size, size_t size) {
     coronet_lua *lua = context;
     if (size == 0) {
@@ -31,6 +34,9 @@ static void *allocate(void *context, void *block, size_t old_size, size_t size) 
     if (size > old_size && (size > lua->limit || lua->used - old_size > lua->limit - size)) return NULL;
     void *moved = block ? realloc(block, size) : malloc(size);
     if (moved) lua->used += size - old_size;
+    // One instruction can build a string of a gigabyte, so the next tick comes early after much allocation.
+    lua->bytes_allocated += size;
+    if (lua->bytes_allocated > allocated_bytes_per_tick && lua->state) lua_sethook(lua->state, tick, LUA_MASKCOUNT, 1);
     return moved;
 }
 
@@ -108,8 +114,16 @@ void machine_yield(coronet_lua *lua, coronet_lua_event event) {
     coronet_fiber_leave(lua->fiber);
 }
 
+void machine_step(coronet_lua *lua) {
+    if (++lua->steps < steps_per_tick) return;
+    lua->steps = 0;
+    machine_yield(lua, coronet_lua_ticked);
+}
+
 static void tick(lua_State *L, lua_Debug *unused) {
     (void)unused;
+    machine_of(L)->bytes_allocated = 0;
+    lua_sethook(L, tick, LUA_MASKCOUNT, instructions_per_tick);
     machine_yield(machine_of(L), coronet_lua_ticked);
 }
 

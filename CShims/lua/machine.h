@@ -29,6 +29,9 @@ struct coronet_lua {
     coronet_lua_range *words;
     size_t word_count, word_capacity;
     int number;
+    // Since the last tick: steps of C code, and bytes allocated.
+    size_t steps, bytes_allocated;
+
     coronet_lua_event event;
     const char *answer, *answer_end;
 
@@ -49,6 +52,9 @@ static inline coronet_lua *machine_of(lua_State *L) {
 
 // Returns to the caller of `run` or `resume`, and comes back with the answer.
 void machine_yield(coronet_lua *lua, coronet_lua_event event);
+
+// One step of a loop in C whose length the script controls. Ticks as Lua code does, so that the script can be killed.
+void machine_step(coronet_lua *lua);
 
 // The output buffer. These raise a Lua error at the memory limit.
 void output_grow(lua_State *L, coronet_lua *lua, size_t more);

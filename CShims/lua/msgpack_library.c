@@ -6,6 +6,18 @@
 
 // Deeper tables are packed as nil, which also ends cycles.
 enum { pack_depth_max = 16, unpack_depth_max = 1000 };
+// A table that holds itself n times is packed n^16 times. Such repetitions may add this many bytes.
+enum { repeated_bytes_max = 1 << 20 };
+
+typedef struct {
+    // The tables that are being packed, outermost first.
+    const void *path[pack_depth_max];
+    // Whether one of them is there twice, and where the output ended when that began.
+    bool is_repeating;
+    size_t repetition_start;
+    // What earlier repetitions have added.
+    size_t repeated_bytes;
+} packing;
 
 // A type byte, then `width` bytes of `value`, most significant first.
 static void put(lua_State *L, coronet_lua *lua, uint64_t type, uint64_t value, int width) {
@@ -39,10 +51,10 @@ static void put_length(lua_State *L, coronet_lua *lua, size_t length, unsigned w
     put(L, lua, wide + is_long, length, is_long ? 4 : 2);
 }
 
-static void pack_value(lua_State *L, coronet_lua *lua, int depth);
+static void pack_value(lua_State *L, coronet_lua *lua, packing *work, int depth);
 
 // An array if its keys are 1 to n, otherwise a map.
-static void pack_table(lua_State *L, coronet_lua *lua, int depth) {
+static void pack_table(lua_State *L, coronet_lua *lua, packing *work, int depth) {
     luaL_checkstack(L, 4, "MessagePack pack");
     size_t count = 0;
     double highest = 0;
@@ -59,19 +71,36 @@ static void pack_table(lua_State *L, coronet_lua *lua, int depth) {
     if (is_array) {
         for (size_t index = 1; index <= count; index++) {
             lua_rawgeti(L, -1, (int)index);
-            pack_value(L, lua, depth + 1);
+            pack_value(L, lua, work, depth + 1);
         }
         return;
     }
     for (lua_pushnil(L); lua_next(L, -2);) {
         lua_pushvalue(L, -2);
-        pack_value(L, lua, depth + 1);
-        pack_value(L, lua, depth + 1);
+        pack_value(L, lua, work, depth + 1);
+        pack_value(L, lua, work, depth + 1);
     }
 }
 
+// Packs a table that may be inside itself.
+static void pack_nested(lua_State *L, coronet_lua *lua, packing *work, int depth) {
+    work->path[depth] = lua_topointer(L, -1);
+    int outer = 0;
+    while (work->path[outer] != work->path[depth]) outer++;
+    if (work->is_repeating || outer == depth) return pack_table(L, lua, work, depth);
+    work->is_repeating = true;
+    work->repetition_start = lua->byte_count;
+    pack_table(L, lua, work, depth);
+    work->is_repeating = false;
+    work->repeated_bytes += lua->byte_count - work->repetition_start;
+}
+
 // Pops the value.
-static void pack_value(lua_State *L, coronet_lua *lua, int depth) {
+static void pack_value(lua_State *L, coronet_lua *lua, packing *work, int depth) {
+    machine_step(lua);
+    if (work->is_repeating && work->repeated_bytes + lua->byte_count - work->repetition_start > repeated_bytes_max) {
+        luaL_error(L, "not enough memory to pack a table that contains itself");
+    }
     int type = lua_type(L, -1);
     if (type == LUA_TSTRING) {
         size_t length;
@@ -85,7 +114,7 @@ static void pack_value(lua_State *L, coronet_lua *lua, int depth) {
     } else if (type == LUA_TNUMBER) {
         pack_number(L, lua, lua_tonumber(L, -1));
     } else if (type == LUA_TTABLE && depth < pack_depth_max) {
-        pack_table(L, lua, depth);
+        pack_nested(L, lua, work, depth);
     } else {
         put(L, lua, type != LUA_TBOOLEAN ? 0xc0 : lua_toboolean(L, -1) ? 0xc3 : 0xc2, 0, 0);
     }
@@ -96,10 +125,11 @@ static int pack(lua_State *L) {
     coronet_lua *lua = machine_of(L);
     int count = lua_gettop(L);
     luaL_argcheck(L, count > 0, 0, "MessagePack pack needs input.");
+    packing work = {0};
     lua->byte_count = 0;
     for (int index = 1; index <= count; index++) {
         lua_pushvalue(L, index);
-        pack_value(L, lua, 0);
+        pack_value(L, lua, &work, 0);
     }
     lua_pushlstring(L, lua->bytes, lua->byte_count);
     return 1;
@@ -141,6 +171,7 @@ static void unpack_table(lua_State *L, input *in, uint64_t count, bool is_array,
 }
 
 static void unpack_value(lua_State *L, input *in, int depth) {
+    machine_step(machine_of(L));
     luaL_checkstack(L, 3, "too many values at once; use unpack_one or unpack_limit");
     int type = (int)take_number(L, in, 1), width = 1 << (type & 3);
     union {

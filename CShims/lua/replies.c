@@ -144,6 +144,7 @@ static void write_array(lua_State *L, coronet_lua *lua, int table, int depth) {
 }
 
 void reply_write(lua_State *L, coronet_lua *lua, int depth) {
+    machine_step(lua);
     int value = lua_gettop(L);
     const char *null = lua->job.version == 2 ? "$-1\r\n" : "_\r\n";
     switch (lua_type(L, value)) {

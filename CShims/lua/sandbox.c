@@ -13,6 +13,7 @@
 
 // The lexer and cjson count bytes in `int`, and the pattern matcher recurses once per operator.
 enum { source_bytes_max = 64 << 20, pattern_operators_max = 5000, json_bytes_max = 256 << 20 };
+enum { json_text_bytes_max = 1 << 30 };
 
 int load_text(lua_State *L, const char *source, size_t length, const char *name) {
     if (length > source_bytes_max) {
@@ -117,6 +118,39 @@ static int guard_pattern(lua_State *L) {
     return operators > pattern_operators_max ? luaL_error(L, "pattern too complex") : proceed(L);
 }
 
+// Lua would append an empty string two billion times, or fill the memory before it fails.
+static int guard_repeat(lua_State *L) {
+    size_t length;
+    luaL_checklstring(L, 1, &length);
+    int count = luaL_checkint(L, 2);
+    if (length > 0 && count > 0 && length > machine_of(L)->limit / (size_t)count) return luaL_error(L, "not enough memory");
+    if (length > 0) return proceed(L);
+    lua_pushliteral(L, "");
+    return 1;
+}
+
+// These functions visit every index up to a table's length, which can be two billion for a table of 31 elements. A range with
+// more indices than the interpreter has bytes is almost all holes.
+static void check_range(lua_State *L, long long first) {
+    luaL_checktype(L, 1, LUA_TTABLE);
+    if ((long long)lua_objlen(L, 1) - first > (long long)machine_of(L)->used) luaL_error(L, "position out of bounds");
+}
+
+static int guard_insert(lua_State *L) {
+    if (lua_gettop(L) == 3) check_range(L, luaL_checkint(L, 2));
+    return guard_raw_write(L);
+}
+
+static int guard_remove(lua_State *L) {
+    if (!lua_isnoneornil(L, 2) && luaL_checkint(L, 2) >= 1) check_range(L, luaL_checkint(L, 2));
+    return proceed(L);
+}
+
+static int guard_all_indices(lua_State *L) {
+    check_range(L, 1);
+    return proceed(L);
+}
+
 static int guard_find(lua_State *L) { return lua_toboolean(L, 4) ? proceed(L) : guard_pattern(L); }
 
 static int guard_tohex(lua_State *L) {
@@ -130,6 +164,7 @@ static int guard_tohex(lua_State *L) {
 // cjson's buffer lies outside the memory limit, and cjson ends the process when it cannot grow it. This adds up what
 // the top value takes at least, and pops it; the text is at most a small multiple.
 static void weigh_json(lua_State *L, size_t *bytes, int depth) {
+    machine_step(machine_of(L));
     *bytes += 8 + (lua_type(L, -1) == LUA_TSTRING ? lua_objlen(L, -1) : 0);
     if (*bytes > json_bytes_max || *bytes > machine_of(L)->limit) luaL_error(L, "Cannot serialise, value too large");
     if (lua_istable(L, -1)) {
@@ -148,6 +183,44 @@ static int guard_encode(lua_State *L) {
     lua_pushvalue(L, 1);
     weigh_json(L, &bytes, 1);
     return proceed(L);
+}
+
+// The most that decoding can allocate for a table, a string, an array element and an object member, with growth and rehashing.
+enum { json_table_bytes = 112, json_string_bytes = 56, json_element_bytes = 48, json_member_bytes = 72 };
+
+static size_t decoded_bytes_max(const char *text, size_t length) {
+    size_t bytes = length;
+    bool is_in_string = false;
+    for (size_t index = 0; index < length; index++) {
+        char byte = text[index];
+        if (byte == '"') {
+            is_in_string = !is_in_string;
+            if (is_in_string) bytes += json_string_bytes;
+        } else if (is_in_string) {
+            if (byte == '\\') index++;
+        } else if (byte == '[' || byte == '{') {
+            bytes += json_table_bytes;
+        } else if (byte == ',' || byte == ':') {
+            bytes += byte == ',' ? json_element_bytes : json_member_bytes;
+        }
+    }
+    return bytes;
+}
+
+static size_t free_bytes(const coronet_lua *lua) { return lua->limit > lua->used ? lua->limit - lua->used : 0; }
+
+// cjson copies the text into a buffer outside the memory limit, whose size is an `int`. It leaks that buffer if Lua runs out of
+// memory meanwhile, so the result must be sure to fit.
+static int guard_decode(lua_State *L) {
+    if (lua_gettop(L) != 1) return proceed(L);
+    coronet_lua *lua = machine_of(L);
+    size_t length;
+    const char *text = luaL_checklstring(L, 1, &length);
+    if (length > json_text_bytes_max) return luaL_error(L, "Cannot decode, text is longer than 1 GiB");
+    if (length * (json_table_bytes + 1) <= free_bytes(lua)) return proceed(L);
+    size_t needed = decoded_bytes_max(text, length);
+    if (needed > free_bytes(lua)) lua_gc(L, LUA_GCCOLLECT, 0);
+    return needed > free_bytes(lua) ? luaL_error(L, "not enough memory") : proceed(L);
 }
 
 // Each hole of an array becomes a `null` that `weigh_json` has not counted.
@@ -266,6 +339,7 @@ static void open_strings(lua_State *L) {
     push_library(L, luaopen_string);
     put(L, "dump", NULL);
     guard(L, "find", guard_find);
+    guard(L, "rep", guard_repeat);
     for (size_t index = 0; index < sizeof matchers / sizeof *matchers; index++) guard(L, matchers[index], guard_pattern);
     install(L, "string");
     lua_pushliteral(L, "");
@@ -280,7 +354,10 @@ static void open_strings(lua_State *L) {
 
 static void open_libraries(lua_State *L) {
     push_library(L, luaopen_table);
-    guard(L, "insert", guard_raw_write);
+    guard(L, "insert", guard_insert);
+    guard(L, "remove", guard_remove);
+    guard(L, "foreachi", guard_all_indices);
+    guard(L, "sort", guard_all_indices);
     install(L, "table");
     push_library(L, luaopen_math);
     put(L, "random", random_number);
@@ -295,6 +372,7 @@ static void open_libraries(lua_State *L) {
     push_library(L, luaopen_cjson);
     put(L, "new", NULL);
     guard(L, "encode", guard_encode);
+    guard(L, "decode", guard_decode);
     guard(L, "encode_sparse_array", guard_sparse_arrays);
     install(L, "cjson");
     open_cmsgpack(L);

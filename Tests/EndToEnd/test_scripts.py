@@ -238,6 +238,9 @@ SANDBOX = {
     "local t = {} for i = 1, 60 do t = {t, t} end return t": "not enough memory",
     "local t = {} for i = 1, 60 do t = {t, t} end cjson.encode(t)": "too large",
     "local t = {} for i = 1, 16 do t[i] = t end cmsgpack.pack(t)": "not enough memory",
+    "table.insert({}, -2^31, 1)": "out of bounds",
+    "string.rep('x', 2^31 - 1)": "not enough memory",
+    "cjson.decode('[' .. ('[],'):rep(5e5) .. '1]')": "not enough memory",
     "cjson.decode(('['):rep(1e5))": "too many nested",
     "cmsgpack.unpack(('\\145'):rep(1e5))": "too deeply",
     "cmsgpack.unpack('\\219\\255\\255\\255\\255')": "Missing bytes",
@@ -350,3 +353,44 @@ def test_scripts_in_a_cluster_and_through_the_proxy(cluster):
     with second.connect() as connection:
         assert connection.pipeline([("ASKING",), ("EVAL", COUNT, 1, absent)])[1] == b":0\r\n"
         assert refused(connection.ask("EVAL", COUNT, 1, absent), "MOVED")
+
+
+def test_library_calls_end_whatever_the_memory_limit(start):
+    holes = "local t = loadstring('return {1, 2, 3, 4' .. (function() local s = '' for i = 0, 27 do " \
+        "s = s .. ', [' .. 5 * 2 ^ i .. '] = 1' end return s end)() .. '}')() assert(#t > 1e8) "
+    with start({"lua-memory-limit": "64gb"}).connect() as connection:
+        for script, error in {
+            "local t = {} for i = 1, 16 do t[i] = t end cmsgpack.pack(t)": "contains itself",
+            "local a, b = {}, {} for i = 1, 16 do a['k' .. i], b[i] = b, a end cmsgpack.pack({a})": "contains itself",
+            holes + "table.insert(t, 1, 0)": "out of bounds",
+            holes + "table.remove(t, 1)": "out of bounds",
+            holes + "table.foreachi(t, math.randomseed)": "out of bounds",
+            holes + "table.sort(t, rawequal)": "out of bounds",
+        }.items():
+            assert error in connection.ask("EVAL", script, 0), script
+        assert connection.ask("EVAL", "for i = 1, 1000 do string.rep('', 2^31 - 1) end return 1", 0) == 1
+
+
+def test_a_small_cycle_is_packed_as_in_redis(node1, redis):
+    script = "local a = {} a[1] = {a, 5} return cmsgpack.pack(a)"
+    assert ask(node1, "EVAL", script, 0) == ask(redis, "EVAL", script, 0)
+
+
+@pytest.mark.parametrize("work", [
+    "cmsgpack.pack(t)", "return t", "while true do pcall(cjson.encode, t) end",
+    "local s = ('x'):rep(1e7) while true do s:upper() end",
+])
+def test_a_script_can_be_killed_while_it_works_in_c(start, work):
+    node = start({"busy-reply-threshold": 20})
+    with node.connect() as looper, node.connect() as other:
+        looper.send(encode("EVAL", "local t = {} for i = 1, 15 do t = {t, t, t, t, t, t, t, t} end " + work, 0))
+        wait_for(lambda: is_busy(other))
+        assert other.ask("SCRIPT", "KILL") == b"OK"
+        assert b"killed" in looper.read()
+
+
+@pytest.mark.long
+def test_json_beyond_its_limit_is_refused(start):
+    with start({"lua-memory-limit": "16gb"}).connect(timeout=120) as connection:
+        script = "local s = (' '):rep(2^26) return cjson.decode(s..s..s..s..s..s..s..s..s..s..s..s..s..s..s..s..'1')"
+        assert "longer than 1 GiB" in connection.ask("EVAL", script, 0)
