@@ -15,6 +15,8 @@ package struct ReplicaRoster: Sendable {
         /// Nil before its first acknowledgement.
         package var offset: Int64?
         package var acknowledgedAt: Int64
+        /// How far its AOF is on the disk; nil if it has not said.
+        package var syncedOffset: Int64?
     }
 
     package private(set) var replicas: [Replica] = []
@@ -43,6 +45,17 @@ package struct ReplicaRoster: Sendable {
         replicas[index].acknowledgedAt = now
         let slowest = replicas.reduce(Int64.max) { min($0, $1.offset ?? 0) }
         if let needed = samples.lastIndex(where: { $0.offset <= slowest }) { samples.removeFirst(needed) }
+    }
+
+    /// FACK
+    package mutating func acknowledge(_ id: UInt64, syncedOffset: Int64) {
+        guard let index = replicas.firstIndex(where: { $0.id == id }) else { return }
+        replicas[index].syncedOffset = max(syncedOffset, replicas[index].syncedOffset ?? -1)
+    }
+
+    /// How many replicas have the stream up to `offset` in an AOF on their disk.
+    package func count(syncedTo offset: Int64) -> Int {
+        replicas.count { $0.stage == .online && $0.syncedOffset ?? -1 >= offset }
     }
 
     /// The stream has grown to `offset`.

@@ -49,6 +49,10 @@ package struct CoreStatistics: ~Copyable {
 
     package var counters = CoreCounters()
     package var acceptErrnoLast: Int32 = 0
+    /// Slices of active expiry that ended with expired keys left.
+    package var expirySlicesCutShort: UInt64 = 0
+    /// Batches of the primary's stream in which a command failed.
+    package var primaryCommandFailures: UInt64 = 0
 
     /// One row per command and subcommand.
     package var byCommand = UniqueArray<CommandStatistic>(

@@ -255,3 +255,44 @@ def test_the_cache_of_redis_py(node):
             wait_for(lambda key=key: cached.get(key) == b"2", "the cache is not invalidated")
         other.ask("FLUSHALL")
         wait_for(lambda: cached.get("a") is None, "the cache is not flushed")
+
+
+@pytest.mark.parametrize("fetch", [("BLPOP", 0), ("RPOP",)], ids=["blocked", "polling"])
+def test_invalidations_come_before_a_reply_that_shows_a_later_write(start, fetch):
+    node = start(with_cores(3, **{"pipeline-order": "strict"}))
+    keys = [b"price:%d" % n for n in range(20)]
+    for number in range(12):
+        queue = f"jobs:{number}"
+        with tracker(node) as worker, node.connect() as writer:
+            worker.ask("MGET", *keys)
+            request = encode(fetch[0], queue, *fetch[1:])
+            worker.send(request)
+            if fetch[0] == "BLPOP":
+                wait_for(lambda: node.info("clients")["blocked_clients"] == "1", every=0.005)
+            writer.send(b"".join(encode("SET", key, number) for key in keys) + encode("LPUSH", queue, "job"))
+            stale = set(keys)
+            while not (frame := worker.read()).endswith(b"job\r\n"):
+                if frame.startswith(b">"):
+                    stale -= set(parse(frame)[1])
+                else:
+                    worker.send(request)
+            assert not stale
+
+
+@pytest.mark.parametrize("leave", ["QUIT", "close", "KILL"])
+def test_a_reader_is_told_when_its_listener_has_just_left(node, leave):
+    with node.connect() as writer:
+        for key in KEYS * settings.by_tier(25, 500):
+            with node.connect() as listener:
+                number = listener.ask("CLIENT", "ID")
+                listener.ask("SUBSCRIBE", "__redis__:invalidate")
+                with tracker(node, "REDIRECT", number) as reader:
+                    reader.ask("GET", key)
+                    if leave == "QUIT":
+                        listener.ask("QUIT")
+                    elif leave == "KILL":
+                        writer.ask("CLIENT", "KILL", "ID", number)
+                    else:
+                        listener.close()
+                    writer.ask("SET", key, 1)
+                    assert parse(reader.read()) == [b"tracking-redir-broken", number]

@@ -96,7 +96,7 @@ extension Shard {
     /// Before an entry with trees is freed or overwritten.
     @inline(never) mutating func releaseTrees(of entry: Entry) {
         unscheduleFields(of: entry)
-        for tree in entry.trees.all { release(tree) }
+        release(collection: entry.trees.all)
     }
 
     /// Frees an entry that no table holds any more.

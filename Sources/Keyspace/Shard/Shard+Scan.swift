@@ -11,6 +11,19 @@ extension Shard {
         databases[index].table.scan(from: cursor, into: &ids, hasher, arena.addresses)
     }
 
+    /// About how many keys of a database have expired and are not removed yet, from a random sample.
+    package func estimateExpiredCount(in index: DatabaseIndex, at now: UnixMillis) -> Double {
+        guard isDue(at: now), expiringCount(in: index) > 0 else { return 0 }
+        let samples = 256
+        var (random, found) = (UInt64(truncatingIfNeeded: now.rawValue), 0)
+        for _ in 0..<samples {
+            random = (random &+ 0x9E37_79B9_7F4A_7C15) &* 0xD6E8_FEB8_6659_FD93
+            guard let id = databases[index].table.randomEntry(random, arena.addresses) else { return 0 }
+            if isExpired(id, at: now) { found += 1 }
+        }
+        return min(Double(expiringCount(in: index)), Double(count(in: index) * found) / Double(samples))
+    }
+
     /// Some entry whose time is not over, chosen by `random`, each about equally likely. After a hundred expired ones
     /// in a row it gives up.
     public mutating func randomEntry(in index: DatabaseIndex, at now: UnixMillis, random: UInt64) -> EntryID?

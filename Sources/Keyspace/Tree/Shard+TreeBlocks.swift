@@ -14,6 +14,18 @@ struct LooseBlocks {
     }
 
     mutating func forget(heap: Int) { bytes -= bytesByHeap.removeValue(forKey: heap) ?? 0 }
+
+    /// For each removed collection that is not freed yet, oldest first: where its blocks begin in `pending`, which is a stack.
+    var collectionStarts: [Int] = []
+    var collectionsFreed: UInt64 = 0
+
+    /// After `pending` has shrunk.
+    mutating func countFreedCollections() {
+        while let start = collectionStarts.last, start >= pending.count {
+            collectionStarts.removeLast()
+            collectionsFreed += 1
+        }
+    }
 }
 
 // Allocating, sharing and freeing the blocks of trees.
@@ -113,6 +125,20 @@ extension Shard {
         }
     }
 
+    /// Gives up the trees of a collection that has been removed.
+    mutating func release(collection trees: some Sequence<Tree>) {
+        let start = loose.pending.count
+        for tree in trees { release(tree) }
+        if loose.pending.count > start { loose.collectionStarts.append(start) }
+    }
+
+    /// How many removed collections are still being freed in slices, and how many have been.
+    package var lazyFreeCounts: (pending: Int, freed: UInt64) {
+        (loose.collectionStarts.count, loose.collectionsFreed)
+    }
+
+    package mutating func resetLazyFreeCount() { loose.collectionsFreed = 0 }
+
     /// Gives up a whole tree. A large one is freed in slices.
     mutating func release(_ tree: Tree) {
         guard tree.root != .none else { return }
@@ -126,6 +152,7 @@ extension Shard {
         var left = steps
         while left > 0, loose.pending.count > others {
             left -= 1
+            defer { loose.countFreedCollections() }
             let node = TreeNode(loose.pending.removeLast(), arena.addresses)
             node.references -= 1
             guard node.references == 0 else { continue }
@@ -144,8 +171,14 @@ extension Shard {
     /// Before a heap is given up whole.
     mutating func forgetLooseBlocks(ofHeap heap: Int) {
         var pending: [Handle] = []
-        for block in loose.pending where arena.heap(of: block) != heap { pending.append(block) }
-        loose.pending = pending
+        var starts: [Int] = []
+        let oldStarts = Set(loose.collectionStarts)
+        for (place, block) in loose.pending.enumerated() where arena.heap(of: block) != heap {
+            if oldStarts.contains(place) { starts.append(pending.count) }
+            pending.append(block)
+        }
+        loose.collectionsFreed += UInt64(oldStarts.count - starts.count)
+        (loose.pending, loose.collectionStarts) = (pending, starts)
         loose.forget(heap: heap)
     }
 }

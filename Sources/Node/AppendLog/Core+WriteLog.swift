@@ -13,6 +13,7 @@ extension Core where Ring: ~Copyable {
         }
         state.limitLogBacklog()
         if !state.log.switches.isEmpty { switchFiles() }
+        if state.replication.isReplica { state.followSyncedOffset() }
         if state.publishAOFStatus() { wakeCoresAwaitingAOF() }
         guard state.log.standing != .opening || state.log.cannotOpen else { return }
         state.settleLog()

@@ -1,5 +1,6 @@
 import Commands
 import Reactor
+import Replication
 import Wire
 
 // Clients that wait until what they have written is on the disk.
@@ -30,10 +31,37 @@ extension CoreState {
 
     /// Ends the waits whose time is over or whose client has gone; and, when the node stops, those for what never comes.
     mutating func endLogWaits() {
+        let roster = logWaits.values.contains { $0.replicas > 0 } ? rosterAwaitingAck() : ReplicaRoster()
         for (wait, waiting) in logWaits {
             let isLate = waiting.deadline.map { instant >= $0 } ?? false
-            if isLate || !isCurrent(waiting.asker) || isStopping && waiting.replicas > 0 { answer(wait) }
+            let isMet =
+                (waiting.isSynced || waiting.local == 0)
+                && roster.count(syncedTo: waiting.offset) >= waiting.replicas
+            if waiting.replicas > 0, replication.isReplica {
+                end(wait) { _, reply in
+                    reply.error("UNBLOCKED this node has become a replica" as StaticString)
+                }
+            } else if isMet || isLate || !isCurrent(waiting.asker) || isStopping && waiting.replicas > 0 {
+                answer(wait)
+            }
         }
+    }
+
+    /// On a replica's first core, when the AOF has all that is applied: notes how much of the stream is on the disk.
+    mutating func followSyncedOffset() {
+        guard let session = replication.coordinator.session else { return }
+        guard case .streaming = session.stage, log.takesRecords, !log.awaitsBase, !log.awaitsFullSync else {
+            return session.synced = SyncedOffset()
+        }
+        guard session.synced.advance(applied: node.journal.offset, fileEnd: logEnd, synced: log.stream.synced)
+        else { return }
+        // Makes the next acknowledgement due.
+        session.ackedOffset = -1
+    }
+
+    /// How many replicas have the stream up to `offset` on their disks. A replica's own writes reach no other node.
+    private func replicaCount(syncedTo offset: Int64) -> Int {
+        replication.isReplica ? 0 : node.replication.roster.count(syncedTo: offset)
     }
 
     /// Who waits sends no more, and perhaps has gone: is told how far it is. False if nobody waits there.
@@ -73,8 +101,9 @@ extension CoreState {
         "ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled."
 
     private mutating func answer(_ wait: UInt64) {
+        let replicas = replicaCount(syncedTo: logWaits[wait]?.offset ?? .max)
         end(wait) { waiting, reply in
-            Self.writeLogWait(isSynced: waiting.isSynced, to: &reply)
+            Self.writeLogWait(isSynced: waiting.isSynced, replicas: replicas, to: &reply)
         }
     }
 
@@ -87,10 +116,10 @@ extension CoreState {
     }
 
     /// How many logs have it: here, and elsewhere.
-    private static func writeLogWait(isSynced: Bool, to reply: inout ReplyWriter) {
+    private static func writeLogWait(isSynced: Bool, replicas: Int, to reply: inout ReplyWriter) {
         reply.array(2)
         reply.integer(isSynced ? 1 : 0)
-        reply.integer(0)
+        reply.integer(replicas)
     }
 
     /// WAITAOF numlocal numreplicas timeout: waits until everything executed so far is on the disk.
@@ -116,21 +145,31 @@ extension CoreState {
             connections[slot].reply.error(Self.hasNoLog)
             return .goOn
         }
+        guard replicas == 0 || !replication.isReplica else {
+            connections[slot].reply.error(
+                "ERR WAITAOF cannot be used with replica instances when numreplicas is set." as StaticString)
+            return .goOn
+        }
         // What it asked before may still be on its way to another core.
         guard connections[slot].order.isEmpty else { return stopUntilAnswered(slot) }
+        publishEffects()
+        let offset = node.journal.offset
         if local == 0, replicas == 0 {
             return askAllCores(slot: slot) {
                 $0.id != Self.director || $0.hasSyncedAll()
-            } finish: { _, haveSynced, reply in
-                Self.writeLogWait(isSynced: haveSynced.allSatisfy { $0 }, to: &reply)
+            } finish: { state, haveSynced, reply in
+                Self.writeLogWait(
+                    isSynced: haveSynced.allSatisfy { $0 }, replicas: state.replicaCount(syncedTo: offset),
+                    to: &reply)
             }
         }
         logWaitsBegun += 1
         let wait = logWaitsBegun
         logWaits[wait] = LogWait(
             asker: connections[slot].socket, ticket: awaitPlace(slot: slot),
-            version: connections[slot].reply.version, local: local, replicas: replicas,
+            version: connections[slot].reply.version, local: local, replicas: replicas, offset: offset,
             deadline: millis == 0 ? nil : instant.advanced(byMillis: UInt64(millis)))
+        if replicas > 0, replication.isInUse { replication.wantsAcks = true }
         if replicas > 0 { blockOpenEnded(slot: slot) } else { block(slot: slot) }
         let origin = id
         tell(Self.director) { state in
@@ -156,8 +195,9 @@ struct LogWait {
     let ticket: UInt32
     let version: RESPVersion
     let local: Int64
-    /// Copies elsewhere that it waits for: there are none, so it waits for its time to be over.
+    /// How many replicas must have the stream up to `offset` on their disks.
     let replicas: Int64
+    let offset: Int64
     var isSynced = false
     let deadline: Instant?
 }

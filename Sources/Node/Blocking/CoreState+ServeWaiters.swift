@@ -139,10 +139,9 @@ extension CoreState {
 
     /// Whether this core may run the waiter's command now: what admission checks for a new request.
     private mutating func mayServe(_ waiter: Waiter, after holder: MultiCall?) -> Bool {
-        if waiter.isWrite {
-            if pause.isActive || conditions.contains(.cannotLog) { return false }
-            if replication.isReplica, tuning.replication.isReadOnly { return false }
-        }
+        // A script keeps it from the keys that it holds, and only from those.
+        let flags = commands.profile(of: waiter.command).flags.union(.allowBusy)
+        if pause.holds(flags) || refuses(flags) { return false }
         let request = waiter.request
         if cluster.isOn {
             let slot = Slot.of(key: request.arguments[waiter.wait.keys.lowerBound])

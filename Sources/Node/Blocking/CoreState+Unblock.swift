@@ -35,6 +35,7 @@ extension CoreState {
         where connections[index].id == client && connections[index].flags.contains(.openEnded) {
             let socket = connections[index].socket
             return endWait(of: socket, ending) || cutReplicaWaitShort(on: socket) || cutLeaseWaitShort(index)
+                || answerLogWait(of: socket)
         }
         return false
     }

@@ -120,9 +120,7 @@ extension CoreState {
     }
 
     private mutating func hasWorkForOwnThread() -> Bool {
-        guard flushList.isEmpty, closeList.isEmpty, receiveList.isEmpty,
-            links.queued.isEmpty, eviction.debtors.isEmpty, !journaling.mustWakeAOF, mayBeBorrowed
-        else { return true }
+        guard eviction.debtors.isEmpty, !journaling.mustWakeAOF, mayBeBorrowed else { return true }
         // Deadlines are rounded to milliseconds.
         let deadline = deadlineOfSleep()
         return deadline == .past || deadline.advanced(byMillis: 1) < borrowing.wakesAt

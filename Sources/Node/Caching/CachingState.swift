@@ -22,6 +22,8 @@ struct CachingState {
     var openReads: [CoreID: TrackedReads] = [:]
     /// Invalidations that cannot be written yet, each within `Invalidation.bytesMax`.
     var held: [SocketID: Invalidation] = [:]
+    /// This core's connections that have been sent another client's invalidations.
+    var redirectTargets: Set<SocketID> = []
     /// The cores that have reported a flush, and when to stop waiting for the others.
     var flush: (cores: Set<CoreID>, deadline: Instant)?
     var invalidationsSent = 0
@@ -89,7 +91,7 @@ extension CoreState {
     /// The connection is closed or reset.
     mutating func endCaching(_ index: Int) {
         if connections[index].flags.contains(.tracking) { setTracking(nil, target: nil, of: index) }
-        if !caching.held.isEmpty { caching.held[connections[index].socket] = nil }
+        if !caching.held.isEmpty || !caching.redirectTargets.isEmpty { dropInvalidations(of: index) }
         _ = cutLeaseWaitShort(index)
     }
 

@@ -18,8 +18,8 @@ struct Tracker {
     var isRedirectBroken = false
     /// `CLIENT CACHING` applies to the next command or transaction.
     var hasCachingChoice = false
-    /// What its last command reads, if that command can block.
-    var awaitedKeys: Set<[UInt8]> = []
+    /// Valid while a reply is awaited. The commands before `CLIENT TRACKING` are not known.
+    var unansweredKeys = UnansweredKeys.anyKey
 
     var tracksReads: Bool {
         options.mode != .broadcast && hasCachingChoice == (options.mode == .optIn)
@@ -39,13 +39,21 @@ extension CoreState {
         let socket = connections[index].socket
         // The invalidations of a pipeline's writes precede the replies to its later reads.
         dispatchInvalidations()
-        guard var tracker = caching.trackers[socket] else { return }
+        if caching.held[socket] != nil { sendHeldInvalidations(to: socket) }
+        guard var tracker = caching.trackers.removeValue(forKey: socket) else { return }
         if tracker.hasCachingChoice, call.command != .exec, !call.flags.contains(.holdsKeys) {
             tracker.hasCachingChoice = connections[index].lastCommand.spec?.id == .client
         }
-        tracker.awaitedKeys = []
+        tracker.unansweredKeys.beginCommand(isAlone: connections[index].order.isEmpty)
+        // EXEC's last replies may be awaited after it has ended, and nothing may come between them.
+        if call.flags.contains(.holdsKeys) || call.command.runsScript
+            || profile.isForEveryShard && profile.flags.contains(.write)
+        {
+            tracker.unansweredKeys = .anyKey
+        } else if !profile.flags.contains([.blocking, .write]) {
+            for key in call.keyIndices { tracker.unansweredKeys.insert(call.arguments[key].copied()) }
+        }
         caching.trackers[socket] = tracker
-        if caching.held[socket] != nil { sendHeldInvalidations(to: socket) }
         let client = ClientAddress(socket, on: id)
         shard.observation.author = client
         // A read that follows a write must not be entered ahead of that write.
@@ -55,10 +63,6 @@ extension CoreState {
         // A script's reads are entered when it makes them.
         guard tracker.tracksReads, profile.route != .connection else { return }
         track(call, profile, for: client)
-        guard call.command == .leaseGet || profile.flags.contains(.blocking) else { return }
-        for key in call.keyIndices {
-            caching.trackers[socket]?.awaitedKeys.insert(call.arguments[key].copied())
-        }
     }
 
     /// On any core, before it routes a read for the client.

@@ -1,5 +1,7 @@
 import Access
 import Commands
+import Journal
+import Reactor
 import Wire
 
 /// One line of CLIENT LIST on its way to the core that was asked.
@@ -185,20 +187,34 @@ extension CoreState {
             watched: watched(slot))
     }
 
-    /// What the connection holds. Replies stand in one buffer here, so the list of reply blocks is always empty.
+    /// Redis keeps this much output in a fixed buffer, and the rest in a list of blocks of this size.
+    private static var replyBlockBytes: Int { 16 << 10 }
+
+    /// What the connection holds. Its unsent output is divided between `obl` and `omem` as Redis would store it.
     private func addMemory(_ slot: Int, to line: inout FieldLine) {
         let received = connections[slot].carry.count
-        let replies = connections[slot].reply.buffer.capacity
+        let replies = connections[slot].outputCapacity
+        let socket = connections[slot].socket
+        let unsent = connections[slot].outputBytes + replicaLag(on: socket)
+        let listed = max(0, unsent - Self.replyBlockBytes)
+        let waiting = blocking.waiters[socket]?.request.bytes.count ?? 0
         line.add("qbuf", received)
         line.add("qbuf-free", connections[slot].carry.capacity - received)
-        line.add("argv-mem", 0)
+        line.add("argv-mem", connections[slot].order.requestBytes + waiting)
         line.add("multi-mem", connections[slot].transaction?.bytes ?? 0)
         line.add("rbs", replies)
         line.add("rbp", replies)
-        line.add("obl", connections[slot].outputBytes)
-        line.add("oll", 0)
-        line.add("omem", 0)
+        line.add("obl", unsent - listed)
+        line.add("oll", (listed + Self.replyBlockBytes - 1) / Self.replyBlockBytes)
+        line.add("omem", listed)
         line.add("tot-mem", connections[slot].bytes + stateBytes(of: slot))
+    }
+
+    /// What the journal keeps for a replica.
+    private func replicaLag(on socket: SocketID) -> Int {
+        guard let feed = feed(on: socket) else { return 0 }
+        guard let cursor = feed.cursor else { return feed.group?.lag ?? 0 }
+        return node.journal.lag(of: cursor)
     }
 
     /// Redis's letters, but for `d`: only the cores that own what it watches know that (`changed`).

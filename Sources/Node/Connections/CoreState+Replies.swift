@@ -45,6 +45,9 @@ extension CoreState {
     mutating func fulfil(_ socket: SocketID, ticket: UInt32, with reply: RawSpan) {
         // Whoever is being closed for the output it does not read gets no more of it.
         guard isCurrent(socket) else { return }
+        if connections[Int(socket.slot)].flags.contains(.tracking) {
+            sendInvalidationsBeforeReply(to: socket)
+        }
         guard connections[Int(socket.slot)].flags.isDisjoint(with: [.closing, .attempting]) else {
             return concludeAttempt(socket, ticket: ticket, with: reply)
         }

@@ -62,6 +62,9 @@ struct ReplyOrder: ~Copyable {
     /// The part of that which is a large request on its way to another core; else 0.
     var largeRequestBytes: Int { awaitedBytes >= ByteBuffer.mappedMin ? Int(awaitedBytes) : 0 }
 
+    /// Bytes of the requests that other cores have not answered.
+    var requestBytes: Int { Int(awaitedBytes) }
+
     /// No reply is awaited: write straight into the reply buffer.
     var isEmpty: Bool { head == places.count }
 

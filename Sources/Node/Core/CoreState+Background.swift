@@ -94,7 +94,9 @@ extension CoreState {
             ? expireBesideLocks(at: timeToExpire, atMost: BackgroundState.expiriesPerSlice)
             : shard.expire(at: timeToExpire, atMost: BackgroundState.expiriesPerSlice)
         if reclaimed > 0 { noteExpiry(cycles: Cycles.now() &- began) }
-        if reclaimed >= BackgroundState.expiriesPerSlice { background.isBehind = true }
+        guard reclaimed >= BackgroundState.expiriesPerSlice else { return }
+        background.isBehind = true
+        statistics.expirySlicesCutShort += 1
     }
 
     /// While a call holds the whole shard, a DEL has no certain place in the journal: before a SWAPDB, or after it.
@@ -185,12 +187,27 @@ extension CoreState {
         tuning.maxMemory > 0 && tuning.eviction.policy != .noEviction && !pause.isTimed
     }
 
+    /// Whether the next turn has work without any new event. Read from the state itself wherever possible, so that no code has to
+    /// remember to announce its work.
+    private var hasWorkLeft: Bool {
+        if background.isBehind || !outbox.isEmpty || slice.hasLeftWork { return true }
+        if isSnapshotBusy || loading?.isStarved == false || replay.isBusy || !resumeList.isEmpty {
+            return true
+        }
+        if !flushList.isEmpty || !closeList.isEmpty || !receiveList.isEmpty || !links.queued.isEmpty {
+            return true
+        }
+        if scripting.suspended != nil, connections[scriptClient].order.isEmpty { return true }
+        for socket in resumeWhenAnswered
+        where isCurrent(socket) && connections[Int(socket.slot)].order.isEmpty {
+            return true
+        }
+        return false
+    }
+
     /// Until when this core may sleep.
     mutating func deadlineOfSleep() -> Instant {
-        if background.isBehind || !outbox.isEmpty || slice.hasLeftWork { return .past }
-        if isSnapshotBusy || loading?.isStarved == false || replay.isBusy || !resumeList.isEmpty {
-            return .past
-        }
+        if hasWorkLeft { return .past }
         if coreCount > 1, !office.mayFallAsleep() { return .past }
         if mustEvict { return .past }
         if feedsAOF, !maySleepOverAOF() { return .past }

@@ -24,7 +24,7 @@ extension CoreState {
         guard !isPrimaryLink(slot), let flags = flags(of: command, profile, arguments) else { return false }
         if standing != .authenticated, mustRefuse(flags, to: standing) { return true }
         return !conditions.isEmpty && !connections[slot].flags.contains(.executing)
-            && (mustRefuse(flags, command) || regionRefusal(slot, command, flags, arguments) != nil)
+            && (obstacle(to: command, flags) != nil || regionRefusal(slot, command, flags, arguments) != nil)
     }
 
     /// What a request may do: of a container its subcommand says so. Nil where it names none that there is, or has the wrong number
@@ -37,15 +37,39 @@ extension CoreState {
         return CommandTable.namedSubcommand(of: command, arguments).map { CommandTable.spec(of: $0).flags }
     }
 
-    /// While the data is loaded, and after a failed snapshot: what may not run then.
-    private func mustRefuse(_ flags: CommandFlags, _ command: CommandID) -> Bool {
-        if conditions.contains(.busyScript), !flags.contains(.allowBusy) { return true }
+    /// What refuses a client's command, with the two exceptions that its flags do not express.
+    private func obstacle(to command: CommandID, _ flags: CommandFlags) -> Obstacle? {
         // A primary that stalls during a full sync must not keep its replica from being redirected.
-        if conditions.contains(.fullSync), command == .replicaof || command == .slaveof { return false }
-        if conditions.contains(.loading), !flags.contains(.loading) { return true }
-        if replicationRefusal(of: flags) != nil { return true }
-        if conditions.contains(.cannotLog), flags.contains(.write) { return true }
-        return conditions.contains(.cannotPersist) && (flags.contains(.write) || command == .ping)
+        let redirects = conditions.contains(.fullSync) && (command == .replicaof || command == .slaveof)
+        if let obstacle = conditions.obstacle(to: redirects ? flags.union(.loading) : flags) {
+            return obstacle
+        }
+        // As in Redis, so that health checks notice.
+        return command == .ping && conditions.contains(.cannotPersist) ? .cannotPersist : nil
+    }
+
+    /// The error reply for an obstacle. Nil while a script is not overdue yet: the request then waits for the next turn.
+    func error(for obstacle: Obstacle) -> String? {
+        switch obstacle {
+        case .busyScript: node.scripting.running.busyError
+        case .loading: "\(Refusal.loading)"
+        case .cannotLog: "MISCONF Errors writing to the AOF file: \(errorName(logRefusal))"
+        case .readOnlyReplica: "READONLY You can't write against a read only replica."
+        case .lacksReplicas: "NOREPLICAS Not enough good replicas to write."
+        case .staleReplica: "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."
+        case .cannotPersist: "\(Refusal.cannotPersist)"
+        }
+    }
+
+    /// Whether the node's state or its region's role refuses work with these flags.
+    func refuses(_ flags: CommandFlags) -> Bool {
+        conditions.obstacle(to: flags) != nil || flags.contains(.write) && regions.writeRefusal != nil
+    }
+
+    /// The error reply for such work; nil if it is not refused, or only has to wait for a script.
+    func refusal(of flags: CommandFlags) -> String? {
+        if let obstacle = conditions.obstacle(to: flags) { return error(for: obstacle) }
+        return flags.contains(.write) ? regions.writeRefusal : nil
     }
 
     private func mustRefuse(_ flags: CommandFlags, to standing: Connection.Flags) -> Bool {
@@ -88,12 +112,12 @@ extension CoreState {
             return nil
         }
         if isTooLarge(arguments) {
-            return removeOverwrittenItem(slot, command, arguments) ?? refuse(slot, command, profile)
+            return removeOverwrittenItem(slot, command, arguments) ?? refuseForMemory(slot, command)
         }
         let keys = command.keyIndices(in: arguments).count
         return switch makeRoom(for: EvictionWork.bytesBrought(byteCount: arguments.byteCount, keys: keys)) {
         case .made: nil
-        case .none: removeOverwrittenItem(slot, command, arguments) ?? refuse(slot, command, profile)
+        case .none: removeOverwrittenItem(slot, command, arguments) ?? refuseForMemory(slot, command)
         case .later: postpone(slot)
         }
     }
@@ -102,59 +126,37 @@ extension CoreState {
     mutating func refuse(
         _ slot: Int, _ command: CommandID, _ profile: CommandProfile, _ arguments: Arguments
     ) -> Progress {
-        if let flags = flags(of: command, profile, arguments),
-            connections[slot].flags.contains(.authenticated),
-            !mustRefuse(flags, command), let refusal = regionRefusal(slot, command, flags, arguments)
-        {
-            return reject(slot, StatIndex(command)) { $0.error(refusal) }
-        }
-        guard command.isContainer, let subcommand = CommandTable.namedSubcommand(of: command, arguments)
-        else {
-            return refuse(slot, command, profile)
-        }
-        return refuse(slot, command, CommandTable.spec(of: subcommand).flags, StatIndex(subcommand))
-    }
-
-    /// Says why.
-    mutating func refuse(_ slot: Int, _ command: CommandID, _ profile: CommandProfile) -> Progress {
-        refuse(slot, command, profile.flags, StatIndex(command))
-    }
-
-    private mutating func refuse(
-        _ slot: Int, _ command: CommandID, _ commandFlags: CommandFlags, _ index: StatIndex
-    ) -> Progress {
-        let flags = connections[slot].flags
-        if conditions.contains(.busyScript), flags.contains(.authenticated), command != .exec,
-            !commandFlags.contains(.allowBusy)
-        {
-            return yieldToScript(slot, index)
-        }
-        if flags.contains(.authenticated), !flags.contains(.monitor), !conditions.contains(.loading),
-            conditions.contains(.cannotLog), commandFlags.contains(.write)
-        {
-            let text = "MISCONF Errors writing to the AOF file: \(errorName(logRefusal))"
-            return reject(slot, index) {
-                $0.error(command == .exec ? Refusal.discarded(text) : text)
-            }
-        }
-        let reason =
-            if !flags.contains(.authenticated) {
-                Refusal.mustAuthenticate
-            } else if flags.contains(.monitor) {
-                Refusal.monitorsOnly
-            } else if conditions.contains(.loading), !commandFlags.contains(.loading) {
-                Refusal.loading
-            } else if let refusal = replicationRefusal(of: commandFlags) {
-                refusal
-            } else if commandFlags.contains(.denyOOM), isOverMemory || !conditions.contains(.cannotPersist) {
-                Refusal.outOfMemory
+        let subcommand =
+            command.isContainer && arguments.count > 1
+            ? CommandTable.namedSubcommand(of: command, arguments) : nil
+        let flags = subcommand.map { CommandTable.spec(of: $0).flags } ?? profile.flags
+        let error: String? =
+            if !connections[slot].flags.contains(.authenticated) {
+                "\(Refusal.mustAuthenticate)"
+            } else if connections[slot].flags.contains(.monitor),
+                mustRefuse(flags, to: [.authenticated, .monitor])
+            {
+                "\(Refusal.monitorsOnly)"
+            } else if let obstacle = obstacle(to: command, flags) {
+                // As in Redis, a lack of memory is named before a failed snapshot.
+                obstacle == .cannotPersist && flags.contains(.denyOOM) && isOverMemory && !mayEvict
+                    ? "\(Refusal.outOfMemory)" : self.error(for: obstacle)
             } else {
-                Refusal.cannotPersist
+                regionRefusal(slot, command, flags, arguments)
             }
-        guard command != .exec else {
-            return reject(slot, StatIndex(.exec)) { $0.error(Refusal.discarded("\(reason)")) }
-        }
-        return reject(slot, index) { $0.error(reason) }
+        return refuse(slot, subcommand.map { StatIndex($0) } ?? StatIndex(command), with: error)
+    }
+
+    mutating func refuseForMemory(_ slot: Int, _ command: CommandID) -> Progress {
+        refuse(slot, StatIndex(command), with: "\(Refusal.outOfMemory)")
+    }
+
+    /// Replies with a refusal; without one, the request is tried again in the next turn. A refused EXEC ends its transaction.
+    mutating func refuse(_ slot: Int, _ index: StatIndex, with error: String?) -> Progress {
+        guard let error else { return postpone(slot) }
+        guard index == StatIndex(.exec) else { return reject(slot, index) { $0.error(error) } }
+        forgetTransaction(slot)
+        return reject(slot, index) { $0.error(Refusal.discarded(error)) }
     }
 
     /// An empty line, or a request of no words: nothing but what CLIENT REPLY SKIP silences.

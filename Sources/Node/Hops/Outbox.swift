@@ -120,6 +120,12 @@ struct Outbox: ~Copyable {
         address(recipient)
     }
 
+    /// Queues a message ahead of all that has not been posted to `recipient` yet.
+    mutating func postFirst(_ message: Message, to recipient: CoreID) {
+        queued[recipient.index].insert(message, at: 0)
+        address(recipient)
+    }
+
     /// Closes the open batch for a core: what follows travels behind it.
     mutating func seal(_ recipient: CoreID) {
         guard let batch = open[recipient.index] else { return }

@@ -21,14 +21,14 @@ extension CoreState {
         connections[index].reply.ok()
     }
 
-    /// Once a second: runs the scheduled flush as a FLUSHDB without a client. It waits while writes are paused or the AOF
-    /// cannot take it, and is dropped if the node has become a read-only replica.
+    /// Once a second: runs the scheduled flush as a FLUSHDB without a client. It waits while writes are paused or
+    /// refused, and is dropped if the node has become a read-only replica or its region passive.
     mutating func flushIfDue() {
         let due = node.flushDueMillis.load(ordering: .relaxed)
-        guard due != 0, due <= now.rawValue, !pause.isActive, !isStopping,
-            conditions.isDisjoint(with: [.loading, .cannotLog]),
+        let isDropped = conditions.contains(.readOnlyReplica) || regions.writeRefusal != nil
+        guard due != 0, due <= now.rawValue, !pause.isActive, !isStopping, isDropped || !refuses(.write),
             node.flushDueMillis.compareExchange(expected: due, desired: 0, ordering: .relaxed).exchanged,
-            !conditions.contains(.readOnlyReplica)
+            !isDropped
         else { return }
         let request = RequestCopy(bytes: Array("FLUSHDB".utf8), ranges: [ArgumentRange(offset: 0, length: 7)])
         launch(

@@ -86,6 +86,7 @@ extension CoreState {
     }
 
     mutating func commandFailed(_ error: String) throws(ReplicationError) {
+        statistics.primaryCommandFailures += 1
         // On a writable replica, local writes may be the cause, and differences are expected.
         guard !tuning.replication.isReadOnly, !error.hasPrefix("OOM") else {
             forgetHistory()
@@ -105,7 +106,8 @@ extension CoreState {
 
     mutating func acknowledge(_ session: PrimarySession) {
         (session.ackedAt, session.ackedOffset) = (replicationClock, node.journal.offset)
-        sendToPrimary(["REPLCONF", "ACK", "\(session.ackedOffset)"], session.link)
+        let synced = session.synced.offset.map { ["FACK", "\($0)"] } ?? []
+        sendToPrimary(["REPLCONF", "ACK", "\(session.ackedOffset)"] + synced, session.link)
     }
 }
 

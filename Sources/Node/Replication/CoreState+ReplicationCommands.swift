@@ -110,7 +110,10 @@ extension CoreState {
             }
             noteSignOfLife(on: connections[index].socket)
             if call.arguments[1].spells("ack"), let offset = Decimal.parse(call.arguments[2]) {
-                acknowledged(offset, on: connections[index].socket)
+                let hasSynced = call.arguments.count > 4 && call.arguments[3].spells("fack")
+                acknowledged(
+                    offset, synced: hasSynced ? Decimal.parse(call.arguments[4]) : nil,
+                    on: connections[index].socket)
             }
             return .goOn
         }

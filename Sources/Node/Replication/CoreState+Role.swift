@@ -201,17 +201,6 @@ extension CoreState {
             heardWithinSeconds: tuning.replication.lagSecondsMax, now: replicationClock)
     }
 
-    /// On any core: the error reply if the role forbids a command with these flags.
-    func replicationRefusal(of flags: CommandFlags) -> StaticString? {
-        if flags.contains(.write) {
-            if conditions.contains(.readOnlyReplica) {
-                return "READONLY You can't write against a read only replica."
-            }
-            if conditions.contains(.lacksReplicas) { return "NOREPLICAS Not enough good replicas to write." }
-        }
-        guard conditions.contains(.staleReplica), !flags.contains(.stale) else { return nil }
-        return "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."
-    }
 }
 
 extension Conditions {

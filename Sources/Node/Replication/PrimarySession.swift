@@ -28,6 +28,7 @@ final class PrimarySession {
     var bytesSeen = 0
     var ackedAt: Int64 = 0
     var ackedOffset: Int64 = -1
+    var synced = SyncedOffset()
 
     /// Unapplied bytes beyond which the link stops receiving; while a snapshot loads, more.
     static let inputBytesMax = 2 << 20

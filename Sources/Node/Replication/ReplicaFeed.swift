@@ -118,7 +118,7 @@ extension CoreState {
     }
 
     /// REPLCONF ACK
-    mutating func acknowledged(_ offset: Int64, on socket: SocketID) {
+    mutating func acknowledged(_ offset: Int64, synced: Int64? = nil, on socket: SocketID) {
         guard let feed = feed(on: socket), feed.stage == .online else { return }
         let (client, now, offset) = (
             feed.request.clientID, replicationClock, min(offset, node.journal.offset)
@@ -127,6 +127,7 @@ extension CoreState {
         feed.group?.acknowledgedOffset.store(offset, ordering: .relaxed)
         let waiting = node.replication.acknowledgements.withLock { shared in
             shared.roster.acknowledge(client, offset: offset, now: now)
+            if let synced { shared.roster.acknowledge(client, syncedOffset: min(synced, offset)) }
             defer { shared.waitingCores.removeAll() }
             return shared.waitingCores
         }

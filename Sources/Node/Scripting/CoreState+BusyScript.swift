@@ -1,7 +1,6 @@
 import Commands
 import Reactor
 import Scripting
-import Statistics
 import Wire
 
 // Scripts that take long: they can be killed, and after `busy-reply-threshold` other clients get BUSY.
@@ -43,11 +42,5 @@ extension CoreState {
     /// suspended script.
     var mustYieldToScript: Bool {
         coreCount == 1 ? node.scripting.running.oldest != nil : node.scripting.running.busyError != nil
-    }
-
-    /// Answers BUSY, or tries the command again in the next turn.
-    mutating func yieldToScript(_ index: Int, _ counted: StatIndex) -> Progress {
-        guard let error = node.scripting.running.busyError else { return postpone(index) }
-        return reject(index, counted) { $0.error(error) }
     }
 }

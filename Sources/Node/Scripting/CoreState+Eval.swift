@@ -34,7 +34,9 @@ extension CoreState {
         }
         connections[index].flags.remove(.asking)
         connections[index].lastCommand = StatIndex(call.command)
-        if !monitors.isEmpty { showMonitors(arguments, in: call.database, from: peerAddress(index)) }
+        if !monitors.isEmpty {
+            showMonitors(call.command, arguments, in: call.database, from: peerAddress(index))
+        }
         if !caching.copies.table.isEmpty { prepareCopies(index, forScript: request, arguments, on: core) }
         if holder != nil || core == id && !request.isExclusive && ordering.locks.isIdle {
             if runScript(request, arguments, under: holder, repliesAtOnce: true) { return .goOn }
@@ -176,10 +178,9 @@ extension CoreState {
             throw ScriptError("ERR Can not execute a script with write flag using *_ro command.")
         }
         if !conditions.isEmpty {
-            if declaresWrites, let refusal = writeRefusal { throw ScriptError(refusal) }
-            if !flags.contains(.allowStale), let refusal = replicationRefusal(of: []) {
-                throw ScriptError("\(refusal)")
-            }
+            var needs: CommandFlags = declaresWrites ? .scriptWrite : .unrefused
+            if !flags.contains(.allowStale) { needs.remove(.stale) }
+            if let refusal = refusal(of: needs) { throw ScriptError(refusal) }
         }
         guard !request.isReadOnly else { return nil }
         if snapshots.isWalking { weighHeld() }
@@ -195,15 +196,5 @@ extension CoreState {
             request.lacksMemory = true
             return nil
         }
-    }
-
-    /// Why this node takes no writes now; nil if it does.
-    var writeRefusal: String? {
-        if let refusal = regions.writeRefusal { return refusal }
-        if let refusal = replicationRefusal(of: [.write, .stale]) { return "\(refusal)" }
-        if conditions.contains(.cannotLog) {
-            return "MISCONF Errors writing to the AOF file: \(errorName(logRefusal))"
-        }
-        return conditions.contains(.cannotPersist) ? "\(Refusal.cannotPersist)" : nil
     }
 }

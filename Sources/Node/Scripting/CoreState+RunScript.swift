@@ -188,7 +188,6 @@ extension CoreState {
     private mutating func suspend(_ stopped: ScriptRun) {
         var run = stopped
         holdShard(for: &run)
-        if connections[scriptClient].order.isEmpty { slice.hasLeftWork = true }
         let millis = (Cycles.now() &- run.beganCycles) / tuning.milliCycles
         if millis >= Self.sliceMillis { watchLongScript(&run, millis: millis) }
         scripting.suspended = run

@@ -105,7 +105,7 @@ extension CoreState {
             // The next read may follow a write, and must not be entered ahead of it.
             caching.openReads = [:]
         }
-        if !monitors.isEmpty { showMonitors(words, in: call.database, from: "lua") }
+        if !monitors.isEmpty { showMonitors(command, words, in: call.database, from: "lua") }
         if cluster.isOn { cluster.target = .ordinary }
         connections[client].reply.limit = tuning.scripts.memoryLimit
         return dispatch(call, profile, of: run.request)
@@ -146,7 +146,8 @@ extension CoreState {
         if writes || publishes, run.request.isReadOnly {
             throw ScriptError("ERR Write commands are not allowed from read-only scripts.")
         }
-        if conditions.contains(.staleReplica), !flags.contains(.stale) {
+        if conditions.obstacle(to: flags.intersection(.stale).union([.allowBusy, .loading])) == .staleReplica
+        {
             throw ScriptError("ERR Can not execute the command on a stale replica")
         }
         if cluster.isOn { try checkSlots(command, words, writes: writes, for: &run) }
@@ -154,7 +155,7 @@ extension CoreState {
         if publishes { run.hasPublished = true }
         // Once it has written, it goes on to its end: half a script cannot be taken back.
         guard writes, !run.hasWritten else { return }
-        if !conditions.isEmpty, let refusal = writeRefusal { throw ScriptError(refusal) }
+        if !conditions.isEmpty, let refusal = refusal(of: .scriptWrite) { throw ScriptError(refusal) }
         if run.request.lacksMemory, flags.contains(.denyOOM) { throw ScriptError("\(Refusal.outOfMemory)") }
         if run.isLong, !node.scripting.running.beginWriting(on: id.index) {
             throw ScriptError("ERR Script killed by user")
@@ -207,11 +208,12 @@ extension CoreState {
     }
 
     /// Shows the monitors of all cores a script, or one of its commands.
-    mutating func showMonitors(_ words: Arguments, in database: DatabaseIndex, from address: String) {
+    mutating func showMonitors(
+        _ command: CommandID, _ words: Arguments, in database: DatabaseIndex, from address: String
+    ) {
         let line = MonitorLine.text(
             micros: monitorFeeds.clock.micros(now, instant), database: database.number, address: address,
-            words
-        ) { _ in false }
+            words, isRedacted: Secrets(of: command, words).contains)
         for monitor in monitors where monitor.core == id { push(monitor.socket, line.bytes) }
         monitorFeeds.add(line.bytes)
     }

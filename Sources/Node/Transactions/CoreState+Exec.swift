@@ -27,29 +27,17 @@ extension CoreState {
     /// Whether EXEC must wait, or may not be: for the end of a pause, memory, a disk. Nil if it may go on.
     private mutating func waitToExecute(_ slot: Int, _ transaction: Transaction) -> Progress? {
         if snapshots.isWalking, transaction.writes { weighHeld() }
-        let profile = commands.profile(of: transaction.writes ? .set : .get)
+        if refuses(transaction.flags) {
+            return refuse(slot, StatIndex(.exec), with: refusal(of: transaction.flags))
+        }
         if pause.isActive, mustPause(slot, .exec, transaction.mayWrite ? .write : .readonly) {
             return .stopBefore
-        }
-        if transaction.writes, let refusal = regions.writeRefusal, !isPrimaryLink(slot) {
-            forgetTransaction(slot)
-            return reject(slot, StatIndex(.exec)) { $0.error(Refusal.discarded(refusal)) }
-        }
-        let isRefused =
-            transaction.writes && !conditions.isDisjoint(with: [.cannotLog, .cannotPersist])
-            || transaction.usesData
-                && (conditions.contains(.fullSync) || replicationRefusal(of: profile.flags) != nil)
-        if isRefused {
-            forgetTransaction(slot)
-            return refuse(slot, .exec, profile)
         }
         guard transaction.needsMemory, isOverMemory else { return nil }
         switch makeRoom(for: transaction.commands.body.bytes.count) {
         case .made: return nil
         case .later: return postpone(slot)
-        case .none:
-            forgetTransaction(slot)
-            return refuse(slot, .exec, profile)
+        case .none: return refuseForMemory(slot, .exec)
         }
     }
 
@@ -128,10 +116,10 @@ extension CoreState {
             return
         }
         let slot = Int(call.asker.slot)
+        guard isCurrent(call.asker) else { return letGo(transaction) }
+        if connections[slot].flags.contains(.tracking) { sendInvalidationsBeforeReply(to: call.asker) }
         // Gone before anything was done: nothing is.
-        guard isCurrent(call.asker), !connections[slot].flags.contains(.closing) else {
-            return letGo(transaction)
-        }
+        guard !connections[slot].flags.contains(.closing) else { return letGo(transaction) }
         let start = beginReply(slot: slot)
         if call.parts.contains(where: \.hasChanged) {
             transaction.writeAbort(to: &connections[slot].reply)

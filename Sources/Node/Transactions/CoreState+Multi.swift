@@ -84,6 +84,8 @@ extension CoreState {
         transaction.queue(
             call, profile, owner: executor(of: call, profile), from: connections[slot].socket,
             version: connections[slot].reply.version)
+        transaction.flags = transaction.flags.including(
+            flags(of: call.command, profile, call.arguments) ?? [])
         connections[slot].lastCommand = StatIndex(call)
         let start = beginReply(slot: slot)
         connections[slot].reply.queued()

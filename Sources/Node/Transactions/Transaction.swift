@@ -43,8 +43,8 @@ final class Transaction: @unchecked Sendable {
     var mayWrite: Bool { writes || runsScripts }
     /// Instead of commands: a script that begins when its shards are held.
     var script: (request: ScriptRequest, arguments: RequestCopy)?
-    /// One of them reads or writes keys.
-    private(set) var usesData = false
+    /// What decides whether the node's state refuses EXEC: its own flags, combined with those of each command.
+    var flags: CommandFlags = [.loading, .stale]
     /// One of them may need memory.
     private(set) var needsMemory = false
     /// They store no more than this; nil if one of them may store far more than its arguments.
@@ -115,8 +115,6 @@ final class Transaction: @unchecked Sendable {
         version: RESPVersion
     ) {
         if profile.flags.contains(.write) { writes = true }
-        if profile.route != .connection { usesData = true }
-
         if profile.flags.contains(.denyOOM) { noteGrowth(call) }
         if case .everyShard = profile.route { wantsAllKeys = true }
         if call.command.readsUndeclaredKeys(call.arguments) { wantsAllKeys = true }

@@ -15,10 +15,7 @@ package struct ServiceManager: Sendable {
     ///
     /// - Parameter variable: reads an environment variable.
     package init?(variable: (String) -> String? = ServiceManager.environment) {
-        guard let address = variable("NOTIFY_SOCKET"), let first = address.first,
-            first == "/" || first == "@", address.utf8.count > 1,
-            address.utf8.count <= coronet_unix_path_limit()
-        else { return nil }
+        guard let address = Self.address(variable) else { return nil }
         self.address = address
         // The watchdog's time may have been meant for another process, from which we inherited it.
         let isForUs = variable("WATCHDOG_PID").map { Int32($0) == getpid() } ?? true
@@ -26,6 +23,17 @@ package struct ServiceManager: Sendable {
         watchdogMicros = isForUs && micros > 0 ? micros : nil
         descriptor = socket(AF_UNIX, Int32(SOCK_DGRAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
         guard descriptor >= 0 else { return nil }
+    }
+
+    /// Whether a service manager has started this process. May be read on any thread.
+    package static let isPresent = address(environment) != nil
+
+    private static func address(_ variable: (String) -> String?) -> String? {
+        guard let address = variable("NOTIFY_SOCKET"), let first = address.first,
+            first == "/" || first == "@", address.utf8.count > 1,
+            address.utf8.count <= coronet_unix_path_limit()
+        else { return nil }
+        return address
     }
 
     /// Sends lines of `NAME=value`. Nil, or the operating system's words. Never waits: who reads nothing is told no more.

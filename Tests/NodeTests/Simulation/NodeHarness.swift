@@ -4,6 +4,7 @@ import BasicContainers
 @testable import Configuration
 import Keyspace
 @testable import Reactor
+import Testing
 import Wire
 
 @testable import Node
@@ -97,6 +98,13 @@ final class NodeHarness {
         for index in 0..<cores.count { cores[index].state.beginStart() }
     }
 
+    /// Gives every core a script client, on a socket ID beyond those of a test's connections.
+    func enableScripts() {
+        for index in 0..<cores.count {
+            cores[index].state.openScriptClient(on: SocketID(slot: 32, generation: 1))
+        }
+    }
+
     // MARK: Running
 
     /// A client of this core's main port, or of its own.
@@ -143,6 +151,9 @@ final class NodeHarness {
         cores[index].turn()
         // It goes to sleep at once, as it would in its next turn: so a wake-up that is lost stays lost.
         deadlines[index] = cores[index].state.deadlineOfSleep()
+        if deadlines[index] > world.now, case let work = cores[index].state.workLeftUndone, !work.isEmpty {
+            Issue.record("core \(index) sleeps although \(work.joined(separator: ", "))")
+        }
         if borrows, cores[index].state.prepareOffer(until: deadlines[index]) {
             // The array never grows again, so the address stays valid.
             unsafe withUnsafeMutablePointer(to: &cores[index].state) {

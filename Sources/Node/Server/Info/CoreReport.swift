@@ -30,6 +30,11 @@ struct CoreReport: Sendable {
     var monitors = 0
     /// Those that wait for keys, the end of a pause, or the disk (WAITAOF).
     var clientsBlocked = 0
+    /// Those of them whose wait has a time-out.
+    var clientsTimed = 0
+    /// Connections kept for the next MIGRATE.
+    var idleMigrationLinks = 0
+    var primaryCommandFailures: UInt64 = 0
     /// The largest buffers that a connection holds now.
     var inputBufferMax = 0
     var outputBufferMax = 0
@@ -52,6 +57,10 @@ struct CoreReport: Sendable {
     var misses: UInt64 = 0
     var expired: UInt64 = 0
     var expiredFields: UInt64 = 0
+    /// An estimate of the keys that have expired and are not removed yet.
+    var expiredUnremoved = 0.0
+    var expirySlicesCutShort: UInt64 = 0
+    var lazyFree: (pending: Int, freed: UInt64) = (0, 0)
     var evicted: UInt64 = 0
     /// Milliseconds above `maxmemory`: in all, and without end so far.
     var exceededMillis: UInt64 = 0
@@ -91,6 +100,9 @@ extension CoreState {
         addClients(to: &report)
         addShard(to: &report)
         report.counters = statistics.counters
+        report.expirySlicesCutShort = statistics.expirySlicesCutShort
+        report.primaryCommandFailures = statistics.primaryCommandFailures
+        report.idleMigrationLinks = keyTransfers.idleLinks.count
         report.log = logReport
         report.replication = replicationReport
         report.caching = cachingReport
@@ -110,7 +122,11 @@ extension CoreState {
         report.clients = connectionCount
         report.scriptBytes = eviction.scriptBytes
         (report.clientBytes, report.spareBufferBytes) = (eviction.clientBytes, eviction.spareBufferBytes)
-        report.clientsBlocked = logWaits.count + blocking.waiters.count + caching.leaseWaits.count
+        report.clientsBlocked =
+            logWaits.count + blocking.waiters.count + caching.leaseWaits.count + replication.waits.count
+        report.clientsTimed = blocking.timed.count + caching.leaseWaits.count
+        report.clientsTimed += logWaits.values.count { $0.deadline != nil }
+        report.clientsTimed += replication.waits.count { $0.deadline != .max }
         for slot in 0..<connections.count where connections[slot].flags.contains(.open) {
             report.inputBufferMax = max(report.inputBufferMax, connections[slot].inputCapacity)
             report.outputBufferMax = max(report.outputBufferMax, connections[slot].outputCapacity)
@@ -138,12 +154,14 @@ extension CoreState {
         for number in 0..<tuning.databases {
             let index = DatabaseIndex(number: number)
             let expiring = shard.expiringCount(in: index)
+            report.expiredUnremoved += shard.estimateExpiredCount(in: index, at: now)
             report.databases.append(
                 CoreReport.Database(
                     keys: shard.count(in: index), expiring: expiring,
                     millisLeft: Int128(shard.averageTTL(in: index, at: now)) * Int128(expiring)))
         }
         report.changes = shard.changes
+        report.lazyFree = shard.lazyFreeCounts
         report.snapshotBytes = snapshotBytesHeld
         report.snapshotBytesPeak = snapshotBytesPeak
         report.hits = shard.hits &- statistics.shardAtReset.hits

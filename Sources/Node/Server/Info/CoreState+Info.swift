@@ -39,6 +39,7 @@ extension CoreState {
         facts.denials = node.access.totals
         facts.subscribedNames = SubscriptionKind.allCases.map(node.subscriptions.nameCount)
         facts.processID = ProcessReport.processID
+        facts.isSupervised = ServiceManager.isPresent
         facts.system = ProcessReport.system
         facts.executable = ProcessReport.executable
         facts.configFile = store.file ?? ""
@@ -84,6 +85,7 @@ extension CoreState {
         statistics.expiredFieldsAtReset = shard.expiredFields
         eviction.resetStatistics()
         shard.resetCompactionCounts()
+        shard.resetLazyFreeCount()
         shard.itemCounts = ItemCounts()
         resetCachingStatistics()
         (compaction.cycles, compaction.nanos) = (0, 0)

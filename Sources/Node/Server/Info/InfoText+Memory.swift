@@ -49,6 +49,7 @@ extension InfoText {
         field("mem_allocator", "arena")
         // Percent of a core's time, as in Redis.
         field("active_defrag_running", report.largest(\.compactionEffort))
-        zeros("lazyfree_pending_objects", "lazyfreed_objects")
+        field("lazyfree_pending_objects", report.sum(\.lazyFree.pending))
+        field("lazyfreed_objects", report.sum(\.lazyFree.freed))
     }
 }

@@ -16,7 +16,7 @@ extension InfoText {
         field("atomicvar_api", "swift-synchronization")
         field("gcc_version", "0.0.0")
         field("process_id", facts.processID)
-        field("process_supervised", "no")
+        field("process_supervised", facts.isSupervised ? "systemd" : "no")
         field("run_id", facts.runID)
         field("tcp_port", report.settings.port != 0 ? report.settings.port : report.settings.tls.port)
         field("server_time_usec", facts.nowMicros)

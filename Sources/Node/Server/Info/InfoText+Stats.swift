@@ -1,4 +1,5 @@
 import Access
+import Commands
 import Reactor
 import Statistics
 
@@ -26,8 +27,11 @@ extension InfoText {
         field("sync_partial_err", report.replication.syncCounts.partialRefused)
         field("expired_subkeys", report.sum(\.expiredFields))
         field("expired_keys", report.sum(\.expired))
-        field("expired_stale_perc", "0.00")
-        field("expired_time_cap_reached_count", 0)
+        let expiring = report.databases.reduce(0) { $0 + $1.expiring }
+        field(
+            "expired_stale_perc",
+            FixedText.decimals(report.sum(\.expiredUnremoved) * 100 / Double(max(1, expiring)), 2))
+        field("expired_time_cap_reached_count", report.sum(\.expirySlicesCutShort))
         field(
             "expire_cycle_cpu_milliseconds", UInt64(Cycles.micros(report.sum(\.counters.expireCycles)) / 1000)
         )
@@ -41,14 +45,18 @@ extension InfoText {
         for (name, count) in zip(
             ["pubsub_channels", "pubsub_patterns", "pubsubshard_channels"], report.facts.subscribedNames)
         { field(name, count) }
-        zeros(
-            "latest_fork_usec", "total_forks",
-            "migrate_cached_sockets", "slave_expires_tracked_keys")
+        zeros("latest_fork_usec", "total_forks")
+        field("migrate_cached_sockets", report.sum(\.idleMigrationLinks))
+        zeros("slave_expires_tracked_keys")
         writeCompaction()
         writeTracking()
-        zeros("unexpected_error_replies")
+        field("unexpected_error_replies", report.sum(\.primaryCommandFailures))
         field("total_error_replies", report.sum(\.counters.errorReplies))
-        field("dump_payload_sanitizations", 0)
+        // RESTORE checks every payload in full.
+        let (rows, restores) = (
+            report.commands, [StatIndex(CommandID.restore), StatIndex(CommandID.restoreAsking)]
+        )
+        field("dump_payload_sanitizations", restores.reduce(0) { $0 + rows[Int($1.rawValue)].calls })
         field("total_reads_processed", report.sum(\.counters.receives))
         field("total_writes_processed", report.sum(\.counters.sends))
         zeros(

@@ -69,7 +69,7 @@ extension InfoText {
         field("client_recent_max_output_buffer", report.largest(\.outputBufferMax))
         field("blocked_clients", report.sum(\.clientsBlocked))
         field("tracking_clients", report.sum(\.caching.trackingClients))
-        zeros("clients_in_timeout_table")
+        field("clients_in_timeout_table", report.sum(\.clientsTimed))
     }
 
     private mutating func writeCPU() {

@@ -17,6 +17,7 @@ struct NodeReport: Sendable {
         var subscribedNames = [0, 0, 0]
         var denials: [Denial.Reason: Int] = [:]
         var processID: Int32 = 0
+        var isSupervised = false
         var system = ""
         var executable = ""
         var configFile = ""

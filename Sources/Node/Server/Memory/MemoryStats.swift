@@ -26,7 +26,7 @@ struct MemoryStats {
         add("replication.backlog", report.backlogBytes)
         add("clients.slaves", report.replication.memoryBytes - report.backlogBytes)
         add("clients.normal", report.bytesOfClients)
-        add("cluster.links", 0)
+        add("cluster.links", report.facts.clusterLinkBytes)
         add("aof.buffer", report.cores.reduce(0) { $0 + $1.log.pendingBytes })
         add("lua.caches", report.facts.scripts.scripts.bytes)
         add("functions.caches", report.facts.scripts.functions.bytes)

@@ -4,28 +4,35 @@ import Wire
 
 /// Which arguments of a request nobody may read later: passwords.
 struct Secrets: Equatable {
-    private var indices: [Int] = []
+    private var indices: Set<Int> = []
+    /// All arguments from this one on are secret.
+    private var first = Int.max
 
     init(of command: CommandID, _ arguments: Arguments) {
         switch command {
-        case .auth: indices = Array(1..<max(1, arguments.count))
-        case .hello: indices = Self.passwords(ofHello: arguments)
+        case .auth: first = 1
+        case .hello: indices = Set(Self.passwords(ofHello: arguments))
         case .acl where arguments.count > 2:
             // A dry run may be one of AUTH.
-            let first =
-                arguments[1].spells("setuser") ? 2 : arguments[1].spells("dryrun") ? 4 : arguments.count
-            indices = Array(first..<max(first, arguments.count))
+            first = arguments[1].spells("setuser") ? 2 : arguments[1].spells("dryrun") ? 4 : .max
+        case .command where arguments.count > 3:
+            guard arguments[1].spells("getkeys") || arguments[1].spells("getkeysandflags") else { return }
+            // A name that is not in the table may be that of a renamed command.
+            if CommandTable.find(arguments[2]).map(Self.carriers.contains) ?? true { first = 3 }
         case .migrate:
-            indices = Array(MigrateRequest(arguments).logins.joined())
+            indices = Set(MigrateRequest(arguments).logins.joined())
         case .config:
             guard arguments.count > 3, Self.spells(arguments[1], "set") else { return }
             for index in stride(from: 3, to: arguments.count, by: 2)
             where Directive.secrets.contains(where: { Self.spells(arguments[index - 1], $0) }) {
-                indices.append(index)
+                indices.insert(index)
             }
         default: return
         }
     }
+
+    /// The commands that can have a secret among their arguments.
+    private static let carriers: Set<CommandID> = [.auth, .hello, .acl, .command, .migrate, .config]
 
     /// HELLO version [AUTH name password | SETNAME name] ...: a client may call itself "auth", and log in twice.
     private static func passwords(ofHello arguments: Arguments) -> [Int] {
@@ -40,7 +47,7 @@ struct Secrets: Equatable {
         return found
     }
 
-    func contains(_ index: Int) -> Bool { indices.contains(index) }
+    func contains(_ index: Int) -> Bool { index >= first || indices.contains(index) }
 
     private static func spells(_ argument: RawSpan, _ word: String) -> Bool {
         guard argument.byteCount == word.utf8.count else { return false }
