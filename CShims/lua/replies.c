@@ -1,4 +1,5 @@
 // Between Lua values and RESP, by the rules that scripts written for Redis expect.
+#include <ctype.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -190,6 +191,8 @@ void reply_push_error(lua_State *L, const char *text, size_t length) {
     wrap(L, "err");
 }
 
+static void refuse_reply(lua_State *L) { luaL_error(L, "the command gave a reply that scripts cannot read"); }
+
 static const char *take(lua_State *L, coronet_lua *lua, size_t length) {
     const char *bytes = lua->answer;
     if (length + 2 > (size_t)(lua->answer_end - bytes)) luaL_error(L, "the command gave no complete reply");
@@ -221,8 +224,11 @@ void reply_push(lua_State *L, coronet_lua *lua) {
     while (end < lua->answer_end && *end != '\r') end++;
     size_t length = (size_t)(end - lua->answer);
     const char *text = take(L, lua, length);
+    if (length == 0) refuse_reply(L);
     char mark = *text++;
     length--;
+    // strtoll and strtod would skip white space, and so the end of the line.
+    if (strchr(":$=*%~,", mark) && isspace((unsigned char)*text)) refuse_reply(L);
     long long number = strchr(":$=*%~", mark) ? strtoll(text, NULL, 10) : 0;
     if (number < 0 && mark != ':') return lua_pushboolean(L, false);
     switch (mark) {
@@ -241,6 +247,7 @@ void reply_push(lua_State *L, coronet_lua *lua) {
         wrap(L, "double");
         break;
     case '=':
+        if (number < 4) refuse_reply(L);
         text = take(L, lua, (size_t)number);
         lua_pushlstring(L, text + 4, (size_t)number - 4);
         wrap(L, "string");
@@ -250,7 +257,10 @@ void reply_push(lua_State *L, coronet_lua *lua) {
         break;
     case '*':
     case '%':
-    case '~': push_aggregate(L, lua, mark, (int)number); break;
-    default: luaL_error(L, "the command gave a reply that scripts cannot read");
+    case '~':
+        if (number > lua->answer_end - lua->answer || number >= INT32_MAX) refuse_reply(L);
+        push_aggregate(L, lua, mark, (int)number);
+        break;
+    default: refuse_reply(L);
     }
 }
