@@ -191,7 +191,9 @@ enum { json_table_bytes = 112, json_string_bytes = 56, json_element_bytes = 48, 
 static size_t decoded_bytes_max(const char *text, size_t length) {
     size_t bytes = length;
     bool is_in_string = false;
-    for (size_t index = 0; index < length; index++) {
+    int depth = 0;
+    // cjson gives up where the nesting exceeds Lua's stack.
+    for (size_t index = 0; index < length && depth <= LUAI_MAXCSTACK; index++) {
         char byte = text[index];
         if (byte == '"') {
             is_in_string = !is_in_string;
@@ -200,6 +202,9 @@ static size_t decoded_bytes_max(const char *text, size_t length) {
             if (byte == '\\') index++;
         } else if (byte == '[' || byte == '{') {
             bytes += json_table_bytes;
+            depth++;
+        } else if (byte == ']' || byte == '}') {
+            depth--;
         } else if (byte == ',' || byte == ':') {
             bytes += byte == ',' ? json_element_bytes : json_member_bytes;
         }

@@ -14,7 +14,7 @@ from support.waiting import wait_for
 WRITES = [
     [("INCR", "a")], [("INCR", "b")], [("INCR", "a"), ("INCR", "b")], [("MSET", "a", 5, "b", 5)], [("ECHO", "x"), ("INCR", "a")],
 ]
-READS = [[("GET", "a")], [("GET", "b")], [("MGET", "a", "b")], [("EVAL", "return redis.call('get', 'a')", 0)]]
+READS = [[("GET", "a")], [("GET", "b")], [("MGET", "a", "b")]]
 WRITE_SCRIPTS = ["return redis.call('incr', KEYS[1])", "#!lua\nreturn redis.call('incr', KEYS[1])"]
 READ_SCRIPT = "#!lua flags=no-writes\nreturn redis.call('get', KEYS[1])"
 
@@ -67,8 +67,8 @@ def stale_replica(node):
 
 @contextlib.contextmanager
 def loading(node):
-    with replica(node) as primary:
-        primary.full_sync(b"REDIS0010\xfe\x00" + b"".join(b"\x00\x06%06d\x01v" % n for n in range(100)), length=1 << 20)
+    with setting(node, "repl-diskless-load", "flushdb", "disabled"), replica(node) as primary:
+        primary.full_sync(b"REDIS0010\xfe\x00\x00\x03key\x01v", length=1000)
         yield
 
 
@@ -128,7 +128,9 @@ def test_every_way_in_gets_the_same_refusal(start, cores, state):
         client.ask("MSET", "a", 1, "b", 1)
         transactions = [(queued(stack, node, commands), wanted) for commands in WRITES]
         transactions += [(queued(stack, node, commands), for_reads) for commands in READS]
-        spoiled, scripted = queued(stack, node, []), queued(stack, node, [("EVAL", WRITE_SCRIPTS[0], 1, "b")])
+        scripts = [(queued(stack, node, [("EVAL", script, 1, "b")]), wanted) for script in WRITE_SCRIPTS]
+        scripts.append((queued(stack, node, [("EVAL", READ_SCRIPT, 1, "b")]), for_reads))
+        spoiled = queued(stack, node, [])
         worker = waiting(stack, node, "jobs")
         with enter(node):
             wait_for_code(node, wanted)
@@ -140,8 +142,9 @@ def test_every_way_in_gets_the_same_refusal(start, cores, state):
             assert code(spoiled.ask("INCR", "a")) == wanted
             assert code(spoiled.ask("EXEC")) == ("BUSY" if wanted == "BUSY" else "EXECABORT")
             assert spoiled.ask("DISCARD") == "ERR DISCARD without MULTI"
-            reply = scripted.ask("EXEC")
-            assert code(reply[0] if isinstance(reply, list) else reply) == wanted
+            for connection, expected in scripts:
+                reply = connection.ask("EXEC")
+                assert code(reply[0] if isinstance(reply, list) else reply) == expected
             for key in "ab":
                 assert [code(client.ask(name, key)) for name in ("INCR", "GET")] == [wanted, for_reads]
                 assert [code(client.ask("EVAL", script, 1, key)) for script in WRITE_SCRIPTS] == [wanted] * 2

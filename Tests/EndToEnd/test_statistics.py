@@ -4,6 +4,7 @@ import socket
 
 import pytest
 
+from support import peers
 from support.replication import ask, follow
 from support.resp import encode, parse
 from support.waiting import wait_for
@@ -118,3 +119,15 @@ def test_monitor_and_slow_log_show_no_password(start):
         client.ask("COMMAND", "GETKEYS", "GET", "shown")
         for text in (monitor.read_until(b'"shown"\r\n'), client.command("SLOWLOG", "GET", -1)):
             assert b"secret" not in text and b"(redacted)" in text and b"shown" in text
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("is_primary", [True, False], ids=["primary", "replica"])
+def test_waitaof_works_with_redis_8(start, is_primary):
+    directives = {"appendonly": "yes", "repl-diskless-sync-delay": 0}
+    pair = [start(directives, cores=2), start(directives, binary=peers.redis8())]
+    primary, replica = pair if is_primary else reversed(pair)
+    follow(replica, primary)
+    with primary.connect(timeout=60) as client:
+        client.ask("SET", "a", 1)
+        assert client.ask("WAITAOF", 1, 1, 0) == [1, 1]

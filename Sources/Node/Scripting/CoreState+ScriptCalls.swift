@@ -161,6 +161,7 @@ extension CoreState {
             throw ScriptError("ERR Script killed by user")
         }
         run.hasWritten = true
+        run.holder?.hasScriptWritten = true
     }
 
     /// A script that holds one shard must stay on it.

@@ -200,10 +200,9 @@ extension CoreState {
         transaction.call = nil
         transaction.isOver = true
         publishBlock(of: call)
-        if call.isWrite {
-            node.multiWrites.end(on: id)
-            noteWrite(of: call.asker)
-        }
+        if call.isWrite { node.multiWrites.end(on: id) }
+        // The reply to scripts that have only read must not wait for an AOF that may be failing.
+        if transaction.flags.contains(.write) || transaction.hasScriptWritten { noteWrite(of: call.asker) }
         tell(call, .release)
     }
 }

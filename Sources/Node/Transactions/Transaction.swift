@@ -40,6 +40,7 @@ final class Transaction: @unchecked Sendable {
     private(set) var writes = false
     /// One of them is a script, or changes functions: whether it writes, and which keys it uses, is not known.
     var runsScripts = false
+    var hasScriptWritten = false
     var mayWrite: Bool { writes || runsScripts }
     /// Instead of commands: a script that begins when its shards are held.
     var script: (request: ScriptRequest, arguments: RequestCopy)?

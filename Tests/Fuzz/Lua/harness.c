@@ -95,5 +95,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t length) {
         if (output.byte_count >= sizeof wrong && memcmp(reply, wrong, sizeof wrong - 1) == 0) fail("failed", output);
         coronet_lua_trim(lua);
     }
+    // Garbage that is left would make libFuzzer search for leaks, which is slow.
+    lua_gc(lua->state, LUA_GCCOLLECT, 0);
     return 0;
 }
