@@ -102,7 +102,7 @@ let package = Package(
             dependencies: ["Wire", .product(name: "BasicContainers", package: "swift-collections")],
             swiftSettings: house),
         .target(name: "Replication", dependencies: ["Wire"], swiftSettings: house),
-        .target(name: "Cluster", dependencies: ["Wire"], swiftSettings: house),
+        .target(name: "Cluster", dependencies: ["Replication", "Wire"], swiftSettings: house),
         .target(
             name: "Regions", dependencies: ["Cluster", "Commands", "Keyspace", "Wire"], swiftSettings: house),
         .target(name: "PubSub", dependencies: ["Wire"], swiftSettings: house),
@@ -227,7 +227,8 @@ let package = Package(
             ],
             swiftSettings: house),
         .testTarget(
-            name: "ClusterTests", dependencies: ["Cluster", "ClusterAdmin", "Reactor", "Wire"],
+            name: "ClusterTests",
+            dependencies: ["Cluster", "ClusterAdmin", "Reactor", "Replication", "Wire"],
             swiftSettings: house),
         .testTarget(name: "ConfigurationTests", dependencies: ["Configuration"], swiftSettings: house),
         .testTarget(

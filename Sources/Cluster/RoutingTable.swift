@@ -47,6 +47,8 @@ package struct RoutingTable: Sendable {
     /// Slots in which this replica serves reads after READONLY.
     package internal(set) var readable = SlotSet.empty
     package internal(set) var owned = SlotSet.empty
+    /// This primary has restarted, and a replica may have better data.
+    package internal(set) var isRecovering = false
     var owners: [Endpoint] = []
     var migrating: [Int: Endpoint] = [:]
     var importing = SlotSet.empty
@@ -98,6 +100,7 @@ extension ClusterMachine {
         table.isUp = isUp
         table.allowsReadsWhenDown = options.allowsReadsWhenDown && recovery == nil
         table.owned = myself.slots
+        table.isRecovering = recovery != nil
         table.owners = members.filter { $0.isVoter }.map(endpoint)
         table.migrating = config.migrating.compactMapValues { byID[$0].map(endpoint) }
         table.importing = SlotSet(slots: config.importing.keys)

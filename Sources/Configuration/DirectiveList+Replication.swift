@@ -16,6 +16,11 @@ extension Directive {
             "replica-read-only", alias: "slave-read-only", .flag, "yes", .live, .honoured, .replication,
             "refuse writes on a replica"),
         .init(
+            "replica-refuse-full-sync", .choice(["no", "unrelated", "older"]), "no", .live, .honoured,
+            .replication,
+            "a standalone replica keeps its keys if the primary's data is `unrelated` (it restarted empty), or also if it is `older`"
+        ),
+        .init(
             "replica-priority", alias: "slave-priority", .natural, "100", .live, .honoured, .replication,
             "Sentinel promotes lower values first, and 0 never"),
         .init(

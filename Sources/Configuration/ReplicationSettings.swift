@@ -19,6 +19,8 @@ package struct ReplicationSettings: Sendable, Equatable {
     /// `repl-diskless-load`
     package var loadMode: LoadMode
     package var usesConnectionPerCore: Bool
+    /// `replica-refuse-full-sync`
+    package var refusedFullSyncs: String
     /// 0 where either of the `min-replicas-*` directives is.
     package var replicasMin: Int
     package var lagSecondsMax: Int64
@@ -59,6 +61,7 @@ package struct ReplicationSettings: Sendable, Equatable {
             default: .memoryThenFile
             }
         usesConnectionPerCore = store.flag("repl-connection-per-core")
+        refusedFullSyncs = store["replica-refuse-full-sync"]
         lagSecondsMax = store.integer("min-replicas-max-lag")
         replicasMin = lagSecondsMax == 0 ? 0 : store.integer("min-replicas-to-write")
         syncReplicas = store.integer("sync-replicas")

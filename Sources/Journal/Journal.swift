@@ -65,6 +65,9 @@ package final class Journal: Sendable {
     /// The replication offset after the last byte. Takes no lock.
     package var offset: Int64 { endOffset.load(ordering: .acquiring) }
 
+    /// `end` and `offset` at one moment.
+    package var tip: (position: Int64, offset: Int64) { store.withLock { ($0.end, $0.offset) } }
+
     // MARK: Appending
 
     /// Appends whole commands and returns the position after them.

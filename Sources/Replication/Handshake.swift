@@ -14,6 +14,8 @@ package struct Handshake {
         package var isFailover = false
         /// It can take the stream over several connections.
         package var acceptsFlows = false
+        /// What the primary must pass before it is sent PSYNC.
+        package var check = PrimaryCheck()
 
         package init() {}
     }
@@ -28,13 +30,16 @@ package struct Handshake {
     /// The first has been sent.
     private var commands: ArraySlice<[String]>
     private let knownID: String?
+    private var check: PrimaryCheck
+    /// A command of `check` is outstanding, and PSYNC has not been sent.
+    private var isChecking = false
     /// Set if the stream will come in frames.
     package private(set) var flowOffer: FlowOffer?
 
     package static var firstCommand: [String] { ["PING"] }
 
     package init(_ replica: Introduction) {
-        knownID = replica.position?.id
+        (knownID, check) = (replica.position?.id, replica.check)
         commands = [Self.firstCommand]
         if !replica.password.isEmpty {
             commands.append(
@@ -53,6 +58,7 @@ package struct Handshake {
 
     /// Takes the next reply off `input`; nil until all of it is there.
     package mutating func next(from input: inout ByteBuffer) throws(ReplicationError) -> Action? {
+        if isChecking { return try check.takeReply(from: &input) ? checkOrAskForStream() : nil }
         guard let command = commands.first?.first, let line = try input.takeLine() else { return nil }
         if commands.removeFirst().suffix(2) == ["capa", "flows"] { flowOffer = try FlowOffer(reply: line) }
         guard let following = commands.first else { return try outcome(line) }
@@ -63,7 +69,12 @@ package struct Handshake {
             default: false
             }
         guard line.hasPrefix("+") || isTolerated else { throw Self.refusal(of: command, line) }
-        return .send(following)
+        return commands.count == 1 ? checkOrAskForStream() : .send(following)
+    }
+
+    private mutating func checkOrAskForStream() -> Action? {
+        isChecking = check.command != nil
+        return (check.command ?? commands.first).map { .send($0) }
     }
 
     private func outcome(_ line: String) throws(ReplicationError) -> Action {

@@ -5,12 +5,24 @@ package struct ReplicationHistory: Equatable, Sendable {
     /// The history that this one branched from at a promotion, and the offset up to which they agree.
     package private(set) var previousID: String?
     package private(set) var branchOffset: Int64 = 0
+    /// All earlier IDs that are remembered, the latest first. They say which copy is newer; only `previousID` can be resumed.
+    package private(set) var ancestors: [HistoryPosition.Ancestor]
 
-    package init(id: String) { self.id = id }
+    package init(id: String, ancestors: [HistoryPosition.Ancestor] = []) {
+        (self.id, self.ancestors) = (id, ancestors)
+    }
 
     /// Continues under a new ID. Replicas of the old one can still resume from `offset` or earlier.
     package mutating func branch(to newID: String, at offset: Int64) {
-        (previousID, branchOffset, id) = (id, offset, newID)
+        let old = id
+        leave(for: newID, at: offset)
+        (previousID, branchOffset) = (old, offset)
+    }
+
+    /// Continues under a new ID, from data that holds at least the old one's writes up to `offset`. Nobody can resume.
+    package mutating func leave(for newID: String, at offset: Int64) {
+        let kept = ancestors.filter { $0.id != newID }.prefix(HistoryPosition.ancestorsMax - 1)
+        self = ReplicationHistory(id: newID, ancestors: [.init(id: id, offset: offset)] + kept)
     }
 
     /// Whether a replica with this ID and offset holds a prefix of this history.

@@ -1,4 +1,5 @@
 import Reactor
+import Replication
 import Testing
 import Wire
 
@@ -200,6 +201,50 @@ private final class Fixture {
                     yields, yields, yields,
                 ])
         }
+    }
+
+    @Test func aRestartedPrimaryWaitsForAReplicaThatLoads() throws {
+        let primary = try Fixture("b", hasData: false)
+        try primary.hear(.pong, from: "f") { $0.restartFlags = [.reportsCopy, .loading] }
+        primary.run(millis: 500)
+        #expect(primary.machine.routingTable().isRecovering && primary.sent(.fail) == 0)
+        try primary.hear(.pong, from: "f") {
+            $0.restartFlags = [.reportsCopy, .hasLoadedCopy]
+            $0.body = .heartbeat(.init(copy: DataCopy(source: .file, hasKeys: true)))
+        }
+        primary.run(millis: 100)
+        #expect(primary.sent(.fail) > 0 && primary.machine.restartFlags.contains(.yielding))
+    }
+
+    @Test(arguments: [(0, true, true), (0, false, false), (100, true, false)])
+    func aLoadedCopyStandsOnlyForItsOwnYieldingPrimary(slot: Int, isYielding: Bool, stands: Bool) throws {
+        let replica = try Fixture("d", hasData: false)
+        replica.machine.start(occupied: SlotSet(slot...slot), isDurable: false)
+        let id = try replica.member("a").id
+        try replica.hear(.fail, from: "a") {
+            ($0.body, $0.restartFlags) = (.fail(id), isYielding ? [.recovering, .yielding] : .recovering)
+        }
+        replica.run(millis: 1500)
+        #expect((replica.sent(.voteRequest) > 0) == stands)
+    }
+
+    @Test func restartStateAndOpenSlotsSurviveEncoding() throws {
+        let machine = try Fixture("a").machine
+        let copy = DataCopy(source: .file, hasKeys: true, position: .init(id: Fixture.name("1"), offset: 9))
+        let open = [OpenSlot(slot: 16383, isImporting: true, peer: machine.id)]
+        var message = machine.message(.ping, .heartbeat(.init(copy: copy, openSlots: open)))
+        message.restartFlags = [.reportsCopy, .hasLoadedCopy]
+        let frame = message.encoded()
+        let parsed = try BusMessage.parse(frame.span.raw)?.message
+        #expect(parsed == message)
+    }
+
+    @Test func openSlotsFollowAFailoverOfTheOtherSide() throws {
+        let node = try Fixture("b")
+        let (old, new) = (try node.member("a"), try node.member("d"))
+        (node.machine.config.importing[5], node.machine.config.migrating[100]) = (old.id, old.id)
+        try node.hear(.pong, from: "d") { ($0.primaryID, $0.configEpoch, $0.currentEpoch) = (nil, 4, 4) }
+        #expect(new.slots == SlotSet(0...99) && node.machine.openSlots.map(\.peer) == [new.id, new.id])
     }
 
     @Test func aReturningPrimaryCannotWinAnEpochTie() throws {

@@ -19,7 +19,7 @@ enum Rules {
         ],
         "Journal": ["Wire", "BasicContainers", "Synchronization"],
         "Replication": ["Wire"],
-        "Cluster": ["Wire"],
+        "Cluster": ["Replication", "Wire"],
         "Regions": ["Cluster", "Commands", "Keyspace", "Wire"],
         "PubSub": ["Wire", "Synchronization"],
         "Access": ["COpenSSL", "Commands", "Wire", "Glibc", "Synchronization"],

@@ -66,6 +66,7 @@ extension ClusterMachine {
             throw CommandFailure("Invalid CLUSTER SETSLOT action or number of arguments. Try CLUSTER HELP")
         }
         changed(isDurable: true)
+        announce(to: replicas(of: myself))
     }
 
     private func primary(named name: String) throws(CommandFailure) -> Member {

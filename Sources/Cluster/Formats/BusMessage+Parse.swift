@@ -1,3 +1,4 @@
+import Replication
 import Wire
 
 /// Why bytes are not a bus frame.
@@ -113,6 +114,7 @@ private struct FrameReader {
         let coronetFlags = try number(bytes, 1)
         message.hasLostData = coronetFlags & 1 != 0 && message.isCoronet
         message.discardsStrayKeys = coronetFlags & 2 != 0 && message.isCoronet
+        if message.isCoronet { message.restartFlags = RestartFlags(rawValue: UInt8(coronetFlags & ~3)) }
         message.otherPort = try short(bytes)
         message.address.busPort = try short(bytes)
         message.flags = MemberFlags(rawValue: try short(bytes))
@@ -176,6 +178,16 @@ private struct FrameReader {
             guard MemberAddress.isValid(hostname: heartbeat.hostname) else {
                 throw FrameError(reason: "invalid host name")
             }
+        } else if type == BusMessage.copyExtension {
+            heartbeat.copy = DataCopy(try data.text(bytes, range.count))
+            guard heartbeat.copy != nil else { throw FrameError(reason: "invalid description of a copy") }
+        } else if type == BusMessage.openSlotExtension {
+            let open = try OpenSlot(
+                slot: Int(data.short(bytes)), isImporting: data.number(bytes, 6) != 0, peer: data.id(bytes))
+            guard open.slot < Slot.count, heartbeat.openSlots.count < OpenSlot.announcedMax else {
+                throw FrameError(reason: "invalid open slots")
+            }
+            heartbeat.openSlots.append(open)
         } else if type == BusMessage.metricsPortExtension {
             heartbeat.layout?.metricsPort = try data.short(bytes)
         } else if type == BusMessage.layoutExtension {

@@ -1,3 +1,4 @@
+import Replication
 import Wire
 
 /// One frame of the cluster bus, version 1. Numbers are big-endian; texts are padded with zero bytes.
@@ -37,6 +38,8 @@ package struct BusMessage: Equatable, Sendable {
         var gossip: [Gossip] = []
         var hostname = ""
         var layout: MemberLayout?
+        var copy: DataCopy?
+        var openSlots: [OpenSlot] = []
     }
 
     enum Body: Equatable {
@@ -57,6 +60,9 @@ package struct BusMessage: Equatable, Sendable {
     /// Follows the layout.
     static let metricsPortExtension: UInt64 = 0x434D
     static let otherCorePortsExtension: UInt64 = 0x4354
+    static let copyExtension: UInt64 = 0x4344
+    /// One for each slot.
+    static let openSlotExtension: UInt64 = 0x434F
 
     var kind: Kind
     var sender: NodeID
@@ -77,6 +83,7 @@ package struct BusMessage: Equatable, Sendable {
     var isCoronet = true
     var hasLostData = false
     var discardsStrayKeys = false
+    var restartFlags: RestartFlags = []
     var body = Body.empty
 
     package func encoded() -> [UInt8] {
@@ -99,7 +106,7 @@ package struct BusMessage: Equatable, Sendable {
         frame.number(UInt64(counts.extensions), 2)
         frame.padded("", 25)
         frame.number(isCoronet ? Self.coronetMark : 0, 4)
-        frame.number((hasLostData ? 1 : 0) | (discardsStrayKeys ? 2 : 0), 1)
+        frame.number((hasLostData ? 1 : 0) | (discardsStrayKeys ? 2 : 0) | UInt64(restartFlags.rawValue), 1)
         frame.number(UInt64(otherPort), 2)
         frame.number(UInt64(address.busPort), 2)
         frame.number(UInt64(flags.rawValue), 2)
@@ -200,6 +207,20 @@ extension ByteBuffer {
             number(UInt64(port) << 48, 8)
             written += 1
         }
-        return written
+        if let text = heartbeat.copy?.text {
+            let length = (text.utf8.count + 8) & ~7
+            number(UInt64(8 + length), 4)
+            number(BusMessage.copyExtension << 16, 4)
+            padded(text, length)
+            written += 1
+        }
+        for open in heartbeat.openSlots {
+            number(UInt64(16 + NodeID.length), 4)
+            number(BusMessage.openSlotExtension << 16, 4)
+            number(UInt64(open.slot), 2)
+            number(open.isImporting ? 1 : 0, 6)
+            open.peer.write(into: &self)
+        }
+        return written + heartbeat.openSlots.count
     }
 }

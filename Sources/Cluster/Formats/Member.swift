@@ -1,3 +1,5 @@
+import Replication
+
 /// A member's role and health, with the bit values of the bus.
 struct MemberFlags: OptionSet, Sendable {
     let rawValue: UInt16
@@ -24,6 +26,21 @@ struct MemberFlags: OptionSet, Sendable {
 
     func has(_ any: MemberFlags) -> Bool { rawValue & any.rawValue != 0 }
     var isUnreachable: Bool { has(.suspected) || has(.failed) }
+}
+
+/// What a Coronet member says about a restart, with the bit values of the bus.
+struct RestartFlags: OptionSet, Sendable {
+    let rawValue: UInt8
+    /// A restarted primary asks its replicas what they hold.
+    static let recovering = RestartFlags(rawValue: 4)
+    /// It has found that one of them holds the better copy.
+    static let yielding = RestartFlags(rawValue: 8)
+    /// A replica answers that question. Older versions do not.
+    static let reportsCopy = RestartFlags(rawValue: 16)
+    /// A replica is still loading its files.
+    static let loading = RestartFlags(rawValue: 32)
+    /// It has loaded keys of its primary's slots, and has not synchronized since.
+    static let hasLoadedCopy = RestartFlags(rawValue: 64)
 }
 
 /// Where a member listens. The IP address is empty while it is unknown.
@@ -87,6 +104,11 @@ final class Member {
     var offset: Int64 = 0
     /// A primary that restarted without any data and waits for a replica to take over.
     var hasLostData = false
+    var restartFlags: RestartFlags = []
+    /// What a replica of this node has last said that it holds.
+    var copy: DataCopy?
+    /// The marks of this node's primary.
+    var openSlots: [OpenSlot] = []
     var outbound: LinkID?
     var inbound: LinkID?
     var isConnected = false

@@ -24,7 +24,9 @@ extension ClusterMachine {
 
     /// On the bus, a replica's offset is 0 exactly if it has no copy of its primary's data.
     var advertisedOffset: Int64 {
-        myself.isPrimary ? replication.offset : hasCopy ? max(1, replication.offset) : 0
+        if myself.isPrimary { return replication.offset }
+        if hasCopy { return max(1, replication.offset) }
+        return standsWithLoadedCopy ? max(1, loadedCopy?.position?.offset ?? 0) : 0
     }
 
     // MARK: Candidate
@@ -115,12 +117,12 @@ extension ClusterMachine {
 
     private func mayReplace(_ head: Member) -> Bool {
         guard !options.neverFailsOver else { return false }
+        if standsWithLoadedCopy { return true }
         guard hasCopy, let silence = replication.millisSinceContact else {
             return options.replicaValidityFactor == 0
                 && rivals(under: head).allSatisfy { $0.heardAt != nil && $0.offset == 0 }
         }
-        // Any copy is better than an empty primary.
-        if options.replicaValidityFactor == 0 || head.hasLostData { return true }
+        if options.replicaValidityFactor == 0 || head.wantsToBeReplaced { return true }
         return (silence - options.replicationPingPeriod) / options.nodeTimeout
             <= options.replicaValidityFactor
     }
@@ -134,6 +136,7 @@ extension ClusterMachine {
         notice("promoted to primary in place of node \(head.id), with config epoch \(myself.configEpoch)")
         stopReplicating()
         assign(head.slots, to: myself)
+        inheritOpenSlots(of: head)
         discardStrayKeys(in: .all)
         updateState()
         announce()

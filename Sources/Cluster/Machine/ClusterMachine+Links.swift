@@ -105,6 +105,7 @@ extension ClusterMachine {
             flags: myself.flags, isClusterDown: !isUp, hasLostData: recovery?.isEmpty ?? false, body: body)
         message.otherPort = options.otherPort
         message.discardsStrayKeys = config.discardsStrayKeys
+        message.restartFlags = restartFlags
         if let handover, let offset = handover.finalOffset, now < handover.offerEnd {
             (message.isPaused, message.offset) = (true, offset)
         }
@@ -172,7 +173,10 @@ extension ClusterMachine {
                 pongReceivedSeconds: seconds($0.pongReceivedAt),
                 address: $0.address, flags: $0.flags)
         }
-        let layout = forCoronet ? options.layout : nil
-        return message(kind, .heartbeat(.init(gossip: gossip, hostname: options.hostname, layout: layout)))
+        var body = BusMessage.Heartbeat(gossip: gossip, hostname: options.hostname)
+        if forCoronet {
+            (body.layout, body.copy, body.openSlots) = (options.layout, copyForPrimary, openSlots)
+        }
+        return message(kind, .heartbeat(body))
     }
 }

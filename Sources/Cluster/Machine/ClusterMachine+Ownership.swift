@@ -37,7 +37,7 @@ extension ClusterMachine {
     /// A primary, or somebody on its behalf, claims exactly these slots.
     func applyClaim(of claimant: Member, to claimed: SlotSet, epoch: UInt64) {
         let head = primary(of: myself) ?? myself
-        let isOfMyGroup = claimant.primaryID == head.id
+        let (isOfMyGroup, replaced) = (claimant.primaryID == head.id, claimant.primaryID)
         if !claimant.isPrimary { setPrimaryRole(of: claimant) }
         if epoch > claimant.configEpoch {
             claimant.configEpoch = epoch
@@ -48,8 +48,7 @@ extension ClusterMachine {
         guard epoch == claimant.configEpoch || claimant.slots.isEmpty else { return }
         guard claimed != claimant.slots else { return claimant.disowned = .empty }
         claimant.disowned = claimant.slots.subtracting(claimed)
-        // An import is ended by its operator.
-        var won = claimed.subtracting(claimant.slots).subtracting(SlotSet(slots: config.importing.keys))
+        var won = claimed.subtracting(claimant.slots)
         let probe = SlotProbe(won)
         for owner in members where owner.configEpoch >= epoch && probe.overlaps(owner.slots) {
             won = won.subtracting(owner.slots.subtracting(owner.disowned))
@@ -57,6 +56,7 @@ extension ClusterMachine {
         guard !won.isEmpty else { return }
         let lost = head.slots.intersection(won)
         assign(won, to: claimant)
+        redirectOpenSlots(to: claimant, whichWon: won, from: replaced)
         guard !lost.isEmpty else { return }
         // A node that an atomic migration leaves without slots stays a primary: a full sync would be wasted on it.
         if head.slots.isEmpty, migrations.isIdle || isOfMyGroup,
@@ -139,7 +139,8 @@ extension ClusterMachine {
         setRole(of: myself, replicaOf: primary)
         (config.migrating, config.importing) = ([:], [:])
         (election, manualFailover, recovery) = (nil, nil, nil)
-        if !keepsHistory { awaitsSync = true }
+        if !keepsHistory { (awaitsSync, loadedCopy) = (true, nil) }
+        (reportedCopy, servesWithoutData, primary.openSlots) = (nil, false, [])
         followed = nil
         followPrimary()
         endHandover()
@@ -162,6 +163,14 @@ extension ClusterMachine {
             replication.isLinkUp = false
             actions.append(.follow(host: address.ip, port: address.port))
         }
+    }
+
+    /// The ID of this replica's primary, while that node has answered on the present bus link to its address.
+    package var confirmedPrimaryID: NodeID? {
+        guard let head = primary(of: myself), head.isConnected, let answered = head.pongReceivedAt,
+            answered >= head.dialledAt ?? .min
+        else { return nil }
+        return head.id
     }
 
     func stopReplicating() {

@@ -3,6 +3,10 @@ extension ClusterMachine {
     package func receive(_ message: BusMessage, on id: LinkID) {
         guard let link = links[id] else { return }
         receivedCounts[message.kind, default: 0] += 1
+        guard hasStarted else {
+            if message.kind == .ping { send(heartbeat(.pong, forCoronet: message.isCoronet), on: id) }
+            return
+        }
         if message.kind == .pong, !link.isInbound, let member = link.member, !identify(member, by: message) {
             return
         }
@@ -85,6 +89,7 @@ extension ClusterMachine {
         (sender.isCoronet, sender.hasLostData) = (message.isCoronet, message.hasLostData)
         if (sender.offset == 0) != (message.offset == 0) { viewVersion += 1 }
         sender.offset = message.offset
+        learnRestartState(of: sender, message)
         if sender.id == myself.primaryID { setDiscardsStrayKeys(message.discardsStrayKeys) }
         if message.currentEpoch > config.currentEpoch {
             config.currentEpoch = message.currentEpoch
@@ -125,6 +130,7 @@ extension ClusterMachine {
             sender.hostname = heartbeat.hostname
             changed()
         }
+        if sender.id == myself.primaryID, heartbeat.layout != nil { sender.openSlots = heartbeat.openSlots }
         let layout = message.isCoronet ? heartbeat.layout ?? sender.layout : nil
         if sender.layout != layout || sender.otherPort != message.otherPort {
             (sender.layout, sender.otherPort) = (layout, message.otherPort)

@@ -1,3 +1,4 @@
+import Replication
 import Wire
 
 /// One member's side of the cluster protocol. Lives on one core.
@@ -54,11 +55,17 @@ package final class ClusterMachine {
     var election: Election?
     var manualFailover: ManualFailover?
     var handover: Handover?
-    var recovery: Recovery? { didSet { if oldValue != nil, recovery == nil { viewVersion += 1 } } }
+    var recovery: Recovery? { didSet { if (oldValue == nil) != (recovery == nil) { viewVersion += 1 } } }
     /// Where replication has been told to connect.
     var followed: MemberAddress?
     /// This replica's data did not come from its current group.
-    var awaitsSync = false
+    var awaitsSync = false { didSet { if !awaitsSync { loadedCopy = nil } } }
+    /// What this replica has loaded of its group's data, until it synchronizes.
+    var loadedCopy: DataCopy?
+    /// What it has last told its restarted primary about the copy that it has kept in sync.
+    var reportedCopy: DataCopy?
+    /// This primary has resumed without files, and has had no key since. The node clears it.
+    package var servesWithoutData = false
 
     var sentCounts: [BusMessage.Kind: Int] = [:]
     var receivedCounts: [BusMessage.Kind: Int] = [:]

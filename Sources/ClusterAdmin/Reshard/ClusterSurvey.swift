@@ -20,7 +20,12 @@ struct ClusterSurvey {
             for job in try client.exports(of: primary.address) ?? [] where job.isRunning {
                 unfinished.append(SlotMove(source: primary.id, target: job.target, slots: job.slots))
             }
-            for move in primary.state.view.myself.openSlots { open[move.slots[0]] = move }
+            for var move in primary.state.view.myself.openSlots {
+                // After a failover, Redis's mark still names the former primary.
+                move.source = primary.state.view[move.source]?.primaryID ?? move.source
+                move.target = primary.state.view[move.target]?.primaryID ?? move.target
+                open[move.slots[0]] = move
+            }
         }
         unfinished = open.sorted { $0.key < $1.key }.map(\.value) + unfinished
     }

@@ -9,7 +9,7 @@ extension Core where Ring: ~Copyable {
     mutating func finishLog() {
         state.reportLogNotBegun()
         guard state.log.isOn, state.log.standing != .gaveUp else { return }
-        state.closeAOFCursor()
+        state.closeAOFCursor(isLast: true)
         let seconds = max(Self.diskSecondsMin, state.tuning.shutdownSeconds)
         let deadline = ring.now().advanced(byMillis: UInt64(seconds) * 1000)
         guard syncLog(until: deadline) else { return state.reportLogNotSynced(after: seconds) }

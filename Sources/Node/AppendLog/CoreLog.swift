@@ -1,6 +1,7 @@
 import Journal
 import Durability
 import Reactor
+import Replication
 import Wire
 
 /// The writer of the append-only file: what has been read from the journal and is on its way to the disk. Lives on the
@@ -41,6 +42,7 @@ struct CoreLog: ~Copyable {
     var pending = ByteBuffer()
     /// The second of the last `#TS` annotation.
     var markedSecond: Int64 = 0
+    var positions = PositionWriter()
     /// Bytes of `pending` that the sum covers.
     var summed = 0
     /// A batch that goes, or failed to go, through the ring.

@@ -14,8 +14,9 @@ extension CoreState {
     }
 
     /// The AOF ends with what is in the journal now.
-    mutating func closeAOFCursor() {
-        readJournalForAOF()
+    /// - Parameter isLast: the node stops.
+    mutating func closeAOFCursor(isLast: Bool = false) {
+        readJournalForAOF(isLast: isLast)
         if let cursor = log.cursor.take() { node.journal.close(cursor) }
         node.aofStatus.taken.store(.max, ordering: .relaxed)
     }
@@ -33,11 +34,16 @@ extension CoreState {
     }
 
     /// Moves all that is new in the journal into the next batch, which therefore ends with a whole command or block.
-    mutating func readJournalForAOF() {
+    mutating func readJournalForAOF(isLast: Bool = false) {
         publishEffects()
-        guard hasUnreadJournal, let cursor = log.cursor else { return }
+        guard hasUnreadJournal || isLast || replication.coordinator.isPositionDue, let cursor = log.cursor
+        else { return }
+        // In this order: a write that is appended in between is either read, or not counted by the offset.
+        let tip = node.journal.tip
+        guard hasUnreadJournal else { return notePositionInAOF(offset: tip.offset, isLast: isLast) }
         if tuning.log.marksTime { markTime() }
-        let position = node.journal.read(cursor, into: &log.pending)
+        let position = node.journal.read(cursor, into: &log.pending, upTo: tip.position)
+        notePositionInAOF(offset: tip.offset, isLast: isLast)
         node.aofStatus.taken.store(position, ordering: .relaxed)
         let end = logEnd
         log.unacknowledged.append((end, position))

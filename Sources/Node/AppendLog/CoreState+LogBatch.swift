@@ -2,6 +2,7 @@ import PersistenceFiles
 import Journal
 import Durability
 import Reactor
+import Replication
 import Wire
 
 // What a core has to say to its log: batches that end with a sum, files that follow each other, and what went wrong.
@@ -76,6 +77,8 @@ extension CoreState {
         log.sum = LogChecksum()
         log.summed = 0
         log.markedSecond = 0
+        log.positions = PositionWriter()
+        replication.coordinator.isPositionDue = true
         log.hasChecksums = increment.hasChecksums
     }
 

@@ -4,6 +4,7 @@ import Glibc
 import Keyspace
 import PersistenceFiles
 import Reactor
+import Replication
 import Wire
 
 /// The one pass over the AOF's files: parses each record and finds the cores that it concerns. Used by one core at a time.
@@ -22,6 +23,8 @@ struct LogSplitter: ~Copyable, Sendable {
     private var isSkipping = false
     /// Keys that are there only because of that. What follows, in any file, takes them for gone.
     private(set) var kept: Set<KeptKey> = []
+    /// The replication position that the annotations so far give.
+    private(set) var positions = PositionReader()
     /// By core: what has not been handed out.
     private var batches: [ReplayBatch] = []
     private var recordCount = 0
@@ -119,6 +122,7 @@ struct LogSplitter: ~Copyable, Sendable {
                 if let other = LogAnnotation.after(in: rest.extracting(0..<length)) {
                     isSkipping = !job.holds(other, besides: job.files[fileIndex])
                 }
+                positions.note(annotation: rest.extracting(0..<length), at: (block?.start ?? 0) + place)
                 place += length
             case .request(let length) where isSkipping && ranges.count > 1:
                 let key = ranges[1]
@@ -128,6 +132,7 @@ struct LogSplitter: ~Copyable, Sendable {
                 isSkipping = false
             case .request(let length):
                 isSkipping = false
+                positions.noteRecord()
                 try route(ranges, of: rest.extracting(0..<length), on: state)
                 place += length
             case .broken, .wrongSum:

@@ -150,7 +150,7 @@ extension CoreState {
         let loadJob = node.persistence.load.withLock { $0 }
         if let loadJob { beginLoading(loadJob) }
         switch node.logStart.withLock({ $0 }) {
-        case .off: break
+        case .off: if let loadJob, mayResume(from: loadJob) { shard.isReplaying = true }
         case .beginWithData: awaitLog()
         case .replay:
             awaitLog()
@@ -169,8 +169,13 @@ extension CoreState {
     /// The snapshot that the node starts from has been loaded, or there is none. On the first core.
     mutating func continueStart() {
         switch node.logStart.withLock({ $0 }) {
-        case .off: beginServing()
-        case .beginWithData(let snapshot): beginLog(with: snapshot)
+        case .off:
+            restoreHistory(replication.coordinator.snapshotPosition) { state in
+                if state.shard.isReplaying { state.tellAllCores { $0.shard.isReplaying = false } }
+                state.beginServing()
+            }
+        case .beginWithData(let snapshot):
+            restoreHistory(replication.coordinator.snapshotPosition) { $0.beginLog(with: snapshot) }
         case .replay(let files, let base, _):
             let job = LogReplayJob(
                 files: files, baseBytes: base?.end ?? 0, coreCount: coreCount,
@@ -201,8 +206,8 @@ extension CoreState {
             node.persistence.loaded.withLock { $0 = figures }
         }
         node.logFigures.isReplaying.store(false, ordering: .relaxed)
-        node.logReplay.withLock { $0 = nil }
-        goOnWithLog()
+        let saved = position(afterReplay: node.logReplay.withLock { $0.take() })
+        restoreHistory(saved) { $0.goOnWithLog() }
     }
 
     /// The snapshot has been loaded, and there is no log yet. Not a write may be accepted that none holds: the snapshot becomes

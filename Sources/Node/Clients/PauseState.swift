@@ -86,7 +86,7 @@ extension CoreState {
     }
 
     private mutating func pauseChanged() {
-        shard.keepsExpired = pause.isTimed || replication.isReplica
+        shard.keepsExpired = pause.isTimed || replication.isReplica || replication.holdsExpiry
         // Nothing has been evicted meanwhile: that is no reason to refuse a write.
         eviction.forgetParts()
         letPausedGo()

@@ -36,6 +36,8 @@ final class ClusterContext: Sendable {
     /// Makes a simulated node repeatable.
     let seed: UInt64?
     let routes = Mutex(Routes())
+    /// This node's ID, as last published.
+    let nodeID = Mutex("")
     /// Bus connections and the bytes of their buffers, for INFO; as of the last tick.
     let linkCount = Atomic<Int>(0)
     let linkBytes = Atomic<Int>(0)

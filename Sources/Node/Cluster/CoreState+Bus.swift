@@ -3,6 +3,7 @@ import PubSub
 import Configuration
 import Keyspace
 import Reactor
+import Replication
 import Synchronization
 import Wire
 
@@ -29,6 +30,7 @@ extension CoreState {
             bus.nextTick = instant.advanced(byMillis: UInt64(ClusterMachine.tickMillis))
             if bus.machine.hasStarted { bus.machine.tick() }
             bus.reportLinks()
+            if bus.machine.isAskedForCopy { reportCopy() }
         }
         if !links.changedBusLinks.isEmpty { readLinks(bus) }
         act(bus)
@@ -68,8 +70,19 @@ extension CoreState {
         machine.replication.offset = progress.offset
         machine.replication.isLinkUp = progress.isLinkUp
         machine.replication.millisSinceContact = progress.millisSinceContact
+        if !replication.coordinator.holdsLoadedData { machine.forgetLoadedCopy() }
+        if machine.servesWithoutData, publishedKeyCount > 0 { machine.servesWithoutData = false }
         updateMigrationInputs(bus)
         bus.hasEvents = true
+    }
+
+    /// Tells this replica's restarted primary what it holds.
+    private mutating func reportCopy() {
+        lookForKeys { state, hasKeys in
+            guard let bus = state.cluster.bus else { return }
+            state.prepare(bus)
+            bus.machine.report(DataCopy(source: .memory, hasKeys: hasKeys, position: state.currentPosition))
+        }
     }
 
     private mutating func start(_ bus: ClusterBus) {
@@ -84,7 +97,8 @@ extension CoreState {
             state.prepare(bus)
             bus.machine.start(
                 occupied: occupied.reduce(SlotSet.empty) { $0.union($1) },
-                isDurable: aof.isOn && aof.policy == .always)
+                isDurable: aof.isOn && aof.policy == .always, keepsAOF: aof.isOn,
+                position: state.replication.coordinator.loaded?.saved?.position)
             bus.nextTick = .past
             state.node.logger.notice("cluster mode: this node's ID is \(bus.machine.id)")
         }
@@ -95,7 +109,7 @@ extension CoreState {
     /// Takes a connection to the bus port. The bus has no password, so protected mode applies to it as to clients.
     mutating func acceptBusLink(_ socket: SocketID, descriptor: Int32) {
         let link = links.adopt(socket, descriptor: descriptor)
-        guard let bus = cluster.bus, bus.machine.hasStarted else {
+        guard let bus = cluster.bus, bus.machine.acceptsLinks else {
             return links.close(link, reason: "not started")
         }
         let isDenied =
@@ -185,6 +199,7 @@ extension CoreState {
         }
         publishRoutes(bus)
         replication.refusesSync = !bus.machine.hasStarted || bus.machine.refusesSync
+        if !replication.refusesSync { settleHistory() }
         for action in actions { carryOut(action, bus) }
         for action in bus.machine.migrations.takeActions() { carryOut(migration: action, bus) }
         beginPurgeIfDue(bus)
@@ -241,6 +256,7 @@ extension CoreState {
         if bus.publishedVersion != bus.machine.viewVersion {
             bus.publishedVersion = bus.machine.viewVersion
             routes.table = bus.machine.routingTable()
+            bus.context.nodeID.withLock { $0 = "\(bus.machine.id)" }
             let (migrations, purged) = (bus.machine.migrations, bus.purging.union(bus.toPurge))
             routes.waiting = bus.isPromoting ? .all : purged.union(migrations.blockedSlots)
             (routes.hidden, routes.importClient) = (

@@ -179,7 +179,10 @@ extension CoreState {
             return node.stopWithFailure()
         }
         noteLoaded(job, outcome, logger)
-        guard let waiter = job.waiter else { return continueStart() }
+        guard let waiter = job.waiter else {
+            notePosition(ofLoaded: outcome)
+            return continueStart()
+        }
         beginServing()
         if let step = snapshots.reloading.take() { tell(step, .release) }
         reply(to: waiter) { $0.ok() }

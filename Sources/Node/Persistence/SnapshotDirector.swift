@@ -201,6 +201,8 @@ extension CoreState {
         job.libraries.withLock { [node] in $0 = node.scripting.libraries }
         if let rewrite = job.rewrite { joinRewrite(rewrite, of: job) }
         if let sync = job.sync { startFeeds(of: sync) }
+        let fields = positionFields()
+        job.positionFields.withLock { $0 = fields }
     }
 
     /// All shards have begun: now the header is known, and behind it everybody may write.
@@ -215,7 +217,11 @@ extension CoreState {
             ("ctime", "\(now.rawValue / 1000)"),
             ("used-mem", "\(node.usedBytes)"), ("aof-base", job.rewrite == nil ? "0" : "1"),
         ]
-        let bytes = job.header(facts: facts + (job.sync?.auxiliaryFields.withLock { $0 } ?? []))
+        let forSync = job.sync?.auxiliaryFields.withLock { $0 } ?? []
+        let position = job.positionFields.withLock { $0 }.filter { field in
+            !forSync.contains { $0.name == field.name }
+        }
+        let bytes = job.header(facts: facts + position + forSync)
         node.persistence.keysTotal.store(job.keys, ordering: .relaxed)
         if let sync = job.diskless {
             sync.write(SnapshotChunk(bytes).content, of: job)

@@ -51,6 +51,8 @@ final class SnapshotJob: Sendable {
     private let wasGivenUp = Atomic<Bool>(false)
     /// The code of the function libraries at the snapshot point.
     let libraries = Mutex<[[UInt8]]>([])
+    /// The AUX fields with the replication ID and offset at the snapshot point.
+    let positionFields = Mutex<[(name: String, value: String)]>([])
     private let shared = Mutex(Shared())
 
     private struct Shared {

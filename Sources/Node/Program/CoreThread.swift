@@ -98,12 +98,15 @@ extension Core where Ring: ~Copyable {
         let seconds = state.conditions.contains(.loading) ? min(1, patience) : patience
         let end = ring.now().advanced(byMillis: UInt64(seconds) * 1000)
         state.isStopping = true
+        state.holdExpiry(true)
+        state.panel.keys.store(state.shard.keyCount, ordering: .relaxed)
         while ring.now() < end {
             turn()
             // It may never end, and none of its writes is in the journal.
             if state.node.scripting.running.busyError != nil { break }
             state.closeIdleConnections()
             let isDrained = state.connectionCount == 0 && state.outbox.isEmpty
+            state.panel.keys.store(state.shard.keyCount, ordering: .relaxed)
             state.panel.isDrained.store(isDrained, ordering: .releasing)
             if isDrained, state.node.isDrained, state.node.multiWrites.areDone, state.replicasHaveCaughtUp {
                 break

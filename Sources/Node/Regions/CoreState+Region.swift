@@ -61,7 +61,10 @@ extension CoreState {
     var regionDeadline: Instant? { regions.driver != nil || shard.reservesKeys ? regions.nextTick : nil }
 
     mutating func followOwnSlots() {
-        let isIdle = replication.isReplica || awaitsStart || conditions.contains(.loading)
+        // A restarted primary exports nothing before it knows that its copy is the one that its shard keeps.
+        let isIdle =
+            replication.isReplica || awaitsStart || conditions.contains(.loading)
+            || cluster.routes.table.isRecovering
         let version = isIdle ? -1 : cluster.routes.version
         guard version != regions.seenRoutes else { return }
         if isIdle { node.region?.history.add(1, ordering: .relaxed) }

@@ -89,7 +89,7 @@ extension CoreState {
         statistics.primaryCommandFailures += 1
         // On a writable replica, local writes may be the cause, and differences are expected.
         guard !tuning.replication.isReadOnly, !error.hasPrefix("OOM") else {
-            forgetHistory()
+            leaveHistory(asPrimary: false)
             throw ReplicationError(
                 "a command of the primary failed here (\(error)), so a full sync is needed")
         }

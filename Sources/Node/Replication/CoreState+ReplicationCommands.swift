@@ -117,6 +117,13 @@ extension CoreState {
             }
             return .goOn
         }
+        if call.arguments.count == 3, call.arguments[1].spells("primary-id") {
+            guard node.cluster?.nodeID.withLock({ $0 }) == call.arguments[2].text else {
+                throw ReplicationError("\(PrimaryCheck.wrongNodeCode) this is another node")
+            }
+            connections[index].reply.ok()
+            return .goOn
+        }
         var identity = connections[index].identity ?? ConnectionIdentity()
         for option in stride(from: 1, to: call.arguments.count, by: 2) {
             try identity.replicaOptions.set(call.arguments[option].text, to: call.arguments[option + 1].text)

@@ -34,7 +34,7 @@ extension CoreState {
         replication.isInUse = true
         slice.hasLeftWork = true
         guard address != coordinator.target else { return }
-        coordinator.formerTarget = coordinator.target
+        (coordinator.formerTarget, coordinator.acceptsAnyPrimary) = (coordinator.target, true)
         setLinkUp(false)
         (coordinator.target, coordinator.retryAt, coordinator.failures, coordinator.lastError) = (
             address, 0, 0, ""
@@ -89,10 +89,11 @@ extension CoreState {
         for waiter in waiters { waiter(&self) }
         if let end = coordinator.pauseEnd, replicationClock >= end { endFailoverPause() }
         guard !conditions.contains(.loading) else { return }
+        if replication.isReplica, coordinator.loaded != nil { returnToLoadedHistory() }
         if let target = coordinator.target, replication.isReplica, coordinator.session == nil,
-            replicationClock >= coordinator.retryAt
+            replicationClock >= coordinator.retryAt, let check = nextPrimaryCheck()
         {
-            connect(toPrimary: target)
+            connect(toPrimary: target, check: check)
         }
         startFullSyncIfPossible()
     }
@@ -117,6 +118,8 @@ extension CoreState {
         let offset = node.journal.offset
         if coordinator.hasHistory {
             coordinator.history.branch(to: ReplicationHistory.randomID(), at: offset)
+        } else {
+            leaveHistory(asPrimary: true)
         }
         let hasStream = coordinator.hasHistory
         (coordinator.isBusy, coordinator.lastReplicaAt) = (true, replicationClock)
@@ -149,12 +152,24 @@ extension CoreState {
         setJournalsForReplicas(isOn)
     }
 
-    /// The data no longer matches any replication ID: the next sync, up or down, is a full one.
+    /// A full sync is about to replace the data.
     mutating func forgetHistory() {
         let coordinator = replication.coordinator
+        leaveHistory(asPrimary: false)
         coordinator.history = ReplicationHistory(id: ReplicationHistory.randomID())
+        coordinator.holdsLoadedData = false
+    }
+
+    /// The data no longer matches its offset exactly: the next sync, up or down, is a full one.
+    /// - Parameter asPrimary: it goes on to take writes that no offset counts. A new ID and one more byte say that it is newer
+    ///   than its replicas.
+    mutating func leaveHistory(asPrimary: Bool) {
+        let (coordinator, offset) = (replication.coordinator, node.journal.offset)
         (coordinator.hasHistory, coordinator.lastContact) = (false, nil)
         node.journal.setBacklog(bytes: 0)
+        guard asPrimary else { return }
+        coordinator.history.leave(for: ReplicationHistory.randomID(), at: offset)
+        if offset > 0 { node.journal.restart(atOffset: offset + 1) }
     }
 
     /// DEBUG RELOAD replaces the data outside the stream, so whoever shared its history needs a full sync.
@@ -164,17 +179,15 @@ extension CoreState {
             if state.replication.hasStream { return state.endStream(because: "DEBUG RELOAD") }
             state.replication.coordinator.session?.failure = "DEBUG RELOAD"
             state.dropPrimaryLink()
-            state.forgetHistory()
+            state.leaveHistory(asPrimary: false)
         }
     }
 
     /// The data is now this history up to `offset`.
     mutating func beginHistory(id: String, offset: Int64) {
-        replication.coordinator.history = ReplicationHistory(id: id)
-        replication.coordinator.hasHistory = true
+        let ancestors = replication.coordinator.history.ancestors
+        setHistory(to: HistoryPosition(id: id, offset: offset, ancestors: ancestors, isExact: true))
         replication.coordinator.pingedAt = replicationClock
-        node.journal.restart(atOffset: offset)
-        node.journal.setBacklog(bytes: tuning.replication.backlogBytes)
     }
 
     // MARK: What a role refuses
@@ -184,7 +197,7 @@ extension CoreState {
         let settings = tuning.replication
         conditions.subtract([.readOnlyReplica, .staleReplica, .lacksReplicas, .synchronous])
         shard.isReplica = replication.isReplica
-        shard.keepsExpired = pause.isTimed || replication.isReplica
+        shard.keepsExpired = pause.isTimed || replication.isReplica || replication.holdsExpiry
         if replication.isReplica || replication.isDemoting {
             if settings.isReadOnly { conditions.insert(.readOnlyReplica) }
             if !settings.servesStaleData, !replication.isLinkUp { conditions.insert(.staleReplica) }

@@ -30,7 +30,8 @@ extension CoreState {
         guard replication.isReplica else {
             return refuse(request, "ERR PSYNC FAILOVER can't be sent to a master.")
         }
-        guard request.position?.id == replication.coordinator.history.id else {
+        guard replication.coordinator.hasHistory, request.position?.id == replication.coordinator.history.id
+        else {
             return refuse(request, "ERR PSYNC FAILOVER replid must match my replid.")
         }
         becomePrimary { $0.admitReplica(request) }
@@ -52,6 +53,7 @@ extension CoreState {
             return refuse(request, "NOMASTERLINK Can't SYNC while not connected with my master")
         }
         coordinator.lastReplicaAt = replicationClock
+        settleHistory()
         tell(request.core) { $0.openFeed(request) }
         guard request.options.wantsKeys else { return sendEmptySnapshot(to: request) }
         if let position = request.position, position.id != "?", request.options.wantsStream {
@@ -113,8 +115,11 @@ extension CoreState {
         guard replication.hasStream, !coordinator.isBusy else { return }
         guard node.replication.roster.replicas.isEmpty else {
             coordinator.lastReplicaAt = replicationClock
-            guard replicationClock >= coordinator.pingedAt + settings.pingMillis else { return }
-            coordinator.pingedAt = replicationClock
+            // After the last save, a PING would put the replicas ahead of the file.
+            guard replicationClock >= coordinator.pingedAt + settings.pingMillis, !pause.isForGood,
+                !isStopping
+            else { return }
+            (coordinator.pingedAt, coordinator.isPositionDue) = (replicationClock, true)
             return sendToReplicas(Self.pingCommand)
         }
         coordinator.pingedAt = replicationClock
@@ -132,7 +137,7 @@ extension CoreState {
             state.dropReplicas(because: reason)
             state.setStream(false)
         } finish: { state in
-            state.forgetHistory()
+            state.leaveHistory(asPrimary: true)
             state.replication.coordinator.isBusy = false
         }
     }

@@ -71,7 +71,8 @@ extension CoreState {
         let coordinator = replication.coordinator
         if sync.needsStream, !coordinator.hasHistory {
             // Not 0: in elections, that offset stands for a replica without data.
-            beginHistory(id: ReplicationHistory.randomID(), offset: max(1, node.journal.offset))
+            coordinator.history.leave(for: ReplicationHistory.randomID(), at: node.journal.offset)
+            beginHistory(id: coordinator.history.id, offset: max(1, node.journal.offset))
         }
         let database = replication.isReplica ? coordinator.streamDatabase.number : 0
         sync.auxiliaryFields.withLock { $0 = [("repl-stream-db", "\(database)")] }

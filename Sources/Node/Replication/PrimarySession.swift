@@ -58,7 +58,7 @@ extension CoreState {
     /// Whether this node offers, and asks for, a connection per core.
     var usesFlows: Bool { coreCount > 1 && tuning.replication.usesConnectionPerCore }
 
-    mutating func connect(toPrimary address: ServerAddress) {
+    mutating func connect(toPrimary address: ServerAddress, check: PrimaryCheck) {
         let (coordinator, settings) = (replication.coordinator, tuning.replication)
         var introduction = Handshake.Introduction()
         (introduction.user, introduction.password) = (settings.user, settings.password)
@@ -68,6 +68,7 @@ extension CoreState {
         if coordinator.hasHistory { introduction.position = (coordinator.history.id, node.journal.offset) }
         introduction.isFailover = coordinator.failover != nil
         introduction.acceptsFlows = usesFlows
+        introduction.check = check
         let link = openLink(host: address.host, port: address.port, usesTLS: tuning.tls.coversReplication)
         link.keepsSocket = true
         coordinator.session = PrimarySession(
@@ -174,6 +175,7 @@ extension CoreState {
         if let offer = session.handshake.flowOffer { beginFlows(offer, of: session) }
         guard session.address == replication.coordinator.target else { return }
         replication.coordinator.lastContact = replicationClock
+        replication.coordinator.acceptsAnyPrimary = false
         setLinkUp(true)
     }
 

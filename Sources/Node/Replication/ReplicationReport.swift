@@ -142,6 +142,9 @@ extension InfoText {
         field("master_replid2", status.history.previousID ?? ReplicationReport.noID)
         field("master_repl_offset", status.offset)
         field("second_repl_offset", status.history.previousID == nil ? -1 : status.history.branchOffset + 1)
+        if !status.history.ancestors.isEmpty {
+            field("master_repl_ancestors", HistoryPosition.text(of: status.history.ancestors))
+        }
         field("repl_backlog_active", status.backlog == nil ? 0 : 1)
         field("repl_backlog_size", settings.backlogBytes)
         field("repl_backlog_first_byte_offset", status.backlog.map { $0.lowerBound + 1 } ?? 0)

@@ -19,6 +19,8 @@ struct ReplicationState {
     /// The node is about to become a replica, and takes no more writes.
     var isDemoting = false
     var isLinkUp = false
+    /// Expired keys stay: the node stops, or does not know its role yet.
+    var holdsExpiry = false
     /// `maxmemory`, which a replica leaves to its primary.
     var configuredMaxMemory = 0
 
@@ -60,11 +62,25 @@ final class ReplicationCoordinator {
     /// An all-shard step of the coordinator is under way: nothing else begins, and no stream is applied.
     var isBusy = false
 
-    var history = ReplicationHistory(id: ReplicationHistory.randomID())
+    var history = ReplicationHistory(id: ReplicationHistory.randomID()) { didSet { isPositionDue = true } }
     /// The data is exactly `history` up to the journal's offset, and there is a backlog.
     var hasHistory = false
     /// The database that the primary's stream has selected.
     var streamDatabase = DatabaseIndex(rawValue: 0)
+
+    /// What the snapshot that the node started from says about its data.
+    var snapshotPosition: SavedPosition?
+    var isSnapshotRepaired = false
+    var loaded: LoadedHistory?
+    /// No full sync has replaced the data since the start.
+    var holdsLoadedData = true
+    /// The AOF is to record the position even if there is no write.
+    var isPositionDue = false
+    /// A command has named this primary, so `replica-refuse-full-sync` does not apply until the link has been up.
+    var acceptsAnyPrimary = false
+    /// Found out anew for each attempt to connect.
+    var holdsKeys: Bool?
+    var isLookingForKeys = false
 
     var session: PrimarySession?
     var retryAt: Int64 = 0

@@ -189,6 +189,7 @@ extension CoreState {
             if let failure {
                 state.snapshotReceiver?.stage = .failed(failure)
             } else {
+                state.takePosition(ofSynced: outcome)
                 state.snapshotReceiver?.stage = .loaded(
                     streamDatabase: DatabaseIndex(number: database))
                 state.logger.notice("replication: full sync done, \(outcome.keysLoaded) keys loaded")

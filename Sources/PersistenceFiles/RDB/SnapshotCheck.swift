@@ -1,6 +1,7 @@
 import Durability
 import Glibc
 import Reactor
+import Wire
 
 /// What `coronet check rdb` does: looks through a snapshot file, says what it found, and on demand keeps what is whole.
 public struct SnapshotCheck: FileCheck {
@@ -127,6 +128,13 @@ public struct SnapshotCheck: FileCheck {
     private func keepWholeParts(_ file: FileRepair) throws(DiskError) {
         var sum = CRC64()
         for part in report.wholeParts { try file.copy(part) { sum.add($0) } }
+        // The data no longer matches its replication offset. The last field of a name counts, in Redis too.
+        if report.facts.contains(where: { $0.name == "repl-id" || $0.name == "coronet-history-0" }) {
+            var field = ByteBuffer()
+            field.appendRDB(fact: "repl-offset", "-1")
+            sum.add(field.bytes)
+            try file.append(field.bytes.copied())
+        }
         try file.append(RDB.end(of: report.version, after: sum))
         try file.copy(size..<max(size, try SystemDisk().size(path)))
     }
