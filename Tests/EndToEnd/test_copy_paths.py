@@ -30,7 +30,8 @@ from support.waiting import wait_for
 
 MB = 1 << 20
 # A copy may take a tenth of the data as extra memory on each side, or this much for buffers of a fixed size.
-BUFFER_BYTES = 32 * MB
+# One key keeps the buffers of one or two cores busy, the whole data set those of all.
+BUFFER_BYTES_ALONE, BUFFER_BYTES = 32 * MB, 48 * MB
 BINARIES = {"coronet": lambda: settings.CORONET, "redis": lambda: settings.REDIS, "redis8": peers.redis8, "valkey": peers.valkey9}
 # Huge pages are touched ahead of their use, which would count as extra memory.
 COMMON = {"huge-pages": "no", "core-realtime": "no", "repl-diskless-sync-delay": 0, "auto-aof-rewrite-percentage": 0}
@@ -106,11 +107,13 @@ class Trial:
     def check_memory(self, server, side, extra, allowed=0):
         if server.is_redis:
             return
-        allowed += max(self.data_bytes // 10, BUFFER_BYTES)
-        if "string" in self.data.types:
-            # A string is one block: it is sent whole, and a write that meets the copy needs another one.
+        allowed += max(self.data_bytes // 10, BUFFER_BYTES_ALONE if self.data.alone else BUFFER_BYTES)
+        if "string" in self.data.types and (self.is_written or self.path.title in ("aof", "active_region")):
+            # A string is one block. A write may need another one, also when the AOF repeats it. Merged keys travel whole.
             allowed += 2 * self.data.string_bytes
-        if self.path.sends_keys_whole:
+        # A base of commands has one RESTORE for a string, a stream or a hash with field TTLs.
+        is_one_command = self.path.title == "rewrite_as_commands" and side == "target" and {"string", "stream", "hash"} & {*self.data.types}
+        if self.path.sends_keys_whole or is_one_command:
             allowed += 4 * max(self.data.large_bytes, self.data.string_bytes)
         print(f"{side}: {extra / MB:.1f} MB extra for {self.data_bytes / MB:.1f} MB of data; {allowed / MB:.1f} MB allowed")
         assert extra <= allowed, f"the {side} took {extra // MB} MB of extra memory for {self.data_bytes // MB} MB of data"
@@ -210,7 +213,7 @@ def full_sync(trial, load=None):
     until(lambda: position(target) == position(source), "the replica does not catch up")
     assert number(source, "sync_full") == 1
     # What docs/replication.md says that each way of loading costs.
-    trial.check_target(target, allowed={"disabled": 64 * MB, "swapdb": trial.data_bytes}.get(load, 0))
+    trial.check_target(target, allowed={"disabled": 8 * MB, "swapdb": trial.data_bytes}.get(load, 0))
     trial.compare(digest(source), target)
 
 
@@ -313,6 +316,9 @@ def passive_region(trial, is_cut=False):
 
 def active_region(trial):
     trial.data = dataclasses.replace(trial.data, types=("string",), prefix=b"m:", hyperloglogs=False)
+    if trial.is_written:
+        # The last write wins, so each one carries the whole value.
+        trial.data = dataclasses.replace(trial.data, string_bytes=50_000)
     regions(trial, {}, region_prefix="m:")
 
 
