@@ -162,6 +162,9 @@ static int run_job(lua_State *L) {
     const coronet_lua_job *job = &lua->job;
     lua_rawgeti(L, LUA_REGISTRYINDEX, job->handle);
     if (lua->is_loading) {
+        // A library's top-level code must do the same on every core, on replicas and after a restart.
+        memcpy(lua->random_before_load, lua->random, sizeof lua->random);
+        restart_random(lua);
         lua_call(L, 0, 0);
         lua->byte_count = 0;
         output_append(L, lua, "+OK\r\n", 5);
@@ -184,6 +187,7 @@ static void serve(void *context) {
     for (;;) {
         lua_pushvalue(L, job_index);
         int status = lua_pcall(L, 0, 0, handler_index);
+        if (lua->is_loading) memcpy(lua->random, lua->random_before_load, sizeof lua->random);
         if (status != 0) {
             const char *text = lua_type(L, -1) == LUA_TSTRING ? lua_tostring(L, -1) : NULL;
             output_failure(lua, status == LUA_ERRRUN ? "" : "ERR ", text);

@@ -41,7 +41,7 @@ struct coronet_lua {
     int version;
     // The table behind the read-only globals.
     int globals;
-    unsigned short random[3];
+    unsigned short random[3], random_before_load[3];
 };
 
 static inline coronet_lua *machine_of(lua_State *L) {
@@ -84,5 +84,7 @@ void open_cmsgpack(lua_State *L);
 void open_struct(lua_State *L);
 // Fills the globals and makes them read-only.
 void open_sandbox(lua_State *L);
+// Sets math.random back to a fixed seed.
+void restart_random(coronet_lua *lua);
 // Like luaL_loadbuffer, but refuses bytecode.
 int load_text(lua_State *L, const char *source, size_t length, const char *name);

@@ -222,6 +222,7 @@ void open_redis(lua_State *L) {
     } constants[] = {
         {"LOG_DEBUG", 0}, {"LOG_VERBOSE", 1}, {"LOG_NOTICE", 2},   {"LOG_WARNING", 3}, {"REPL_NONE", 0},
         {"REPL_AOF", 1},  {"REPL_SLAVE", 2},  {"REPL_REPLICA", 2}, {"REPL_ALL", 3},    {"REDIS_VERSION_NUM", 0x070400},
+        {"VALKEY_VERSION_NUM", 0x080000},
     };
     lua_createtable(L, 0, 64);
     luaL_register(L, NULL, functions);
@@ -231,6 +232,10 @@ void open_redis(lua_State *L) {
     }
     lua_pushliteral(L, "7.4.0");
     lua_setfield(L, -2, "REDIS_VERSION");
+    lua_pushliteral(L, "8.0.0");
+    lua_setfield(L, -2, "VALKEY_VERSION");
+    lua_pushliteral(L, "coronet");
+    lua_setfield(L, -2, "SERVER_NAME");
     if (!machine_of(L)->for_functions) return;
     lua_pushcfunction(L, register_function);
     lua_setfield(L, -2, "register_function");

@@ -101,10 +101,10 @@ static int guard_unpack(lua_State *L) {
     return last - first >= LUAI_MAXCSTACK ? luaL_error(L, "too many results to unpack") : proceed(L);
 }
 
-// The collector's settings would outlive the script.
+// The collector's settings would outlive the script, and its figures differ from one load of a library to the next.
 static int guard_collector(lua_State *L) {
     const char *option = luaL_optstring(L, 1, "collect");
-    if (strcmp(option, "stop") && strncmp(option, "set", 3)) return proceed(L);
+    if (!machine_of(L)->is_loading && strcmp(option, "stop") && strncmp(option, "set", 3)) return proceed(L);
     lua_pushinteger(L, 0);
     return 1;
 }
@@ -274,6 +274,8 @@ static void seed(coronet_lua *lua, uint32_t value) {
     lua->random[2] = (unsigned short)(value >> 16);
 }
 
+void restart_random(coronet_lua *lua) { seed(lua, 0); }
+
 // rand48, as in Redis, with a state per interpreter instead of one per process.
 static int random_number(lua_State *L) {
     double fraction = (double)(nrand48(machine_of(L)->random) % INT32_MAX) / INT32_MAX;
@@ -294,7 +296,7 @@ static int random_seed(lua_State *L) {
 }
 
 static int processor_seconds(lua_State *L) {
-    lua_pushnumber(L, (double)clock() / CLOCKS_PER_SEC);
+    lua_pushnumber(L, machine_of(L)->is_loading ? 0 : (double)clock() / CLOCKS_PER_SEC);
     return 1;
 }
 
@@ -386,6 +388,9 @@ static void open_libraries(lua_State *L) {
     install(L, "struct");
     open_redis(L);
     install(L, "redis");
+    // Valkey's name for it.
+    lua_getglobal(L, "redis");
+    lua_setglobal(L, "server");
 }
 
 void open_sandbox(lua_State *L) {

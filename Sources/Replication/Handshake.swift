@@ -49,6 +49,8 @@ package struct Handshake {
         if !replica.announcedHost.isEmpty {
             commands.append(["REPLCONF", "ip-address", replica.announcedHost])
         }
+        // Valkey sends hash fields that expire only to a replica that reads its RDB version 80.
+        commands.append(["REPLCONF", "version", "9.0.0"])
         commands.append(
             ["REPLCONF", "capa", "eof", "capa", "psync2"] + (replica.acceptsFlows ? ["capa", "flows"] : []))
         // PSYNC names the first byte that is wanted, counting from 1.

@@ -30,6 +30,8 @@ package struct ReplicaOptions: Sendable {
             if value.lowercased() == "eof" { acceptsEndMark = true }
             if value.lowercased() == "psync2" { acceptsNewID = true }
             if value.lowercased() == "flows" { acceptsFlows = true }
+        // Every replica gets the same RDB version.
+        case "version": break
         case "rdb-only":
             guard value == "0" || value == "1" else { throw .notInteger }
             wantsStream = value == "0"

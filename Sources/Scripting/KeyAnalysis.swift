@@ -59,7 +59,7 @@ struct KeyAnalysis {
     var usesOnlyDeclaredKeys: Bool {
         tokens.indices.allSatisfy { index in
             switch variable(at: index) {
-            case "redis": isSafeUseOfRedis(at: index)
+            case "redis", "server": isSafeUseOfRedis(at: index)
             case "KEYS": isSafeUseOfKeys(at: index)
             case let name?: !Self.escapes.contains(name)
             case nil: true

@@ -9,6 +9,26 @@ package struct Library: Sendable {
     package let name: String
     package let source: Source
     package let functions: [Script]
+    /// Why its code has failed when it was loaded again. Then it has no functions.
+    package private(set) var failure: String?
+
+    /// A library that this node, its primary or the writer of a file has accepted. If its code fails now, the library is kept
+    /// without functions: that must not keep the node from its keys. Throws only if it is no Lua library.
+    package static func reloading(_ code: [UInt8], memoryLimit: Int) throws(ScriptError) -> Library {
+        do throws(ScriptError) {
+            // The limit may have been higher when it was accepted.
+            return try Library(code, memoryLimit: max(memoryLimit, 1 << 30), withinMillis: reloadMillisMax)
+        } catch {
+            return try Library(Source(code), failure: error.text)
+        }
+    }
+
+    private init(_ source: Source, failure: String) throws(ScriptError) {
+        name = try Self.name(in: source.shebang)
+        self.source = source
+        functions = []
+        self.failure = failure
+    }
 
     /// Runs the code in an interpreter of its own to learn what it registers.
     package init(_ code: [UInt8], memoryLimit: Int, withinMillis millis: Int) throws(ScriptError) {

@@ -368,6 +368,8 @@ import Testing
     static let own: Set<String> = [
         "cas", "gets", "client|setinfo", "client|no-touch", "waitaof", "cluster|migrateslots",
         "cluster|getslotmigrations", "cluster|cancelslotmigrations", "cluster|syncslots",
+        "delex", "delifeq", "digest", "msetex", "hgetdel", "hgetex", "hsetex", "xackdel", "xdelex", "xnack",
+        "trimslots",
         "mcread", "mcalter", "mcstore",
         "mcflush", "mcstats", "lease.get", "lease.set", "lease.release", "hotkeys", "hexpire", "hexpireat",
         "hexpiretime", "hpersist", "hpexpire", "hpexpireat", "hpexpiretime", "hpttl", "httl", "region",

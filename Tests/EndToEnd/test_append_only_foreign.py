@@ -129,9 +129,9 @@ def test_what_would_be_lost_is_not_passed_over(folder):
 
 
 @pytest.mark.parametrize("record, name", [
-    (("MSETEX", 1, "k", "w"), "unknown command 'MSETEX'"),
-    (("SET", "k", "w", "IFDNE", "0123456789abcdef"), "'SET' with options that this version does not know"),
-    (("BITOP", "DIFF", "k", "a", "b"), "'BITOP' with options that this version does not know"),
+    (("MSETLATER", 1, "k", "w"), "unknown command 'MSETLATER'"),
+    (("SET", "k", "w", "IFLATER", "v"), "'SET' with options that this version does not know"),
+    (("BITOP", "LATER", "k", "a", "b"), "'BITOP' with options that this version does not know"),
     (("EVAL", "redis.call('del', 'k')", 0), "'EVAL' is a script instead of its effects"),
     (("INCRBY", "k", 1, "NEW"), "'INCRBY' with options that this version does not know"),
 ])

@@ -58,6 +58,15 @@ def test_list_and_count_agree(node1):
         assert not missing
 
 
+LATER_OPTIONS = {
+    "SET": {b"IFEQ", b"IFNE", b"IFDEQ", b"IFDNE"},
+    "HSCAN": {b"NOVALUES"},
+    **dict.fromkeys(["XADD", "XTRIM"], {b"KEEPREF", b"DELREF", b"ACKED"}),
+    **dict.fromkeys(["GEOSEARCH", "GEOSEARCHSTORE"], {b"BYPOLYGON"}),
+    **dict.fromkeys(["ZINTER", "ZINTERSTORE", "ZUNION", "ZUNIONSTORE"], {b"COUNT"}),
+}
+
+
 def _docs(connection, name) -> dict:
     reply = connection.ask("COMMAND", "DOCS", name)
     assert name.lower().encode() in reply
@@ -72,7 +81,7 @@ def test_docs(node1, redis, name):
     assert our_docs[b"summary"]
     for fact in (b"since", b"group"):
         assert our_docs[fact] == their_docs[fact]
-    extra = {"SET": {b"IFEQ", b"IFNE"}, "HSCAN": {b"NOVALUES"}}.get(name, set())
+    extra = LATER_OPTIONS.get(name, set())
     assert _tokens(our_docs.get(b"arguments", [])) - extra == _tokens(their_docs.get(b"arguments", []))
 
 

@@ -97,3 +97,37 @@ def test_endless_code_is_stopped(start):
         assert other.ask("FUNCTION", "KILL") == b"OK"
         assert caller.read().startswith(b"-ERR Script killed by user")
     assert functions(node) == ["spin"]
+
+
+def test_the_api_is_also_called_server(start):
+    """As in Valkey. Keys that such a script computes are found on any core."""
+    node = start(cores=2)
+    assert ask(node, "FUNCTION", "LOAD", library("one").replace("redis.", "server.")) == b"one"
+    assert functions(node) == ["one"]
+    assert ask(node, "EVAL", "return server.call('INCR', KEYS[1]) + server.call('INCR', '{a}x') + server.call('INCR', '{b}x')", 1, "k") == 3
+    assert "readonly" in ask(node, "EVAL", "server.call = nil", 0)
+
+
+@pytest.mark.parametrize("expression", ["math.random(1000000)", "os.clock() * 1e6", "collectgarbage('count') * 1024"])
+def test_top_level_code_does_the_same_at_every_load(start, folder, expression):
+    code = f"#!lua name=l\nredis.register_function('f' .. math.floor({expression}), function() return math.random(1e9) end)"
+    node = start({"dir": folder}, cores=2)
+    ask(node, "FUNCTION", "LOAD", code)
+    listed = ask(node, "FUNCTION", "LIST")
+    ask(node, "SAVE")
+    again = start({"dir": folder}, cores=2)
+    assert ask(again, "FUNCTION", "LIST") == listed
+    assert ask(node, "FCALL", listed[0][5][0][1], 0) != ask(again, "FCALL", listed[0][5][0][1], 0)
+
+
+def test_a_library_that_fails_later_does_not_keep_a_node_from_its_keys(start, folder):
+    """Its code is kept, also through a snapshot, until it is replaced."""
+    broken = "#!lua name=one\nerror('not today')"
+    (folder / "appendonly.aof").write_bytes(encode("FUNCTION", "LOAD", broken) + encode("SET", "key", 1))
+    node = start({"dir": folder, "appendonly": "yes"}, cores=2)
+    node.wait_for_log("function library 'one' failed to load")
+    assert ask(node, "DEBUG", "RELOAD") == b"OK"
+    assert ask(node, "GET", "key") == b"1"
+    assert ask(node, "FUNCTION", "LIST", "WITHCODE")[0][5::2] == [[], broken.encode()]
+    assert ask(node, "FUNCTION", "LOAD", "REPLACE", library("one")) == b"one"
+    assert functions(node) == ["one"]

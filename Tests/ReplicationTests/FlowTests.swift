@@ -242,7 +242,7 @@ struct FlowHandshakeTests {
         introduction.acceptsFlows = true
         var handshake = Handshake(introduction)
         var input = ByteBuffer()
-        input.append("+PONG\r\n+OK\r\n+\(isOffered ? offer.status : "OK")\r\n")
+        input.append("+PONG\r\n+OK\r\n+OK\r\n+\(isOffered ? offer.status : "OK")\r\n")
         while try handshake.next(from: &input) != nil {}
         #expect(handshake.flowOffer == (isOffered ? offer : nil))
     }

@@ -33,7 +33,8 @@ struct HandshakeTests {
     @Test func authenticatesAndAsksForTheNextByte() throws {
         var introduction = Handshake.Introduction()
         (introduction.password, introduction.position) = ("secret", (someID, 41))
-        for pieces in feedings(Array("-NOAUTH no\r\n+OK\r\n+OK\r\n-ERR what\r\n\n\n+CONTINUE\r\n*1\r\n".utf8))
+        for pieces in feedings(
+            Array("-NOAUTH no\r\n+OK\r\n+OK\r\n+OK\r\n-ERR what\r\n\n\n+CONTINUE\r\n*1\r\n".utf8))
         {
             let found = try actions(pieces, introduction)
             #expect(found.first == .send(["AUTH", "secret"]))
@@ -47,7 +48,7 @@ struct HandshakeTests {
     ])
     func refusesOtherRepliesToPsync(reply: String) {
         #expect(throws: ReplicationError.self) {
-            try actions([Array("+PONG\r\n+OK\r\n+OK\r\n\(reply)\r\n".utf8)], Handshake.Introduction())
+            try actions([Array("+PONG\r\n+OK\r\n+OK\r\n+OK\r\n\(reply)\r\n".utf8)], Handshake.Introduction())
         }
     }
 }

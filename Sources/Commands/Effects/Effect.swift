@@ -23,11 +23,26 @@ enum Propagation: BitwiseCopyable, Sendable {
     case never
 }
 
+extension Call {
+    /// Whether Redis 7.0 would refuse a call that is otherwise journaled verbatim. Then the journal gets its result.
+    var hasNewerOptions: Bool {
+        switch command {
+        case .bitop: (try? BitVerb(arguments[1]))?.isNewer == true
+        case .zunionstore, .zinterstore:
+            arguments.count > 5 && (try? AlgebraRequest(self))?.aggregate == .count
+        default: false
+        }
+    }
+}
+
 extension EffectLog {
     /// A call has changed the shard.
     public mutating func note(_ call: borrowing Call, on shard: inout Shard) {
         switch CommandTable.profile(of: call.command).propagation {
         case .never, .asRecorded: break
+        case .verbatim where call.hasNewerOptions:
+            let destination = call.arguments[call.command == .bitop ? 2 : 1]
+            noteValue(destination, shard.hash(destination), in: call.database, at: call.now, on: &shard)
         case .verbatim: if !recordsPerKey || !noteResult(of: call, on: &shard) { repeatCall(call) }
         case .valueIfOptions where call.arguments.count <= 3: repeatCall(call)
         case .value, .valueIfOptions:

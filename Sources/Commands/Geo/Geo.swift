@@ -7,6 +7,29 @@ enum Geo {
     static func geoadd(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter)
         throws(CommandError)
     {
+        let (adds, updates, countsChanges, triples) = try addArguments(call)
+        var scores: [Double] = []
+        for index in triples {
+            let point = try call.geoPoint(at: index)
+            guard point.isValid else { return reply.error(point.rangeError) }
+            scores.append(Double(point.hash))
+        }
+        var set = try shard.growCollection(.sortedSet, call)
+        var (added, moved) = (0, 0)
+        for (index, score) in zip(triples, scores) {
+            let member = call.arguments[index + 2]
+            guard shard.view(of: set).contains(member) ? updates : adds else { continue }
+            let outcome = try shard.put(member, score: score, in: &set).checked()
+            if outcome == .added { added += 1 } else if outcome == .replaced { moved += 1 }
+        }
+        if added + moved > 0 { shard.notify("zadd", .sortedSet, call) }
+        reply.integer(countsChanges ? added + moved : added)
+    }
+
+    /// The options of GEOADD, and the index of each longitude.
+    static func addArguments(_ call: borrowing Call) throws(CommandError) -> (
+        adds: Bool, updates: Bool, countsChanges: Bool, triples: StrideTo<Int>
+    ) {
         var (adds, updates, countsChanges, first) = (true, true, false, 2)
         while first < call.arguments.count {
             let word = call.arguments[first]
@@ -25,22 +48,7 @@ enum Geo {
         guard first < call.arguments.count, (call.arguments.count - first) % 3 == 0, adds || updates else {
             throw .syntax
         }
-        var scores: [Double] = []
-        for index in triples {
-            let point = try call.geoPoint(at: index)
-            guard point.isValid else { return reply.error(point.rangeError) }
-            scores.append(Double(point.hash))
-        }
-        var set = try shard.growCollection(.sortedSet, call)
-        var (added, moved) = (0, 0)
-        for (index, score) in zip(triples, scores) {
-            let member = call.arguments[index + 2]
-            guard shard.view(of: set).contains(member) ? updates : adds else { continue }
-            let outcome = try shard.put(member, score: score, in: &set).checked()
-            if outcome == .added { added += 1 } else if outcome == .replaced { moved += 1 }
-        }
-        if added + moved > 0 { shard.notify("zadd", .sortedSet, call) }
-        reply.integer(countsChanges ? added + moved : added)
+        return (adds, updates, countsChanges, triples)
     }
 
     /// GEOPOS key [member ...], GEOHASH key [member ...]

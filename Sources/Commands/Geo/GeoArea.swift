@@ -4,6 +4,25 @@ import Glibc
 enum GeoArea: Sendable {
     case circle(radius: Double)
     case box(width: Double, height: Double)
+    /// Its edges are straight in longitude and latitude. Its center is its `centroid`.
+    case polygon([GeoPoint])
+
+    /// The direction of the mean of the vertices' unit vectors.
+    static func centroid(of vertices: [GeoPoint]) -> GeoPoint {
+        var (x, y, z) = (0.0, 0.0, 0.0)
+        for vertex in vertices {
+            let longitude = vertex.longitude * GeoPoint.radiansPerDegree
+            let latitude = vertex.latitude * GeoPoint.radiansPerDegree
+            x += cos(latitude) * cos(longitude)
+            y += cos(latitude) * sin(longitude)
+            z += sin(latitude)
+        }
+        let count = Double(vertices.count)
+        (x, y, z) = (x / count, y / count, z / count)
+        return GeoPoint(
+            longitude: atan2(y, x) / GeoPoint.radiansPerDegree,
+            latitude: atan2(z, sqrt(x * x + y * y)) / GeoPoint.radiansPerDegree)
+    }
 
     /// A point's distance from the center, if it is inside.
     func meters(from center: GeoPoint, to point: GeoPoint) -> Double? {
@@ -14,6 +33,18 @@ enum GeoArea: Sendable {
             let corner = GeoPoint(longitude: center.longitude, latitude: point.latitude)
             return center.meters(to: corner) <= height / 2 && point.meters(to: corner) <= width / 2
                 ? meters : nil
+        case .polygon(let vertices):
+            // Inside if a ray to the east crosses an odd number of edges.
+            var isInside = false
+            for (index, from) in vertices.enumerated() {
+                let to = vertices[index == 0 ? vertices.count - 1 : index - 1]
+                guard (from.latitude > point.latitude) != (to.latitude > point.latitude) else { continue }
+                let run = (to.longitude - from.longitude) * (point.latitude - from.latitude)
+                if point.longitude < run / (to.latitude - from.latitude) + from.longitude {
+                    isInside.toggle()
+                }
+            }
+            return isInside ? meters : nil
         }
     }
 
@@ -53,6 +84,11 @@ enum GeoArea: Sendable {
             let narrowest = cos(min(latitude + along, .pi / 2))
             let half = sin(min(width / 4 / GeoPoint.earthRadiusMeters, .pi / 2))
             if half < narrowest { across = 2 * asin(half / narrowest) }
+        case .polygon(let vertices):
+            let width = vertices.map { abs($0.longitude - center.longitude) }.max() ?? 0
+            let height = vertices.map { abs($0.latitude - center.latitude) }.max() ?? 0
+            across = min(width, 180) * GeoPoint.radiansPerDegree
+            along = height * GeoPoint.radiansPerDegree
         }
         return (across / GeoPoint.radiansPerDegree + 1e-5, along / GeoPoint.radiansPerDegree + 1e-5)
     }

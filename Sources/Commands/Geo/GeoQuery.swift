@@ -100,6 +100,10 @@ struct GeoQuery: Sendable {
             if taken == 2 { try readCircle(call, at: index + 1) } else { try readBox(call, at: index + 1) }
             areaWord = word
             return taken
+        case "bypolygon":
+            guard isSearch, remaining >= 2, areaWord == nil, centerWord == nil else { throw .syntax }
+            (areaWord, centerWord) = (word, word)
+            return try readPolygon(call, at: index + 1)
         default: throw .syntax
         }
         return 0
@@ -117,6 +121,22 @@ struct GeoQuery: Sendable {
         guard radius >= 0 else { throw .message("ERR radius cannot be negative") }
         metersPerUnit = try call.metersPerUnit(at: index + 1)
         area = .circle(radius: radius * metersPerUnit)
+    }
+
+    /// Valkey's `BYPOLYGON count longitude latitude ...`. Returns how many arguments that is.
+    private mutating func readPolygon(_ call: borrowing Call, at index: Int) throws(CommandError) -> Int {
+        let count = try call.integer(at: index, else: "ERR invalid number of vertices")
+        guard count >= 3, count <= (call.arguments.count - index - 1) / 2 else {
+            throw .message("ERR GEOSEARCH BYPOLYGON must have at least 3 vertices")
+        }
+        var vertices: [GeoPoint] = []
+        for vertex in 0..<Int(count) {
+            let point = try call.geoPoint(at: index + 1 + 2 * vertex)
+            if !point.isValid { refusal = refusal ?? point.rangeError }
+            vertices.append(point)
+        }
+        (area, center) = (.polygon(vertices), .point(GeoArea.centroid(of: vertices)))
+        return 1 + 2 * vertices.count
     }
 
     private mutating func readBox(_ call: borrowing Call, at index: Int) throws(CommandError) {

@@ -12,9 +12,7 @@ extension Hashes {
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, journal: inout Records
     ) throws(CommandError) {
         var hash = try shard.growCollection(.hash, call)
-        let deadline = try deadline(call)
-        let conditions = ExpiryConditions(word: call.arguments[3])
-        let fields = try fields(call, from: conditions.isEmpty ? 3 : 4)
+        let (deadline, conditions, fields) = try expiryArguments(call)
         let isOver = call.isOver(deadline)
         var changed: [Int] = []
         // Also where room runs out halfway.
@@ -84,27 +82,61 @@ extension Hashes {
         if shard.changes != changes { shard.notify("hpersist", .hash, call) }
     }
 
-    private static func deadline(_ call: borrowing Call) throws(CommandError) -> UnixMillis {
-        let number = try call.integer(at: 2)
+    /// The arguments of HEXPIRE and its variants.
+    static func expiryArguments(_ call: borrowing Call) throws(CommandError) -> (
+        deadline: UnixMillis, conditions: ExpiryConditions, fields: Range<Int>
+    ) {
+        let deadline = try deadline(
+            call, at: 2, inSeconds: call.command == .hexpire || call.command == .hexpireat,
+            isRelative: call.command == .hexpire || call.command == .hpexpire)
+        var conditions = ExpiryConditions(word: call.arguments[3])
+        var (start, end) = (conditions.isEmpty ? 3 : 4, call.arguments.count)
+        // Valkey propagates several conditions.
+        while call.flags.contains(.replays), start + 3 < end,
+            case let next = ExpiryConditions(word: call.arguments[start]), !next.isEmpty
+        {
+            conditions.formUnion(next)
+            start += 1
+        }
+        // Redis 8 takes the condition behind the fields too.
+        if conditions.isEmpty, Decimal.parse(call.arguments[4]) == Int64(end - 6) {
+            conditions = ExpiryConditions(word: call.arguments[end - 1])
+            if !conditions.isEmpty { end -= 1 }
+        }
+        return (deadline, conditions, try fields(call, from: start, to: end))
+    }
+
+    /// The time at an argument index, as the deadline of a field.
+    static func deadline(_ call: borrowing Call, at index: Int, inSeconds: Bool, isRelative: Bool)
+        throws(CommandError) -> UnixMillis
+    {
+        let number = try call.integer(at: index)
         guard number >= 0 else { throw .message("ERR invalid expire time, must be >= 0") }
-        let unit: Int64 = call.command == .hexpire || call.command == .hexpireat ? 1000 : 1
-        let origin = call.command == .hexpire || call.command == .hpexpire ? call.now.rawValue : 0
-        guard number <= (deadlineMax - origin) / unit else { throw .expireTime }
+        let unit: Int64 = inSeconds ? 1000 : 1
+        let origin = isRelative ? call.now.rawValue : 0
+        guard number <= (deadlineMax - origin) / unit else {
+            // Valkey allows deadlines beyond the year 10889.
+            guard call.flags.contains(.replays) else { throw .expireTime }
+            return UnixMillis(rawValue: deadlineMax)
+        }
         return UnixMillis(rawValue: origin + number * unit)
     }
 
     /// Which arguments are the fields behind `FIELDS count`.
-    private static func fields(_ call: borrowing Call, from index: Int) throws(CommandError) -> Range<Int> {
+    static func fields(_ call: borrowing Call, from index: Int, to end: Int? = nil) throws(CommandError)
+        -> Range<Int>
+    {
+        let end = end ?? call.arguments.count
         guard call.arguments[index].spells("fields") else {
             throw .message("ERR Mandatory argument FIELDS is missing or not at the right position")
         }
         guard let count = Decimal.parse(call.arguments[index + 1]), count > 0 else {
             throw .message("ERR Number of fields must be a positive integer")
         }
-        guard count == call.arguments.count - index - 2 else {
+        guard count == end - index - 2 else {
             throw .message("ERR The `numfields` parameter must match the number of arguments")
         }
-        return index + 2..<call.arguments.count
+        return index + 2..<end
     }
 }
 

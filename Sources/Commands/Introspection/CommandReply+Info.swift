@@ -77,7 +77,7 @@ extension CommandReply {
         if keys.search == .counted {
             for word in ["keynum", "spec"] { reply.bulk(word) }
             reply.map(3)
-            for (name, value) in [("keynumidx", 0), ("firstkey", 1), ("keystep", 1)] {
+            for (name, value) in [("keynumidx", 0), ("firstkey", 1), ("keystep", keys.step)] {
                 reply.bulk(name)
                 reply.integer(value)
             }

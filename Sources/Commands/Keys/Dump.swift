@@ -27,7 +27,10 @@ extension Keys {
         }
         let ttl = try call.integer(at: 2)
         if ttl < 0 { throw .restoreTTL }
-        guard DumpPayload.isWhole(call.arguments[3]) else { throw .payloadFooter }
+        let isWhole =
+            call.flags.contains(.replays)
+            ? DumpPayload.isWhole(propagated: call.arguments[3]) : DumpPayload.isWhole(call.arguments[3])
+        guard isWhole else { throw .payloadFooter }
         var value = ByteBuffer()
         var collection: CollectionImage?
         var large = PartialValue(in: call.database, isLoad: false)

@@ -42,6 +42,9 @@ enum MergedWrite {
         case .incr, .incrby, .decr, .decrby: self = .increment
         case .expire, .expireat, .pexpire, .pexpireat, .persist, .getex: self = .expiry
         case .del, .unlink, .getdel: self = .removal
+        // A comparison that fails changes nothing, here or elsewhere.
+        case .delex: self = arguments.count == 2 ? .removal : .value
+        case .delifeq: self = .value
         case .set, .setex, .psetex, .setnx, .getset, .mset, .append, .setrange, .setbit, .bitfield,
             .incrbyfloat, .cas,
             .mcstore, .leaseSet:

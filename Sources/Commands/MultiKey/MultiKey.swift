@@ -16,11 +16,12 @@ public enum MultiKey {
     public static func gather(
         _ call: borrowing Call, keys: [Int], on shard: inout Shard
     ) -> [(index: Int, image: KeyImage)] {
-        guard call.command == .bitop, let first = keys.first(where: { $0 > 2 }) else {
+        let alone = call.command == .bitop && (try? BitVerb(of: call))?.comparesFirst == true ? 3 : 2
+        guard call.command == .bitop, let first = keys.first(where: { $0 > alone }) else {
             return keys.map { ($0, gather(call, keyIndex: $0, on: &shard)) }
         }
         let sources = (first, shard.joined(call, keys.drop { $0 < first }))
-        return keys[0] < first ? [(keys[0], .missing), sources] : [sources]
+        return keys.prefix { $0 < first }.map { ($0, gather(call, keyIndex: $0, on: &shard)) } + [sources]
     }
 
     /// What is needed of one key.

@@ -12,10 +12,12 @@ struct AlgebraRequest: Sendable {
 
     enum Aggregate {
         case sum, min, max
+        /// The sum of the weights of the keys that have the member.
+        case count
 
         func combine(_ total: Double, _ score: Double) -> Double {
             switch self {
-            case .sum: (total + score).isNaN ? 0 : total + score
+            case .sum, .count: (total + score).isNaN ? 0 : total + score
             case .min: score < total ? score : total
             case .max: score > total ? score : total
             }
@@ -60,6 +62,11 @@ struct AlgebraRequest: Sendable {
         }
     }
 
+    /// What a member's score in one source contributes.
+    func weighted(_ score: Double, in source: Int) -> Double {
+        aggregate == .count ? weights[source] : score * weights[source]
+    }
+
     private static func meaning(of command: CommandID) -> (Operation, Result, hasScores: Bool) {
         switch command {
         case .sunion: (.union, .members, false)
@@ -97,8 +104,10 @@ struct AlgebraRequest: Sendable {
                 index += 1 + sources.count
             } else if combines, word.spells("aggregate"), rest >= 1 {
                 let name = call.arguments[index + 1]
-                guard name.spells("sum") || name.spells("min") || name.spells("max") else { throw .syntax }
-                aggregate = name.spells("sum") ? .sum : name.spells("min") ? .min : .max
+                guard name.spells("sum") || name.spells("min") || name.spells("max") || name.spells("count")
+                else { throw .syntax }
+                aggregate =
+                    name.spells("sum") ? .sum : name.spells("min") ? .min : name.spells("max") ? .max : .count
                 index += 2
             } else if case .members = result, word.spells("withscores") {
                 repliesScores = true

@@ -191,7 +191,7 @@ struct SetAlgebra: SpanningCommand {
     }
 
     private func weighted(_ member: Member, of source: Int) -> Double {
-        let score = member.score * request.weights[source]
+        let score = request.weighted(member.score, in: source)
         return score.isNaN ? 0 : score
     }
 
@@ -220,7 +220,7 @@ struct SetAlgebra: SpanningCommand {
         for source in order.dropFirst() {
             for (place, score) in sources[source].hits {
                 holders[place] += 1
-                scores[place] = request.aggregate.combine(scores[place], score * request.weights[source])
+                scores[place] = request.aggregate.combine(scores[place], request.weighted(score, in: source))
             }
         }
         for place in candidates.indices where holders[place] == (isDifference ? 0 : order.count - 1) {

@@ -21,6 +21,7 @@ struct Sort: SpanningCommand {
     private var (keepsOrder, isDescending, isAlphabetic) = (false, false, false)
     private var (offset, limit) = (0, -1)
     private var destination: Int?
+    private var isList = false
     private var round = Round.elements
     private var elements: [[UInt8]] = []
     var replyRoom = Int.max
@@ -102,6 +103,7 @@ struct Sort: SpanningCommand {
         let values = all.reduce(into: [Int: [UInt8]]()) { $0.merge($1.values) { first, _ in first } }
         if round == .elements {
             elements = all[0].elements
+            isList = all[0].kind == .list
             // A set has no order of its own to keep.
             if keepsOrder, all[0].kind == .set { (keepsOrder, isAlphabetic, by) = (false, true, nil) }
             if !keepsOrder, by != nil {
@@ -135,6 +137,8 @@ struct Sort: SpanningCommand {
                 return left.lexicographicallyPrecedes(right)
             }
             if !isAlphabetic, scores[a] != scores[b] { return scores[a] < scores[b] }
+            // Redis leaves these in the list's order, also with DESC, and a replica must store what its primary does.
+            if isAlphabetic, isList { return isDescending ? a > b : a < b }
             return elements[a].lexicographicallyPrecedes(elements[b])
         }
         elements = order.map { elements[$0] }

@@ -33,6 +33,13 @@ extension SortedSets {
         if isStored { reply.double(score) } else { reply.null() }
     }
 
+    /// Throws unless the arguments are those of a ZADD or ZINCRBY.
+    static func checkAddArguments(_ call: borrowing Call) throws(CommandError) {
+        for index in stride(from: try AddOptions(call).first, to: call.arguments.count, by: 2) {
+            _ = try score(call, at: index)
+        }
+    }
+
     private static func score(_ call: borrowing Call, at index: Int) throws(CommandError) -> Double {
         guard let score = Score.parse(call.arguments[index]) else { throw .notFloat }
         return score

@@ -3,14 +3,14 @@ import Keyspace
 import Wire
 
 extension Streams {
-    /// XADD key [NOMKSTREAM] [MAXLEN | MINID [= | ~] threshold [LIMIT count]] * | id field value ...
+    /// XADD key [NOMKSTREAM] [KEEPREF | DELREF | ACKED] [MAXLEN | MINID [= | ~] threshold [LIMIT count]] * | id field value ...
     static func xadd(
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, journal: inout Records
     ) throws(CommandError) {
         let options = try TrimOptions(call, isAdding: true)
         let first = options.idIndex + 1
         let count = call.arguments.count - first
-        guard count >= 2, count % 2 == 0 else { throw .oddPairs }
+        guard !options.isDuplicate else { return reply.null() }
         if case .exactly(.zero) = options.id {
             throw .message("ERR The ID specified in XADD must be greater than 0-0")
         }
@@ -37,17 +37,17 @@ extension Streams {
             $0.bulk(id)
             for index in first..<call.arguments.count { $0.bulk(call.arguments[index]) }
         }
-        _ = trim(&stream, options, call, on: &shard, journal: &journal)
+        _ = try trim(&stream, options, call, on: &shard, journal: &journal)
         reply.bulk(id)
     }
 
-    /// XTRIM key MAXLEN | MINID [= | ~] threshold [LIMIT count]
+    /// XTRIM key MAXLEN | MINID [= | ~] threshold [LIMIT count] [KEEPREF | DELREF | ACKED]
     static func xtrim(
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, journal: inout Records
     ) throws(CommandError) {
         let options = try TrimOptions(call, isAdding: false)
         var stream = try shard.writeCollection(.stream, call)
-        reply.integer(trim(&stream, options, call, on: &shard, journal: &journal))
+        reply.integer(try trim(&stream, options, call, on: &shard, journal: &journal))
     }
 
     /// XDEL key id ...
@@ -73,24 +73,7 @@ extension Streams {
     static func xsetid(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter)
         throws(CommandError)
     {
-        let id = try call.streamID(at: 2)
-        var (added, maxDeleted): (Int64?, StreamID) = (nil, .zero)
-        for index in stride(from: 3, to: call.arguments.count, by: 2) {
-            guard index + 1 < call.arguments.count else { throw .syntax }
-            if call.arguments[index].spells("entriesadded") {
-                let count = try call.integer(at: index + 1)
-                guard count >= 0 else { throw .message("ERR entries_added must be positive") }
-                added = count
-            } else if call.arguments[index].spells("maxdeletedid") {
-                maxDeleted = try call.streamID(at: index + 1)
-                guard id >= maxDeleted else {
-                    throw .message(
-                        "ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id")
-                }
-            } else {
-                throw .syntax
-            }
-        }
+        let (id, added, maxDeleted) = try setIDArguments(call)
         var stream = try shard.growCollection(.stream, call)
         guard stream.exists else { throw .noSuchKey }
         var header = shard.view(of: stream).header
@@ -110,11 +93,36 @@ extension Streams {
         reply.ok()
     }
 
+    /// The arguments of XSETID.
+    static func setIDArguments(_ call: borrowing Call) throws(CommandError) -> (
+        id: StreamID, added: Int64?, maxDeleted: StreamID
+    ) {
+        let id = try call.streamID(at: 2)
+        var (added, maxDeleted): (Int64?, StreamID) = (nil, .zero)
+        for index in stride(from: 3, to: call.arguments.count, by: 2) {
+            guard index + 1 < call.arguments.count else { throw .syntax }
+            if call.arguments[index].spells("entriesadded") {
+                let count = try call.integer(at: index + 1)
+                guard count >= 0 else { throw .message("ERR entries_added must be positive") }
+                added = count
+            } else if call.arguments[index].spells("maxdeletedid") {
+                maxDeleted = try call.streamID(at: index + 1)
+                guard id >= maxDeleted else {
+                    throw .message(
+                        "ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id")
+                }
+            } else {
+                throw .syntax
+            }
+        }
+        return (id, added, maxDeleted)
+    }
+
     /// Returns how many entries it removed. `~` trims exactly too, but within its limit.
     private static func trim(
         _ stream: inout CollectionRef, _ options: TrimOptions, _ call: borrowing Call, on shard: inout Shard,
         journal: inout Records
-    ) -> Int {
+    ) throws(CommandError) -> Int {
         guard let threshold = options.threshold else { return 0 }
         let entries = shard.view(of: stream).ranks(under: .entries)
         let excess =
@@ -122,22 +130,49 @@ extension Streams {
             case .length(let length): max(0, entries.count - length)
             case .id(let id): shard.view(of: stream).rank(of: .entries.adding(id)) - entries.lowerBound
             }
-        let count = min(excess, options.limit)
+        var count = min(excess, options.limit)
         guard count > 0 else { return 0 }
+        var removal = EntryRemoval(options.policy ?? .keep, from: shard.view(of: stream))
+        if options.policy == .delete {
+            removal.acknowledge(ranks: entries.prefix(count), in: &stream, on: &shard)
+        } else if options.policy == .acknowledged {
+            // Entries that stay do not count, so MAXLEN looks beyond the excess.
+            let candidates = if case .length = threshold { entries } else { entries.prefix(excess) }
+            let (leading, others) = removable(count, among: candidates, of: shard.view(of: stream), removal)
+            for id in others { _ = removal.remove(id, from: &stream, on: &shard) }
+            count = leading
+        }
+        try removal.finish(&stream, call, on: &shard, journal: &journal)
+        let total = count + removal.removed.count
+        if total > 0 { shard.notify("xtrim", .stream, call) }
+        guard count > 0 else { return total }
         shard.remove(ranks: entries.prefix(count), from: &stream)
-        shard.notify("xtrim", .stream, call)
         journal.record(4) {
             $0.bulk("XTRIM" as StaticString)
             $0.bulk(call.key)
             $0.bulk("MAXLEN" as StaticString)
-            $0.bulk(integer: Int64(entries.count - count))
+            $0.bulk(integer: Int64(entries.count - total))
         }
-        return count
+        return total
+    }
+
+    /// The oldest entries that ACKED may remove: how many lie at the start, and the IDs of those behind one that stays.
+    private static func removable(
+        _ countMax: Int, among ranks: Range<Int>, of stream: CollectionView, _ removal: EntryRemoval
+    ) -> (leading: Int, others: [StreamID]) {
+        var (leading, others): (Int, [StreamID]) = (0, [])
+        for rank in ranks {
+            let id = stream.id(at: rank)
+            guard leading + others.count < countMax, id <= removal.readByAll else { break }
+            if removal.keeps(id, in: stream) { continue }
+            if rank == ranks.lowerBound + leading { leading += 1 } else { others.append(id) }
+        }
+        return (leading, others)
     }
 }
 
 /// The ID that XADD was asked for.
-private enum RequestedID {
+enum RequestedID {
     case any
     case at(millis: UInt64)
     case exactly(StreamID)
@@ -173,7 +208,7 @@ private enum RequestedID {
 }
 
 /// The options that XADD and XTRIM share.
-private struct TrimOptions {
+struct TrimOptions {
     enum Threshold {
         case length(Int)
         case id(StreamID)
@@ -187,6 +222,11 @@ private struct TrimOptions {
     var createsStream = true
     var id = RequestedID.any
     var idIndex = 2
+    var policy: ReferencePolicy?
+    private var hasProducer = false
+
+    /// Redis propagates an idempotent XADD with the ID of the new entry, or with `*` if it added none.
+    var isDuplicate: Bool { if hasProducer, case .any = id { true } else { false } }
 
     init(_ call: borrowing Call, isAdding: Bool) throws(CommandError) {
         var (isApproximate, given): (Bool, Int?) = (false, nil)
@@ -214,6 +254,15 @@ private struct TrimOptions {
             } else if isAdding, word.spells("nomkstream") {
                 createsStream = false
                 idIndex += 1
+            } else if policy == nil, let named = ReferencePolicy(word) {
+                policy = named
+                idIndex += 1
+            } else if isAdding, word.spells("idmp") || word.spells("idmpauto") {
+                guard call.flags.contains(.replays) else {
+                    throw .message("ERR idempotent XADD (IDMP, IDMPAUTO) is not supported")
+                }
+                hasProducer = true
+                idIndex += word.spells("idmp") ? 3 : 2
             } else {
                 guard isAdding else { throw .syntax }
                 id = try RequestedID(word)
@@ -227,11 +276,14 @@ private struct TrimOptions {
             throw .message("ERR syntax error, XTRIM must be called with a trimming strategy")
         }
         // A Redis primary sends `=` and leaves the LIMIT in, having turned the threshold into the exact result.
-        guard !call.flags.contains(.replays) else { return }
-        guard given == nil || isApproximate else {
-            throw .message("ERR syntax error, LIMIT cannot be used without the special ~ option")
+        if !call.flags.contains(.replays) {
+            guard given == nil || isApproximate else {
+                throw .message("ERR syntax error, LIMIT cannot be used without the special ~ option")
+            }
+            if isApproximate, given != 0 { limit = given ?? Self.approximateLimit }
         }
-        if isApproximate, given != 0 { limit = given ?? Self.approximateLimit }
+        let wordCount = call.arguments.count - idIndex - 1
+        guard !isAdding || wordCount >= 2 && wordCount % 2 == 0 else { throw .oddPairs }
     }
 
     private static func count(_ call: borrowing Call, _ index: Int, else text: StaticString)

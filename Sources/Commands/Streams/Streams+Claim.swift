@@ -54,20 +54,8 @@ extension Streams {
     static func xautoclaim(
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, journal: inout Records
     ) throws(CommandError) {
-        let idleMillisMin = try call.integer(at: 4, else: "ERR Invalid min-idle-time argument for XAUTOCLAIM")
-        var start = try call.streamBound(at: 5, isEnd: false)
-        var (count, wantsIDs, index) = (100, false, 6)
-        while index < call.arguments.count {
-            if call.arguments[index].spells("count"), index + 1 < call.arguments.count {
-                index += 1
-                count = Int(Decimal.parse(call.arguments[index]) ?? 0)
-                guard (1...Int.max / 16).contains(count) else { throw .message("ERR COUNT must be > 0") }
-            } else {
-                guard call.arguments[index].spells("justid") else { throw .syntax }
-                wantsIDs = true
-            }
-            index += 1
-        }
+        let (idleMillisMin, first, count, wantsIDs) = try autoclaimArguments(call)
+        var start = first
         guard var writer = try groupWriter(call, on: &shard, reply: &reply) else { return }
 
         var (claimed, deleted, cursor): ([StreamID], [StreamID], StreamID) = ([], [], .zero)
@@ -102,6 +90,27 @@ extension Streams {
         write(deleted, asIDs: true, of: shard.view(of: writer.stream), reply: &reply)
     }
 
+    /// The arguments of XAUTOCLAIM.
+    static func autoclaimArguments(_ call: borrowing Call) throws(CommandError) -> (
+        idleMillisMin: Int64, start: StreamID, count: Int, wantsIDs: Bool
+    ) {
+        let idleMillisMin = try call.integer(at: 4, else: "ERR Invalid min-idle-time argument for XAUTOCLAIM")
+        let start = try call.streamBound(at: 5, isEnd: false)
+        var (count, wantsIDs, index) = (100, false, 6)
+        while index < call.arguments.count {
+            if call.arguments[index].spells("count"), index + 1 < call.arguments.count {
+                index += 1
+                count = Int(Decimal.parse(call.arguments[index]) ?? 0)
+                guard (1...Int.max / 16).contains(count) else { throw .message("ERR COUNT must be > 0") }
+            } else {
+                guard call.arguments[index].spells("justid") else { throw .syntax }
+                wantsIDs = true
+            }
+            index += 1
+        }
+        return (idleMillisMin, start, count, wantsIDs)
+    }
+
     /// For `command key group consumer`. Nil after replying that there is no such group.
     private static func groupWriter(
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter
@@ -131,7 +140,7 @@ extension Streams {
     }
 }
 
-private struct ClaimOptions {
+struct ClaimOptions {
     var idleMillisMin: Int64
     var ids: [StreamID] = []
     var deliveredMillis: Int64

@@ -67,6 +67,16 @@ extension Streams {
         }
     }
 
+    /// Throws unless the arguments are those of an XGROUP that writes.
+    static func checkGroupArguments(_ call: borrowing Call) throws(CommandError) {
+        guard let verb = CommandTable.namedSubcommand(of: .xgroup, call.arguments), verb != .xgroupHelp,
+            CommandTable.spec(of: verb).accepts(argumentCount: call.arguments.count),
+            try GroupOptions(call, verb) != nil
+        else { throw .syntax }
+        guard verb == .xgroupCreate || verb == .xgroupSetID, !call.arguments[4].spells("$") else { return }
+        _ = try groupID(call, isNew: verb == .xgroupCreate)
+    }
+
     /// NOGROUP for `container subcommand key group`.
     static func noNamedGroup(_ call: borrowing Call) -> String {
         "NOGROUP No such consumer group '\(call.arguments[3].text)' for key name '\(call.arguments[2].text)'"

@@ -37,8 +37,12 @@ extension Call {
     }
 
     func streamIDs(from start: Int) throws(CommandError) -> [StreamID] {
+        try streamIDs(in: start..<arguments.count)
+    }
+
+    func streamIDs(in indices: Range<Int>) throws(CommandError) -> [StreamID] {
         var ids: [StreamID] = []
-        for index in start..<arguments.count { ids.append(try streamID(at: index)) }
+        for index in indices { ids.append(try streamID(at: index)) }
         return ids
     }
 

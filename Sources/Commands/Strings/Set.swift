@@ -2,7 +2,7 @@ import Keyspace
 import Wire
 
 extension Strings {
-    /// SET key value [NX | XX | IFEQ value | IFNE value] [GET] [EX seconds | PX milliseconds | EXAT time | PXAT time | KEEPTTL]
+    /// SET key value [NX | XX | IFEQ | IFNE value | IFDEQ | IFDNE digest] [GET] [EX seconds | PX milliseconds | EXAT time | PXAT time | KEEPTTL]
     static func set(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter)
         throws(CommandError)
     {
@@ -41,20 +41,13 @@ extension Strings {
         case .missing: return shard.write(call) == nil
         // Storing is what uses the key: one use, not two.
         case .present: return shard.find(call.key, call.hash, in: call.database, at: call.now, .alter) != nil
-        case .equal(let index): return try equals(index, call, on: &shard) ?? false
-        case .unequal(let index): return try equals(index, call, on: &shard) != true
+        case .compared(let comparison, let index):
+            guard let id = shard.find(call.key, call.hash, in: call.database, at: call.now, .alter) else {
+                return comparison.isNegated
+            }
+            guard shard.kind(of: id) == .string else { throw .wrongKind }
+            return try comparison.holds(for: shard.value(of: id), call.arguments[index])
         }
-    }
-
-    /// Whether the key's value equals an argument; nil where there is none.
-    private static func equals(
-        _ index: Int, _ call: borrowing Call, on shard: inout Shard
-    ) throws(CommandError) -> Bool? {
-        guard let id = shard.find(call.key, call.hash, in: call.database, at: call.now, .alter) else {
-            return nil
-        }
-        guard shard.kind(of: id) == .string else { throw .wrongKind }
-        return shard.value(of: id).isEqual(to: call.arguments[index])
     }
 
     /// SETNX key value

@@ -1,17 +1,15 @@
 import Keyspace
 import Wire
 
-/// The options that SET, GETEX and CAS share: under which condition, until when, with the old value or not.
+/// The options that SET, GETEX, MSETEX and CAS share: under which condition, until when, with the old value or not.
 struct SetOptions: BitwiseCopyable {
     /// Which command reads the options; each allows some of them.
-    enum Reader { case set, getex, cas }
+    enum Reader { case set, getex, cas, msetex }
 
     enum Condition: Equatable, BitwiseCopyable {
         case always, missing, present
-        /// There is a value, and it equals the argument at this index.
-        case equal(at: Int)
-        /// There is no value, or another one.
-        case unequal(at: Int)
+        /// The value is compared with the argument at this index.
+        case compared(ValueComparison, at: Int)
     }
 
     enum Unit { case seconds, milliseconds }
@@ -37,18 +35,16 @@ struct SetOptions: BitwiseCopyable {
         while index < arguments.count {
             let word = arguments[index]
             let hasNext = index + 1 < arguments.count
-            if reader == .set, word.spells("nx"), condition == .always || condition == .missing {
+            let takesCondition = reader == .set || reader == .msetex
+            if takesCondition, word.spells("nx"), condition == .always || condition == .missing {
                 condition = .missing
-            } else if reader == .set, word.spells("xx"), condition == .always || condition == .present {
+            } else if takesCondition, word.spells("xx"), condition == .always || condition == .present {
                 condition = .present
-            } else if reader == .set, word.spells("xx"), case .equal = condition {
+            } else if reader == .set, word.spells("xx"), case .compared = condition {
                 // Redis accepts it, though it says nothing more.
-            } else if reader == .set, word.spells("ifeq"), hasNext, condition == .always {
+            } else if reader == .set, hasNext, let comparison = ValueComparison(word), allows(comparison) {
                 index += 1
-                condition = .equal(at: index)
-            } else if reader == .set, word.spells("ifne"), hasNext, condition == .always {
-                index += 1
-                condition = .unequal(at: index)
+                condition = .compared(comparison, at: index)
             } else if reader == .set, word.spells("get") {
                 returnsOld = true
             } else if reader != .getex, word.spells("keepttl"), expiry == .none || expiry == .keep {
@@ -63,6 +59,10 @@ struct SetOptions: BitwiseCopyable {
             }
             index += 1
         }
+    }
+
+    private func allows(_ comparison: ValueComparison) -> Bool {
+        if case .compared(let old, _) = condition { old == comparison } else { condition == .always }
     }
 
     /// The expiry that a word announces, unless another kind has been given.

@@ -78,7 +78,7 @@ struct CommandBody: Sendable {
             return try run(call, &shard, &reply, &records)
         }
         if let run = body.runCommands { return try run(call, &shard, &reply, &effects) }
-        let isSplit = effects.recordsPerKey && call.command == .smove
+        let isSplit = effects.recordsPerKey && call.command == .smove || call.hasNewerOptions
         guard effects.isOn, isSplit || CommandTable.profile(of: call.command).propagation != .verbatim else {
             var unread = EffectLog()
             return try Plan.run(call, on: &shard, reply: &reply, effects: &unread)

@@ -66,6 +66,8 @@ public enum CommandID: UInt16, CaseIterable, BitwiseCopyable, Sendable {
     // Geospatial indexes
     case geoadd, geodist, geohash, geopos, georadius, georadiusRO, georadiusbymember, georadiusbymemberRO,
         geosearch, geosearchstore
+    // Redis 8 and Valkey 9
+    case delex, delifeq, digest, msetex, hgetdel, hgetex, hsetex, xackdel, xdelex, xnack, trimslots
 
     /// Gives a key another name.
     public var isRename: Bool { self == .rename || self == .renamenx }

@@ -9,9 +9,10 @@ extension KeySpec {
             let end = last < 0 ? count + last + 1 : min(begin + last + 1, count)
             return KeyIndices(first: begin, end: end, step: step)
         case .counted:
-            guard begin < count, let keys = Decimal.parse(arguments[begin]), keys > 0, keys < count - begin
+            guard begin < count, let keys = Decimal.parse(arguments[begin]), keys > 0,
+                keys <= (count - begin - 1) / step
             else { return .none }
-            return KeyIndices(first: begin + 1, end: begin + 1 + Int(keys), step: 1)
+            return KeyIndices(first: begin + 1, end: begin + 1 + Int(keys) * step, step: step)
         case .undeclared: return .none
         case .streams:
             // From the first option, since a group or a consumer may be called "streams".
@@ -105,12 +106,13 @@ extension CommandSpec {
         switch id {
         case .set:
             for index in start + 3..<max(arguments.count, start + 3)
-            where arguments[index].spells("get") || arguments[index].spells("ifeq")
-                || arguments[index].spells("ifne")
-            {
+            where arguments[index].spells("get") || ValueComparison(arguments[index]) != nil {
                 return [.readWrite, .access, .update]
             }
             return [.overwrite, .update]
+        // A comparison tells something about the value.
+        case .delex:
+            return arguments.count > start + 2 ? [.readWrite, .access, .delete] : [.remove, .delete]
         case .bitfield where Self.onlyGets(arguments, from: start + 2): return [.readOnly, .access]
         default: return spec.flags.subtracting(.variable)
         }

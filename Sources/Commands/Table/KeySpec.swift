@@ -70,8 +70,8 @@ public struct KeySpec: Hashable, Sendable {
     }
 
     /// As many keys as the argument at an index says, right behind it.
-    static func counted(at index: Int, _ flags: KeyFlags, notes: String? = nil) -> KeySpec {
-        KeySpec(first: index, last: -1, step: 1, flags: flags, notes: notes, search: .counted)
+    static func counted(at index: Int, step: Int = 1, _ flags: KeyFlags, notes: String? = nil) -> KeySpec {
+        KeySpec(first: index, last: -1, step: step, flags: flags, notes: notes, search: .counted)
     }
 
     /// The streams of XREAD and XREADGROUP.

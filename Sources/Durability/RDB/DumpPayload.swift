@@ -97,6 +97,15 @@ public enum DumpPayload {
         payload.byteCount >= footerLength && isRead(version(of: payload)) && hasItsSum(payload)
     }
 
+    /// The same for a payload that a server has propagated. Redis leaves the checksum zero when it migrates slots.
+    package static func isWhole(propagated payload: RawSpan) -> Bool {
+        isWhole(payload) || lacksSum(payload) && isRead(version(of: payload))
+    }
+
+    private static func lacksSum(_ payload: RawSpan) -> Bool {
+        payload.byteCount >= footerLength && payload.word(at: payload.byteCount - 8) == 0
+    }
+
     private static func isRead(_ version: Int) -> Bool {
         version <= RDB.versionsRead.upperBound || version == RDB.valkeyVersion
     }
@@ -119,7 +128,7 @@ public enum DumpPayload {
         let isRead = isRead(version)
         // Whoever unpacks it looks at the sum.
         if isRead, RDB.kind(ofType: type) != nil { return nil }
-        guard hasItsSum(payload) else { return nil }
+        guard lacksSum(payload) || hasItsSum(payload) else { return nil }
         if !isRead { return .version(version) }
         return RDB.typeName(type) == nil ? .unknownType(type) : .typeNotHeld(type)
     }

@@ -102,7 +102,9 @@ extension RDBCursor {
                 return .end(checksum: version < RDB.firstVersionWithChecksum ? nil : try littleEndian(8))
             case .keyFacts where version < RDB.firstVersionWithKeyFacts: throw .unknownType(first)
             case .keyFacts where version == RDB.valkeyVersion:
-                throw .itemNotHeld("an unfinished slot import")
+                // A slot import under way: its name and slot ranges. If it fails, Valkey deletes the keys one by one.
+                _ = try string()
+                for _ in 0..<(try count()) { _ = (try length(), try length()) }
             case .keyFacts: throw .itemNotHeld("module metadata for keys")
             case .slotInfo: for _ in 0..<3 { _ = try length() }
             case .functionBeforeRelease: throw .itemNotHeld("functions of a release candidate")

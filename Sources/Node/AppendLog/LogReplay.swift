@@ -98,7 +98,7 @@ final class LogReplay {
     ) throws(Failure) {
         guard reply.byteCount > 0, reply.byte(at: 0) == UInt8(ascii: "-") else { return }
         let error = String(decoding: reply.copied().dropFirst().prefix { $0 != 0x0D }, as: UTF8.self)
-        if error.hasPrefix("OOM ") || error == "ERR syntax error" {
+        if error.hasPrefix("OOM ") || error == "ERR syntax error" || error == "ERR Bad data format" {
             throw block.failure(at: record.bytes.lowerBound, "'\(arguments[0].text)' answers: \(error)")
         }
         passOver(record, arguments, of: block, "answers: \(error)", on: state)

@@ -154,7 +154,8 @@ struct LogSplitter: ~Copyable, Sendable {
     private mutating func route(_ arguments: Arguments, on state: borrowing CoreState) throws(Failure) {
         let command: CommandID
         do throws(ForeignRecord) {
-            command = try ForeignRecord.command(of: arguments)
+            guard let found = try ForeignRecord.command(of: arguments) else { return }
+            command = found
         } catch {
             throw failure("\(error.reason); to start without the AOF, move its directory away")
         }

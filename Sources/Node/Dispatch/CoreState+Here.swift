@@ -9,6 +9,7 @@ extension CoreState {
     mutating func performHere(_ slot: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Progress {
         if call.command == .publish || call.command == .spublish { return publishMessage(slot, call) }
         if call.command.runsScript { return beginScript(slot, call) }
+        if call.command == .cluster, isPrimaryLink(slot) { return flushSlot(slot, call) }
         let start = beginReply(slot: slot)
         var progress = Progress.goOn
         var index = StatIndex(call.command)

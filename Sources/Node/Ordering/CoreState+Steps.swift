@@ -140,7 +140,8 @@ extension CoreState {
             Executor.execute(mine, on: &shard, reply: &reply, effects: &effects)
         } else {
             Executor.execute(mine, on: &shard, reply: &reply)
-            part.needsVerbatimRecord = call.isWrite && shard.changes != changes
+            // The keys that TRIMSLOTS removes are journaled one by one.
+            part.needsVerbatimRecord = call.isWrite && shard.changes != changes && call.command != .trimslots
             regions.writer?.stampPart(mine, on: &shard, effects: &effects)
         }
         // One exchange, however many shards take part.

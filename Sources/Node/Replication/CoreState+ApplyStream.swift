@@ -48,26 +48,31 @@ extension CoreState {
 
     /// Only writes and messages are taken from a primary. Skipping one that is not known would lose data silently.
     static func judge(_ arguments: Arguments, databases: Int) -> StreamScanner.Verdict {
-        if let command = CommandTable.find(arguments[0]) {
-            let profile = CommandTable.profile(of: command)
-            if profile.accepts(argumentCount: arguments.count) {
-                if profile.flags.contains(.write), command.knowsOptions(of: arguments) { return .apply }
-                if command == .publish || command == .spublish { return .apply }
-                if command == .select {
-                    if let number = Decimal.parse(arguments[1]), (0..<Int64(databases)).contains(number) {
-                        return .apply
-                    }
-                    return .refuse(
-                        reason: "the primary uses database \(arguments[1].text.prefix(20)); raise 'databases'"
-                    )
-                }
-                if command == .function { return .apply }
+        switch RepeatedCommand(arguments) {
+        case .write, .other(.publish), .other(.spublish): return .apply
+        case .withoutEffect: return .skip
+        case .other(.select):
+            if let number = Decimal.parse(arguments[1]), (0..<Int64(databases)).contains(number) {
+                return .apply
             }
+            return .refuse(
+                reason: "the primary uses database \(arguments[1].text.prefix(20)); raise 'databases'")
+        case .other, .notUnderstood:
+            let detail =
+                RepeatedCommand.unsupportedData(of: arguments[0]).map { ": \($0) are not supported" }
+                ?? (CommandTable.find(arguments[0]) == nil ? "" : " in a form that this version cannot apply")
+            return .refuse(
+                reason: "the primary sent the unsupported command '\(arguments[0].text.prefix(64))'\(detail)")
         }
-        if arguments[0].spells("script") {
-            return .skip
-        }
-        return .refuse(reason: "the primary sent the unsupported command '\(arguments[0].text.prefix(64))'")
+    }
+
+    /// Valkey's CLUSTER FLUSHSLOT, which the primary has sent, runs on all shards as TRIMSLOTS does.
+    mutating func flushSlot(_ index: Int, _ call: borrowing Call) -> Progress {
+        guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
+        let trim = Call(
+            .trimslots, call.arguments, hash: .none, database: call.database, now: call.now, flags: call.flags
+        )
+        return routeMany(index, trim, CommandTable.profile(of: .trimslots))
     }
 
     func hasExecutedAll(_ index: Int) -> Bool {

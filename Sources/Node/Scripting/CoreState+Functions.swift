@@ -101,9 +101,18 @@ extension CoreState {
     }
 
     private func libraries(_ codes: [[UInt8]], isRepeated: Bool) throws(ScriptError) -> [Library] {
-        let millis = isRepeated ? Library.reloadMillisMax : Library.loadMillisMax
+        let limit = tuning.scripts.memoryLimit
         return try codes.map { code throws(ScriptError) in
-            try Library(code, memoryLimit: tuning.scripts.memoryLimit, withinMillis: millis)
+            guard isRepeated else {
+                return try Library(code, memoryLimit: limit, withinMillis: Library.loadMillisMax)
+            }
+            let library = try Library.reloading(code, memoryLimit: limit)
+            if let failure = library.failure {
+                logger.error(
+                    "function library '\(library.name)' failed to load (\(failure)); it has no functions until FUNCTION LOAD REPLACE"
+                )
+            }
+            return library
         }
     }
 

@@ -111,7 +111,8 @@ extension CoreState {
         if profile.flags.contains(.noMulti) || Self.takesAllShards(command) {
             return reject(slot, StatIndex(command)) { $0.error(Refusal.notInside) }
         }
-        if command.isContainer {
+        // A primary's commands have been checked, and may include Valkey's CLUSTER FLUSHSLOT.
+        if command.isContainer, !isPrimaryLink(slot) {
             let call = Call(command, arguments, hash: .none, database: connections[slot].database, now: now)
             if refusesSubcommand(slot, call) { return .goOn }
         }

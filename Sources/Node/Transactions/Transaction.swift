@@ -121,6 +121,8 @@ final class Transaction: @unchecked Sendable {
         if call.command.readsUndeclaredKeys(call.arguments) { wantsAllKeys = true }
         // It may end the log, which must not be in the middle of somebody's write.
         if call.command == .config { wantsAllKeys = true }
+        // From a primary, that is Valkey's CLUSTER FLUSHSLOT.
+        if call.command == .cluster, call.flags.contains(.replays) { wantsAllKeys = true }
         if call.command.runsScript || call.command == .function { (runsScripts, wantsAllKeys) = (true, true) }
         if let owner, owners.count == count { owners.append(owner) }
         commands.body.append(call, from: .connection(client, ticket: 0), version: version)

@@ -7,16 +7,15 @@ import Wire
 package struct ForeignRecord: Error {
     package let reason: String
 
-    /// The command of a record.
-    package static func command(of record: Arguments) throws(ForeignRecord) -> CommandID {
-        guard let command = CommandTable.find(record[0]) else {
-            throw ForeignRecord(reason: "unknown command '\(record[0].text)'; \(remedy)")
-        }
-        guard CommandTable.profile(of: command).accepts(argumentCount: record.count),
-            command.knowsOptions(of: record)
-        else {
-            throw ForeignRecord(
-                reason: "'\(record[0].text)' with options that this version does not know; \(remedy)")
+    /// The command to run for a record; nil for one that is known to change nothing here.
+    package static func command(of record: Arguments) throws(ForeignRecord) -> CommandID? {
+        let command: CommandID
+        switch RepeatedCommand(record) {
+        case .write(let found), .other(let found): command = found
+        case .withoutEffect: return nil
+        case .notUnderstood(let reason):
+            let advice = RepeatedCommand.unsupportedData(of: record[0]).map { "\($0) are not supported" }
+            throw ForeignRecord(reason: "\(reason); \(advice ?? remedy)")
         }
         guard !command.runsScript else {
             throw ForeignRecord(reason: "'\(record[0].text)' is a script instead of its effects; \(remedy)")
@@ -44,7 +43,9 @@ package struct ForeignRecord: Error {
     /// A known command may bring what is not held.
     private static func obstacle(to command: CommandID, _ record: Arguments) -> RDBError? {
         switch command {
-        case .restore where record.count > 3: DumpPayload.obstacle(in: record[3])
+        case .restore, .restoreAsking:
+            DumpPayload.obstacle(in: record[3])
+                ?? (DumpPayload.isWhole(propagated: record[3]) ? nil : .value("its checksum is wrong"))
         default: nil
         }
     }

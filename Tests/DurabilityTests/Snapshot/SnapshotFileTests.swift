@@ -136,7 +136,6 @@ import Wire
     @Test(arguments: [
         ("REDIS0012", RDBError.unknownType(0xF3)),
         ("REDIS0013", .itemNotHeld("module metadata for keys")),
-        ("VALKEY080", .itemNotHeld("an unfinished slot import")),
     ])
     func whatStandsBeforeAKeyDependsOnTheVersion(_ header: String, _ error: RDBError) {
         let file = Array(header.utf8) + [0xF3, 1] + [UInt8](repeating: 0, count: 16)

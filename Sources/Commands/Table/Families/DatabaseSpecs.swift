@@ -36,6 +36,24 @@ extension CommandTable {
                     .word("SYNC").since("6.2.0")
                 ).optional)
 
+        CommandSpec(
+            .trimslots, "trimslots", -5, [.write, .noScript], .server, since: "8.4.0", propagates: .never
+        )
+        .summary(
+            "Removes the keys of hash slots; accepted only from a primary or an AOF.",
+            "O(N) in the number of keys"
+        )
+        .also([.keyspace, .dangerous])
+        .route(.everyShard(.ok))
+        .arguments(
+            .block(
+                "ranges", .integer("numranges"),
+                .block("slots", .integer("startslot"), .integer("endslot")).multiple
+            ).after("RANGES")
+        )
+        .runs(Keys.trimslots)
+        .forSystem
+
         CommandSpec(.swapdb, "swapdb", 3, [.write, .fast], .server, since: "4.0.0", propagates: .verbatim)
             .summary(
                 "Lets two databases trade places.",

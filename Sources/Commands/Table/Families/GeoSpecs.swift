@@ -112,6 +112,7 @@ extension CommandTable {
             "area", .oneOf("from", .string("member").after("FROMMEMBER"), point.after("FROMLONLAT")),
             .oneOf(
                 "by", radius.after("BYRADIUS"),
-                .block("box", .double("width"), .double("height"), unit).after("BYBOX")))
+                .block("box", .double("width"), .double("height"), unit).after("BYBOX"),
+                .block("polygon", .integer("num-vertices"), point.multiple).after("BYPOLYGON")))
     }
 }

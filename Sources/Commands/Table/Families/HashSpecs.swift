@@ -190,6 +190,32 @@ extension CommandTable {
             .keys(.at(1, [.readOnly, .access]))
             .arguments(.key(), namedFields)
             .runs(Hashes.httl)
+
+        CommandSpec(.hgetdel, "hgetdel", -5, [.write, .fast], .hash, since: "8.0.0", propagates: .asRecorded)
+            .summary("Reads fields of a hash and removes them.", "O(N) for N fields named")
+            .keys(.at(1, [.readWrite, .access, .delete]))
+            .arguments(.key(), namedFields)
+            .runs(Hashes.hgetdel)
+
+        CommandSpec(.hgetex, "hgetex", -5, [.write, .fast], .hash, since: "8.0.0", propagates: .asRecorded)
+            .summary("Reads fields of a hash and changes when they expire.", "O(N) for N fields named")
+            .keys(.at(1, [.readWrite, .access, .update], notes: "Writes because the expiry changes."))
+            .arguments(.key(), expiration(or: "PERSIST"), namedFields)
+            .runs(Hashes.hgetex)
+
+        CommandSpec(
+            .hsetex, "hsetex", -6, [.write, .denyOOM, .fast], .hash, since: "8.0.0", propagates: .asRecorded
+        )
+        .summary("Sets fields of a hash, with conditions and an expiry.", "O(N) for N fields named")
+        .keys(.at(1, [.readWrite, .update]))
+        .arguments(
+            .key(), .oneOf("key-condition", .word("NX"), .word("XX")).optional,
+            .oneOf("condition", .word("FNX"), .word("FXX")).optional, expiration(or: "KEEPTTL"),
+            .block(
+                "fields", .integer("numfields"), .block("data", .string("field"), .string("value")).multiple
+            ).after("FIELDS")
+        )
+        .runs(Hashes.hsetex)
     }
 
     private static var namedFields: ArgumentSpec {

@@ -104,7 +104,9 @@ extension CommandTable {
             .spans(SetAlgebra.self)
             .arguments(
                 .integer("numkeys"), .key().multiple, .integer("weight").after("WEIGHTS").optional.multiple,
-                .oneOf("aggregate", .word("SUM"), .word("MIN"), .word("MAX")).after("AGGREGATE").optional,
+                .oneOf("aggregate", .word("SUM"), .word("MIN"), .word("MAX"), .word("COUNT")).after(
+                    "AGGREGATE"
+                ).optional,
                 .word("WITHSCORES").optional)
 
         CommandSpec(.zintercard, "zintercard", -3, [.readonly, .movableKeys], .sortedSet, since: "7.0.0")
@@ -129,7 +131,8 @@ extension CommandTable {
         .arguments(
             .key("destination"), .integer("numkeys"), .key(spec: 1).multiple,
             .integer("weight").after("WEIGHTS").optional.multiple,
-            .oneOf("aggregate", .word("SUM"), .word("MIN"), .word("MAX")).after("AGGREGATE").optional)
+            .oneOf("aggregate", .word("SUM"), .word("MIN"), .word("MAX"), .word("COUNT")).after("AGGREGATE")
+                .optional)
 
         CommandSpec(.zlexcount, "zlexcount", 4, [.readonly, .fast], .sortedSet, since: "2.8.9")
             .summary("Counts the members between two names, where all scores are equal.", "O(log N)")
@@ -341,7 +344,9 @@ extension CommandTable {
             .spans(SetAlgebra.self)
             .arguments(
                 .integer("numkeys"), .key().multiple, .integer("weight").after("WEIGHTS").optional.multiple,
-                .oneOf("aggregate", .word("SUM"), .word("MIN"), .word("MAX")).after("AGGREGATE").optional,
+                .oneOf("aggregate", .word("SUM"), .word("MIN"), .word("MAX"), .word("COUNT")).after(
+                    "AGGREGATE"
+                ).optional,
                 .word("WITHSCORES").optional)
 
         CommandSpec(
@@ -354,6 +359,7 @@ extension CommandTable {
         .arguments(
             .key("destination"), .integer("numkeys"), .key(spec: 1).multiple,
             .integer("weight").after("WEIGHTS").optional.multiple,
-            .oneOf("aggregate", .word("SUM"), .word("MIN"), .word("MAX")).after("AGGREGATE").optional)
+            .oneOf("aggregate", .word("SUM"), .word("MIN"), .word("MAX"), .word("COUNT")).after("AGGREGATE")
+                .optional)
     }
 }

@@ -14,7 +14,7 @@ extension CommandTable {
         .keys(.at(1, [.readWrite, .update]))
         .tips("nondeterministic_output")
         .arguments(
-            .key(), .word("NOMKSTREAM").optional, trimming.optional,
+            .key(), .word("NOMKSTREAM").optional, references, trimming.optional,
             .oneOf("id_or_auto", .word("*", named: "auto_id"), .string("id")),
             .block("field_value", .string("field"), .string("value")).multiple
         )
@@ -132,8 +132,38 @@ extension CommandTable {
             .summary("Removes the oldest entries of a stream.", "O(M) for M removed entries")
             .keys(.at(1, [.readWrite, .delete]))
             .tips("nondeterministic_output")
-            .arguments(.key(), trimming)
+            .arguments(.key(), trimming, references)
             .runs(Streams.xtrim)
+
+        CommandSpec(
+            .xackdel, "xackdel", -6, [.write, .fast], .stream, since: "8.2.0", propagates: .asRecorded
+        )
+        .summary(
+            "Acknowledges entries for a consumer group and removes them.", "O(log N) for each ID and group"
+        )
+        .keys(.at(1, [.readWrite, .update, .delete]))
+        .arguments(.key(), .string("group"), references, countedIDs)
+        .runs(Streams.xdelex)
+
+        CommandSpec(.xdelex, "xdelex", -5, [.write, .fast], .stream, since: "8.2.0", propagates: .asRecorded)
+            .summary(
+                "Removes entries, with regard to the groups that refer to them.",
+                "O(log N) for each ID and group"
+            )
+            .keys(.at(1, [.readWrite, .delete]))
+            .arguments(.key(), references, countedIDs)
+            .runs(Streams.xdelex)
+
+        CommandSpec(.xnack, "xnack", -7, [.write, .fast], .stream, since: "8.8.0", propagates: .asRecorded)
+            .summary(
+                "Gives pending entries back, so that any consumer can claim them.", "O(log N) for each ID"
+            )
+            .keys(.at(1, [.readWrite, .update]))
+            .arguments(
+                .key(), .string("group"), .oneOf("mode", .word("SILENT"), .word("FAIL"), .word("FATAL")),
+                countedIDs, .integer("count").after("RETRYCOUNT").optional, .word("FORCE").optional
+            )
+            .runs(Streams.xnack)
     }
 
     private static var xgroup: CommandSpec {
@@ -212,6 +242,14 @@ extension CommandTable {
     }
 
     private static var entryCount: ArgumentSpec { .integer("count").after("COUNT").optional }
+
+    private static var references: ArgumentSpec {
+        .oneOf("references", .word("KEEPREF"), .word("DELREF"), .word("ACKED")).optional
+    }
+
+    private static var countedIDs: ArgumentSpec {
+        .block("ids", .integer("numids"), .string("id").multiple).after("IDS")
+    }
 
     private static var streamsAndIDs: ArgumentSpec {
         .block("streams", .key().multiple, .string("id").multiple).after("STREAMS")

@@ -143,7 +143,7 @@ extension CommandTable {
         .keys(
             .at(
                 1, [.readWrite, .access, .update, .variable],
-                notes: "Reads the key too when `GET`, `IFEQ` or `IFNE` is given.")
+                notes: "Reads the key too when `GET` or a comparison is given.")
         )
         .history(
             ("2.6.12", "`EX`, `PX`, `NX`, `XX`."),
@@ -159,7 +159,9 @@ extension CommandTable {
                 .word("NX"),
                 .word("XX"),
                 .string("comparison-value").after("IFEQ"),
-                .string("comparison-value").after("IFNE")
+                .string("comparison-value").after("IFNE"),
+                .string("digest").after("IFDEQ"),
+                .string("digest").after("IFDNE")
             ).since("2.6.12").optional,
             .word("GET").since("6.2.0").optional,
             .oneOf(
@@ -206,5 +208,55 @@ extension CommandTable {
             .keys(.at(1, [.readOnly, .access]))
             .deprecated(since: "2.0.0", use: "`GETRANGE`")
             .arguments(.key(), .integer("start"), .integer("end"))
+
+        CommandSpec(.delex, "delex", -2, [.write, .fast], .string, since: "8.4.0", propagates: .value)
+            .summary(
+                "Removes a key, if its string or its digest compares as asked.", "O(N) in the string's length"
+            )
+            .keys(.at(1, [.readWrite, .delete, .variable]))
+            .arguments(
+                .key(),
+                .oneOf(
+                    "condition", .string("value").after("IFEQ"), .string("value").after("IFNE"),
+                    .string("digest").after("IFDEQ"), .string("digest").after("IFDNE")
+                ).optional
+            )
+            .runs(Strings.delex)
+
+        CommandSpec(.delifeq, "delifeq", 3, [.write, .fast], .string, since: "9.0.0", propagates: .value)
+            .summary("Removes a key if it holds the given string.", "O(N) in the string's length")
+            .keys(.at(1, [.readWrite, .access, .delete]))
+            .arguments(.key(), .string("value"))
+            .runs(Strings.delifeq)
+
+        CommandSpec(.digest, "digest", 2, [.readonly, .fast], .string, since: "8.4.0")
+            .summary("Returns the XXH3 hash of a string, for IFDEQ and IFDNE.", "O(N) in the string's length")
+            .keys(.at(1, [.readOnly, .access]))
+            .arguments(.key())
+            .runs(Strings.digest)
+
+        CommandSpec(
+            .msetex, "msetex", -4, [.write, .denyOOM, .movableKeys], .string, since: "8.4.0",
+            propagates: .asRecorded
+        )
+        .summary(
+            "Writes several strings at once, with a condition and an expiry.", "O(N) in the number of keys"
+        )
+        .keys(.counted(at: 1, step: 2, [.overwrite, .update]))
+        .tips("request_policy:multi_shard", "response_policy:all_succeeded")
+        .arguments(
+            .integer("numkeys"), .block("data", .key(), .string("value")).multiple,
+            .oneOf("condition", .word("NX"), .word("XX")).optional, expiration(or: "KEEPTTL")
+        )
+        .spans(Msetex.self)
+    }
+
+    /// EX, PX, EXAT, PXAT or one more word.
+    static func expiration(or word: String) -> ArgumentSpec {
+        .oneOf(
+            "expiration", .integer("seconds").after("EX"), .integer("milliseconds").after("PX"),
+            .unixTime("unix-time-seconds").after("EXAT"), .unixTime("unix-time-milliseconds").after("PXAT"),
+            .word(word)
+        ).optional
     }
 }

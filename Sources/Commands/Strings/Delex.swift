@@ -1,0 +1,78 @@
+import Keyspace
+import Wire
+
+// Comparing a string before it is changed. A removal is journaled as DEL.
+extension Strings {
+    /// DELEX key [IFEQ value | IFNE value | IFDEQ digest | IFDNE digest]
+    static func delex(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter)
+        throws(CommandError)
+    {
+        guard call.arguments.count == 2 || call.arguments.count == 4 else { throw .oddPairs }
+        guard let id = shard.write(call) else { return reply.integer(0) }
+        if call.arguments.count == 4 {
+            guard shard.kind(of: id) == .string else {
+                throw .message("ERR Key should be of string type if conditions are specified")
+            }
+            guard let comparison = ValueComparison(call.arguments[2]) else {
+                throw .message("ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE")
+            }
+            guard try comparison.holds(for: shard.value(of: id), call.arguments[3]) else {
+                return reply.integer(0)
+            }
+        }
+        shard.remove(id, in: call.database)
+        shard.notify("del", .generic, call)
+        reply.integer(1)
+    }
+
+    /// DELIFEQ key value
+    static func delifeq(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter)
+        throws(CommandError)
+    {
+        guard let id = try shard.writeString(call), shard.value(of: id).isEqual(to: call.arguments[2]) else {
+            return reply.integer(0)
+        }
+        shard.remove(id, in: call.database)
+        shard.notify("del", .generic, call)
+        reply.integer(1)
+    }
+
+    /// DIGEST key
+    static func digest(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter)
+        throws(CommandError)
+    {
+        guard let id = try shard.readString(call) else { return reply.null() }
+        reply.bulk(XXH3.hexadecimal(shard.value(of: id)))
+    }
+}
+
+/// How a stored string is compared with an argument.
+enum ValueComparison: Equatable, BitwiseCopyable {
+    case equal, unequal, equalDigest, unequalDigest
+
+    /// Nil for a word that names none.
+    init?(_ word: RawSpan) {
+        if word.spells("ifeq") {
+            self = .equal
+        } else if word.spells("ifne") {
+            self = .unequal
+        } else if word.spells("ifdeq") {
+            self = .equalDigest
+        } else if word.spells("ifdne") {
+            self = .unequalDigest
+        } else {
+            return nil
+        }
+    }
+
+    /// It holds for a key that does not exist.
+    var isNegated: Bool { self == .unequal || self == .unequalDigest }
+
+    func holds(for value: RawSpan, _ argument: RawSpan) throws(CommandError) -> Bool {
+        if self == .equal || self == .unequal { return value.isEqual(to: argument) != isNegated }
+        guard argument.byteCount == 16 else {
+            throw .message("ERR must be exactly 16 hexadecimal characters")
+        }
+        return (XXH3.hexadecimal(value) == argument.text.lowercased()) != isNegated
+    }
+}
