@@ -101,7 +101,8 @@ class Trial:
 
     def check_target(self, target, allowed=0):
         """Call it before the digest, which takes memory too."""
-        extra = target.peak_rss() - self.empty_rss[target] - number(target, "used_memory")
+        # The pages that hold data: used_memory leaves out what rounding and fragmentation cost.
+        extra = target.peak_rss() - self.empty_rss[target] - number(target, "allocator_active")
         self.check_memory(target, "target", extra, allowed)
 
     def check_memory(self, server, side, extra, allowed=0):
