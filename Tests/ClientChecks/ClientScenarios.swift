@@ -181,7 +181,7 @@ private func scriptErrors(_ servers: Servers) async throws {
         if index % 2 == 0 {
             check(await thrown { try await client.send(deep) }.code, is: .malformedReply)
         } else {
-            try await client.send(.increment("m"))
+            _ = try await client.send(.increment("m"))
         }
     }
     check(try await client.get("m"), is: "\(errors.count + 10)")
