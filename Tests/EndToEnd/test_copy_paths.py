@@ -101,8 +101,9 @@ class Trial:
 
     def check_target(self, target, allowed=0):
         """Call it before the digest, which takes memory too."""
-        # The pages that hold data: used_memory leaves out what rounding and fragmentation cost.
-        extra = target.peak_rss() - self.empty_rss[target] - number(target, "allocator_active")
+        # used_memory leaves out the data's own fragmentation, and allocator_active includes pages that are not resident yet.
+        data_bytes = min(number(target, "allocator_active"), number(target, "used_memory") * 115 // 100)
+        extra = target.peak_rss() - self.empty_rss[target] - data_bytes
         self.check_memory(target, "target", extra, allowed)
 
     def check_memory(self, server, side, extra, allowed=0):
