@@ -114,6 +114,16 @@ def test_a_refused_migrate_leaves_both_sides_as_they_were(start, refusal, error)
     assert stored(target) == len(before[1])
 
 
+def test_a_full_target_evicts_other_keys_than_the_partial_one(start):
+    source, target = start(), start({"maxmemory-policy": "volatile-ttl"})
+    run(source, ("RPUSH", "list", *elements(30, 100_000)))
+    run(target, *(("SET", number, noise(number, 50_000), "EX", 9999) for number in range(200)))
+    run(target, ("CONFIG", "SET", "maxmemory", target.info("memory")["used_memory"]))
+    run(source, ("MIGRATE", *target.address, "list", 0, 60_000))
+    assert ask(target, "LLEN", "list") == 30
+    assert int(target.info("stats")["evicted_keys"]) > 0
+
+
 def test_migrate_sends_one_restore_to_a_user_who_may_not_send_pieces(start):
     source, target = start(), start()
     fill_collections(source)

@@ -5,7 +5,7 @@ import Wire
 /// Ordinary write commands, in RESP, that build a part of a partial key.
 package struct KeyPiece: Sendable {
     /// A piece ends after so many bytes or so much work, whichever comes first. One element is never divided.
-    static let bytesMax = 256 << 10
+    package static let bytesMax = 256 << 10
     package static let workMax = 1024
 
     var commands: [UInt8]

@@ -30,7 +30,12 @@ enum KeyReceiver {
         else { throw .message("ERR not the name of a partial key in that key's slot") }
         // Pieces are pipelined, and one may have been refused before it got here.
         var isKept = false
-        defer { if !isKept { _ = run("DEL", [partial], call, on: &shard, effects: &effects) } }
+        defer {
+            if !isKept {
+                _ = run("DEL", [partial], call, on: &shard, effects: &effects)
+                shard.forgetPieces(of: partial)
+            }
+        }
         guard shard.countPiece(number, of: partial, in: call.database) else { throw incomplete }
         if verb.spells("commit") {
             return try commit(partial, call, on: &shard, reply: &reply, effects: &effects)

@@ -190,7 +190,12 @@ package final class KeySender {
         var command = ReplyWriter()
         command.array(arguments.count)
         for index in 0..<arguments.count { command.bulk(arguments[index]) }
-        write([arguments[keyIndex].copied(), Array("APPLY".utf8)], command.buffer.bytes, to: &writer)
+        writeChanges(command.buffer.bytes, of: arguments[keyIndex].copied(), to: &writer)
+    }
+
+    /// The same for several commands, in RESP.
+    package static func writeChanges(_ commands: RawSpan, of key: [UInt8], to writer: inout ReplyWriter) {
+        write([key, Array("APPLY".utf8)], commands, to: &writer)
     }
 
     /// Writes a request that changes nothing. Its reply tells whether the receiver takes pieces.

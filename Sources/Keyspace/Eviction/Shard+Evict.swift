@@ -19,11 +19,12 @@ extension Shard {
     /// The key to evict next by the rules in force; nil if there is none that may go. Looks at `maxmemory-samples` keys
     /// of each database, and at the best it has seen before.
     public mutating func chooseVictim(at now: UnixMillis) -> Victim? {
-        guard reservesKeys else { return chooseAnyVictim(at: now) }
+        guard reservesKeys || !transfers.receiving.isEmpty else { return chooseAnyVictim(at: now) }
         for attempt in 0..<256 {
             // A policy may keep naming reserved keys, which it finds old.
             guard let victim = attempt < 8 ? chooseAnyVictim(at: now) : randomVictim() else { return nil }
-            if !Self.isReserved(key(of: victim.id)) { return victim }
+            if Self.isPartial(key(of: victim.id)) { continue }
+            if !reservesKeys || !Self.isReserved(key(of: victim.id)) { return victim }
         }
         return nil
     }

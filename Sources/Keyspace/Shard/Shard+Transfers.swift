@@ -57,7 +57,7 @@ extension Shard {
 // MARK: Receiving
 
 // The pieces of a key are collected in a *partial key*: an ordinary key of the same slot, which is journaled like any other
-// and renamed once it is complete. It is not listed and causes no notifications.
+// and renamed once it is complete. It is not listed or evicted, and causes no notifications.
 extension Shard {
     package static let partialPrefix = Array("__coronet_partial__:".utf8)
     package static var partialKeysMax: Int { 1024 }
@@ -80,6 +80,8 @@ extension Shard {
         transfers.receiving[name] = (database, number + 1)
         return true
     }
+
+    package mutating func forgetPieces(of name: [UInt8]) { transfers.receiving[name] = nil }
 
     /// The partial keys of a database that `hiddenKeyCount` does not include.
     package func partialKeyCount(in database: DatabaseIndex) -> Int {

@@ -36,6 +36,10 @@ final class LargeKeyTracker {
     var released: [[UInt8]] = []
     private(set) var committedCount = 0
     private var waiting: ArraySlice<[UInt8]> = []
+    /// Consecutive writes to one key, which go into one request.
+    private var batch = ReplyWriter()
+    private var batchKey: [UInt8] = []
+    private var batchWork = 0
 
     var isSending: Bool { sender != nil || !waiting.isEmpty }
 
@@ -96,10 +100,24 @@ final class LargeKeyTracker {
         case .waiting: break
         case .sending: sender?.noteWrite(command, arguments, keyIndex: index)
         case .following:
-            KeySender.writeChange(arguments, keyIndex: index, to: &output)
-            purposes.append(.write(keys: [key]))
+            if key != batchKey || batchWork >= KeyPiece.workMax || batch.buffer.count >= KeyPiece.bytesMax {
+                endBatch()
+            }
+            (batchKey, batchWork) = (key, batchWork + arguments.count)
+            batch.array(arguments.count)
+            for index in 0..<arguments.count { batch.bulk(arguments[index]) }
         }
         return true
+    }
+
+    /// To be called after each slice of the journal.
+    func endBatch() {
+        guard batchWork > 0 else { return }
+        var commands = ByteBuffer()
+        swap(&commands, &batch.buffer)
+        KeySender.writeChanges(commands.bytes, of: batchKey, to: &output)
+        purposes.append(.write(keys: [batchKey]))
+        batchWork = 0
     }
 
     /// The key has changed in a way that cannot be followed. One that is still waiting will be read as it is then.
@@ -139,6 +157,7 @@ final class LargeKeyTracker {
     }
 
     private func write(_ name: StaticString, _ keys: [[UInt8]], for purpose: Purpose) {
+        endBatch()
         output.array(1 + keys.count)
         output.bulk(name)
         for key in keys { output.bulk(key.span.raw) }

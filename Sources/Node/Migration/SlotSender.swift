@@ -105,8 +105,9 @@ final class SlotSender {
     func readChanges(from journal: Journal) throws(ReplicationError) -> Bool {
         guard let journalCursor else { return false }
         let end = journal.end
-        let position = journal.read(journalCursor, into: &journalBytes, bytesMax: 1 << 20)
+        let position = journal.read(journalCursor, into: &journalBytes, bytesMax: 256 << 10)
         try noteCommands(in: &journalBytes)
+        large.endBatch()
         journalPosition = position
         guard changedBytes + large.output.buffer.count + Int(max(0, end - position)) <= Self.backlogBytesMax
         else {
