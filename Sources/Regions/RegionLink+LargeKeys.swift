@@ -28,6 +28,9 @@ struct LargeKeyQueue {
 }
 
 extension RegionLink {
+    /// Whether the link ignores the journal.
+    package var hasNoTargets: Bool { targets.isEmpty }
+
     /// Sends the pieces that are ready. Returns the senders that have started, for the driver to run.
     package func sendLargeKeys(journalPosition: Int64) -> [KeySender] {
         var started: [KeySender] = []

@@ -105,6 +105,10 @@ extension CoreState {
     }
 
     private mutating func readJournal(_ driver: RegionDriver, upTo end: Int64) {
+        // A passive region sends nothing, and may receive faster than it would read. A link that starts sending syncs in full.
+        if end - driver.position > RegionDriver.sliceBytes, driver.links.allSatisfy(\.hasNoTargets) {
+            skipJournal(driver)
+        }
         var isReadable = end - driver.position <= RegionDriver.lagBytesMax
         if isReadable, end > driver.position {
             driver.position = node.journal.read(
@@ -114,15 +118,19 @@ extension CoreState {
         }
         if !isReadable {
             node.logger.warning("the region links cannot follow this node's writes, and sync in full")
-            node.journal.close(driver.cursor)
-            (driver.cursor, driver.position, _) = node.journal.openCursor(for: .regions)
-            driver.reader = JournalReader()
+            skipJournal(driver)
             for link in driver.links { link.resync() }
         }
         while let export = driver.exports.first, export.end <= driver.position {
             driver.exports.removeFirst()
             driver.links[export.link].finishExport(for: export.target, positions: export.positions)
         }
+    }
+
+    private func skipJournal(_ driver: RegionDriver) {
+        node.journal.close(driver.cursor)
+        (driver.cursor, driver.position, _) = node.journal.openCursor(for: .regions)
+        driver.reader = JournalReader()
     }
 
     private mutating func run(_ export: RegionExport, forLink link: Int, to peer: String) {
