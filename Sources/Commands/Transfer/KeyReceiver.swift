@@ -109,7 +109,7 @@ enum KeyReceiver {
         on shard: inout Shard, answer: inout ReplyWriter, effects: inout EffectLog
     ) throws(CommandError) {
         guard let command = CommandTable.find(arguments[0]), command != .regionApply, command != .regionMerge,
-            command != .restorePiece,
+            command != .restorePiece, command != .move,
             case let profile = CommandTable.profile(of: command),
             profile.accepts(argumentCount: arguments.count),
             profile.flags.contains(.write), profile.route != .connection,
