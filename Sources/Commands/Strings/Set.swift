@@ -15,7 +15,8 @@ extension Strings {
     private static func setWithOptions(
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter
     ) throws(CommandError) {
-        let options = try SetOptions(call.arguments, from: 3, of: .set)
+        let options = try SetOptions(
+            call.arguments, from: 3, of: .set, isReplayed: call.flags.contains(.replays))
         let change = try options.expiryChange(call)
         if options.returnsOld {
             if let id = try shard.readString(call) {

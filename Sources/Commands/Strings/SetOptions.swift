@@ -30,7 +30,9 @@ struct SetOptions: BitwiseCopyable {
 
     /// Reads the options from an index on. Options that contradict each other are a syntax error, as are unknown
     /// ones and those without their value; the same one may be repeated and the last wins.
-    init(_ arguments: borrowing Arguments, from start: Int, of reader: Reader) throws(CommandError) {
+    init(_ arguments: borrowing Arguments, from start: Int, of reader: Reader, isReplayed: Bool = false)
+        throws(CommandError)
+    {
         var index = start
         while index < arguments.count {
             let word = arguments[index]
@@ -40,8 +42,10 @@ struct SetOptions: BitwiseCopyable {
                 condition = .missing
             } else if takesCondition, word.spells("xx"), condition == .always || condition == .present {
                 condition = .present
-            } else if reader == .set, word.spells("xx"), case .compared = condition {
-                // Redis accepts it, though it says nothing more.
+            } else if reader == .set, word.spells("xx"), case .compared(let comparison, _) = condition,
+                !comparison.isNegated || isReplayed
+            {
+                // It says nothing more: an equal value exists, and a primary propagates only a SET that has stored.
             } else if reader == .set, hasNext, let comparison = ValueComparison(word), allows(comparison) {
                 index += 1
                 condition = .compared(comparison, at: index)

@@ -24,7 +24,10 @@ extension CommandID {
     private static func parse(_ call: borrowing Call) throws(CommandError) {
         let count = call.arguments.count
         switch call.command {
-        case .set: if count > 3 { _ = try SetOptions(call.arguments, from: 3, of: .set).deadline(call) }
+        case .set:
+            if count > 3 {
+                _ = try SetOptions(call.arguments, from: 3, of: .set, isReplayed: true).deadline(call)
+            }
         case .getex: _ = try SetOptions(call.arguments, from: 2, of: .getex).deadline(call)
         case .delex: try require(count == 2 || count == 4 && ValueComparison(call.arguments[2]) != nil)
         case .mset, .msetnx: try require(count % 2 == 1)

@@ -46,6 +46,8 @@ package struct ForeignRecord: Error {
         case .restore, .restoreAsking:
             DumpPayload.obstacle(in: record[3])
                 ?? (DumpPayload.isWhole(propagated: record[3]) ? nil : .value("its checksum is wrong"))
+        case .function where record[1].spells("restore"):
+            FunctionPayload.libraries(in: record[2]) == nil ? .value("its version or checksum is wrong") : nil
         default: nil
         }
     }

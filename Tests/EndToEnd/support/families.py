@@ -42,7 +42,9 @@ def random_command(templates: list[str], chance: random.Random) -> list[str]:
     # A bad argument must not remove a time-out, SORT's order, or the equal scores that ranges of names need.
     if {"0.001", "BLOCK", "BY"} & set(arguments) or [name, *arguments[:1]] == ["ZADD", "names"] or len(arguments) > 20:
         return [name, *arguments]
-    return [name, *(chance.choice(BAD) if place > 0 and chance.random() < 0.01 else word for place, word in enumerate(arguments))]
+    words = [chance.choice(BAD) if place > 0 and chance.random() < 0.01 else word for place, word in enumerate(arguments)]
+    # Redis 7.0 lacks AGGREGATE COUNT.
+    return [name, *("x" if pair == ("AGGREGATE", "COUNT") else pair[1] for pair in zip([name, *words], words, strict=False))]
 
 
 @dataclass

@@ -31,7 +31,8 @@ _STRINGS = [
     "MSET $a 1 $b 2", "MSETNX $a 1 $b 2", "PSETEX $a 1000000 v", "SETEX $a 1000 v", "SETNX $a v", "SETRANGE $a 3 v",
     "SET $a v NX GET", "SET $a v EX 1000; SET $a w XX KEEPTTL",
     *(f"SET $a v {time}" for time in _TIMES), *(f"SET $a v EX 500; GETEX $a {time}" for time in [*_TIMES, "PERSIST"]),
-    "89SET $a v; SET $a w IFEQ v", "8SET $a v; SET $a w IFNE x XX", f"8SET $a hello; SET $a w IFDEQ {_HELLO_DIGEST}",
+    "89SET $a v; SET $a w IFEQ v", "8SET $a v; SET $a w IFNE x", "8-SET $a v; SET $a w IFNE x XX",
+    f"8SET $a hello; SET $a w IFDEQ {_HELLO_DIGEST}",
     f"8SET $a hello; SET $a w IFDNE {_HELLO_DIGEST}; SET $b w IFDNE {_HELLO_DIGEST}; SET $b x IFDNE {_HELLO_DIGEST.upper()}",
     "8SADD $a m; DELEX $a", "9SET $a v; SET $b v; DELIFEQ $a v; DELIFEQ $b w",
     *(f"8SET $a hello; SET $b other; DELEX $a {test}; DELEX $b {test}"
