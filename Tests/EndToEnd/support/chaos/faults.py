@@ -287,9 +287,17 @@ def is_migrating(node: Machine) -> bool:
 def reshard(scene: Scene) -> None:
     source, target, slots = slots_to_move(scene)
     scene.run.note(f"moving the slots {slots} from {source} to {target}")
-    begin_migration(source, target, slots, 2_000_000 * scene.step.is_long)
-    scene.run.wait(lambda: is_migrating(source) and f"the migration does not end: {migrations(source)[0]}")
-    assert migrations(source)[0]["state"] == "success", migrations(source)[0]
+    for rate in (2_000_000 * scene.step.is_long, 1_000_000, 500_000):
+        begin_migration(source, target, slots, rate)
+        scene.run.wait(lambda: is_migrating(source) and f"the migration does not end: {migrations(source)[0]}")
+        job = migrations(source)[0]
+        # Under sync-replicas, a target whose replica is slow refuses a write, and the operator tries again.
+        if "REPLTIMEOUT" not in job["message"]:
+            break
+        scene.run.note(job["message"])
+        scene.run.wait(lambda: is_migrating(target) and f"{target} does not give up the migration")
+        scene.run.settle()
+    assert job["state"] == "success", job
 
 
 def kill_during_resharding(scene: Scene) -> None:

@@ -25,7 +25,8 @@ PERSISTENCE = {
     "snapshots": {"save": ["3600", "1"]},
 }
 DIRECTIVES = {
-    **LOW_LIMITS,
+    # A replica that a burst of writes disconnects would be a second fault.
+    **{name: value for name, value in LOW_LIMITS.items() if name != "client-output-buffer-limit"},
     "protected-mode": "no",
     "huge-pages": "no",
     "cluster-node-timeout": 1500,
@@ -126,8 +127,8 @@ class Run:
             self._fill()
             if self.proxy:
                 for node in self.machines:
-                    node.run("CONFIG", "SET", "sync-replicas", 1, "sync-replicas-timeout", 500)
-                    node.configure(sync_replicas=1, sync_replicas_timeout=500)
+                    node.run("CONFIG", "SET", "sync-replicas", 1)
+                    node.configure(sync_replicas=1)
                 stack.callback(self.proxy.kill)
                 self.boot(self.proxy)
             with self.ledger:
