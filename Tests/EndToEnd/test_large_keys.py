@@ -173,6 +173,23 @@ def test_a_snapshot_file_holds_large_keys_as_they_were(start, folder, direct):
         assert state(server) == wanted
 
 
+@pytest.mark.parametrize("write", [
+    ("SETBIT", "large", 123_456_789, 1), ("BITFIELD", "large", "SET", "i64", 8 * 4096 * 7000 - 9, -1), ("APPEND", "large", "more"),
+    ("SETRANGE", "large", 30_000_000, "x" * 10_000), ("PEXPIREAT", "large", FAR), ("SET", "large", "short"), ("DEL", "large"),
+], ids=lambda write: write[0])
+def test_a_write_does_not_copy_a_string_that_is_being_saved(start, write):
+    node = start({"rdb-key-save-delay": 500})
+    ask(node, "SETRANGE", "large", 40_000_000, "end")
+    before = node.rss()
+    node.forget_peak()
+    with node.connect(timeout=60) as c:
+        assert not any(reply.startswith(b"-") for reply in c.pipeline([("BGSAVE",), write]))
+    wait_for_save(node)
+    assert node.peak_rss() - before < 25_000_000
+    assert ask(node, "DEBUG", "RELOAD", "NOSAVE") == b"OK"
+    assert [ask(node, command, "large") for command in ("STRLEN", "BITCOUNT", "TTL")] == [40_000_003, 12, -1]
+
+
 @pytest.mark.parametrize("preamble", ["yes", "no"])
 def test_an_aof_base_holds_large_keys(folder, preamble):
     server = start_in(folder, aof_use_rdb_preamble=preamble, auto_aof_rewrite_percentage=0)

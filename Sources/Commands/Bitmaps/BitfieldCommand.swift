@@ -27,7 +27,8 @@ extension Bitmaps {
             let (answer, change) = operation.outcome(on: shard.value(of: id), afterGrowth: hasGrown)
             if let answer { reply.integer(answer) } else { reply.null() }
             guard let change else { continue }
-            var value = shard.mutableValue(of: id)
+            let bytes = operation.field.offset >> 3..<operation.field.last >> 3 + 1
+            var value = shard.mutableValue(of: id, changing: bytes)
             operation.field.write(change, to: &value)
             isCounted = true
         }

@@ -40,7 +40,7 @@ enum Bitmaps {
         let mask: UInt8 = 0x80 >> UInt8(offset & 7)
         let new = bit == 1 ? old | mask : old & ~mask
         if new != old || hasGrown {
-            var value = shard.mutableValue(of: id)
+            var value = shard.mutableValue(of: id, changing: offset >> 3..<offset >> 3 + 1)
             value.storeBytes(of: new, toByteOffset: offset >> 3, as: UInt8.self)
         }
         reply.integer(old & mask == 0 ? 0 : 1)

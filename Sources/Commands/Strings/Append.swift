@@ -61,7 +61,7 @@ extension Shard {
             guard let resized = resizeValue(of: id, to: length) else { throw .outOfMemory }
             id = resized
         }
-        var value = mutableValue(of: id)
+        var value = mutableValue(of: id, changing: offset..<offset + bytes.byteCount)
         value.write(bytes, at: offset)
         setEncoding(of: id, .raw)
     }

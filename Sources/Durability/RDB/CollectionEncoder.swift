@@ -50,12 +50,13 @@ struct CollectionEncoder {
     }
 
     /// Appends the next slice of a huge string, uncompressed, and returns whether it was the last.
-    mutating func append(sliceOf string: RawSpan, to buffer: inout ByteBuffer) -> Bool {
-        if rank == 0 { buffer.appendRDB(length: UInt64(string.byteCount)) }
-        let end = min(rank + Self.sliceBytes, string.byteCount)
-        buffer.append(string.extracting(rank..<end))
+    mutating func append(sliceOf entry: borrowing SnapshotEntry, to buffer: inout ByteBuffer) -> Bool {
+        let length = entry.value.byteCount
+        if rank == 0 { buffer.appendRDB(length: UInt64(length)) }
+        let end = min(rank + Self.sliceBytes, length)
+        entry.forEachPart(ofValue: rank..<end) { buffer.append($0) }
         rank = end
-        return end == string.byteCount
+        return end == length
     }
 
     /// Names the key before the first of many deadlines, so that a loader can store them as they come.

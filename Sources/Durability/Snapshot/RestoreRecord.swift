@@ -49,7 +49,7 @@ struct RestoreRecord {
         }
         if stage == .value {
             if entry.kind == .string {
-                guard encoder.append(sliceOf: entry.value, to: &bytes) else { return false }
+                guard encoder.append(sliceOf: entry, to: &bytes) else { return false }
             } else {
                 guard encoder.appendValue(of: entry.collection, to: &bytes, atMost: count) else {
                     return false

@@ -50,14 +50,15 @@ struct SnapshotCollection: ~Copyable {
             bytes.appendRDB(string: entry.key, compressing: false)
             hasHead = true
         }
-        if entry.kind == .string { return encoder.append(sliceOf: entry.value, to: &bytes) }
+        if entry.kind == .string { return encoder.append(sliceOf: entry, to: &bytes) }
         return encoder.appendValue(of: entry.collection, to: &bytes, atMost: count)
     }
 
     private mutating func encodeSet(_ entry: borrowing SnapshotEntry) -> Bool {
         if rank == 0 { bytes.append(startOfSet: entry) }
         let end = min(rank + CollectionEncoder.sliceBytes, entry.value.byteCount)
-        bytes.append(entry.value.extracting(rank..<end))
+        let range = rank..<end
+        entry.forEachPart(ofValue: range) { bytes.append($0) }
         rank = end
         guard end == entry.value.byteCount else { return false }
         bytes.append(endOfSet: entry)

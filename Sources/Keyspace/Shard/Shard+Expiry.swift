@@ -6,7 +6,7 @@ extension Shard {
     public mutating func setExpiry(of id: EntryID, to expiry: UnixMillis?) -> EntryID? {
         let old = entry(id)
         let database = owner(of: id)
-        preserve(id, in: database)
+        preserveKeepingPin(id, in: database)
         guard let expiry else {
             if !old.header.isExpiring { return id }
             unschedule(id, database)

@@ -71,7 +71,7 @@ extension Shard {
     private mutating func clearPlace(for key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex) -> EntryID? {
         let database = index.number
         guard let there = locate(key, hash, in: index) else { return enter(.none, hash, database) }
-        preserveBeforeFreeing(there, in: database)
+        preserveKeepingPin(there, in: database)
         countRemovalInGroup(there, database)
         if entry(there).header.isExpiring { unschedule(there, database) }
         freeEntry(there.handle)

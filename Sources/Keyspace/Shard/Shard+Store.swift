@@ -108,7 +108,7 @@ extension Shard {
         _ id: EntryID, _ key: RawSpan, _ database: Int, _ value: RawSpan,
         _ encoding: Encoding, _ expiry: UnixMillis?, at now: UnixMillis, touching: Bool
     ) -> EntryID? {
-        preserveBeforeFreeing(id, in: database)
+        preserveKeepingPin(id, in: database)
         let old = Entry(id.handle, arena.addresses)
         let oldHeader = old.header
         var flags = flagsOfNew(key, value)
@@ -159,7 +159,7 @@ extension Shard {
     public mutating func resizeValue(of id: EntryID, to length: Int) -> EntryID? {
         precondition(length >= 0 && length <= Int(UInt32.max), "a value is 0 to 2^32 - 1 bytes long")
         let old = entry(id)
-        preserve(id)
+        preserveKeepingPin(id)
         let oldLength = old.valueLength
         var flags = old.header.flags & ~EntryHeader.long
         flags |= EntryHeader.longFlag(keyLength: old.keyLength, valueLength: length)
@@ -178,7 +178,6 @@ extension Shard {
     mutating func rebuild(_ id: EntryID, flags: UInt8, valueLength: Int) -> EntryID? {
         let old = entry(id)
         let oldHeader = old.header
-        if oldHeader.isLong { unpin(id.handle) }
         let keyLength = old.keyLength(oldHeader)
         let oldValue = old.valueRange
         let valueOffset = EntryHeader.valueOffset(
@@ -193,6 +192,11 @@ extension Shard {
                 return nil
             }
             // What shrinks can stay in its block, however full the arena is.
+        }
+        if oldHeader.isLong, block == id.handle,
+            valueOffset != oldValue.lowerBound || valueLength < oldValue.count
+        {
+            unpin(block)
         }
         let entry = Entry(block, arena.addresses)
         let (version, expiry) = (
@@ -217,7 +221,7 @@ extension Shard {
         if header.isVersioned && oldHeader.isVersioned { entry.version = version }
         if header.isTagged { entry.tag = tag }
         if block == id.handle { return id }
-        arena.free(id.handle)
+        freeUnlessPinned(id.handle)
         return Table.replace(id, with: block, arena.addresses)
     }
 
@@ -230,7 +234,7 @@ extension Shard {
 
     /// Takes the entry out of the table and frees its block.
     mutating func discard(_ id: EntryID, _ database: Int) {
-        preserveBeforeFreeing(id, in: database)
+        preserveKeepingPin(id, in: database)
         let entry = Entry(id.handle, arena.addresses)
         if entry.header.isExpiring { unschedule(id, database) }
         countRemovalInGroup(id, database)

@@ -23,6 +23,14 @@ extension Shard {
     @_lifetime(&self)
     public mutating func mutableValue(of id: EntryID) -> MutableRawSpan {
         preserve(id)
+        return mutableValue(of: id, changing: 0..<0)
+    }
+
+    /// The same, for a caller that changes only the bytes of a range. A snapshot then need not copy a huge string.
+    @_lifetime(&self)
+    package mutating func mutableValue(of id: EntryID, changing range: Range<Int>) -> MutableRawSpan {
+        preserveKeepingPin(id)
+        if snapshot.number != 0 { savePages(of: id.handle, in: range) }
         noteWrite(id)
         changes &+= 1
         // Unsafe: as above, and nothing else can reach the entry while the shard is borrowed mutably.

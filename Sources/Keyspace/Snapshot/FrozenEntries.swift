@@ -9,13 +9,15 @@ package protocol SlicingSnapshotSink: SnapshotSink {
 
 /// A large value as it was when the snapshot reached it: a copy of its entry, which holds a reference to each root.
 struct FrozenEntry {
-    /// Empty while `block` is set.
+    /// Without the value while `block` is set.
     var bytes: [UInt8]
     /// Empty for a string.
     let trees: Trees
     let database: Int
-    /// A string is read where it lies, until a write is about to change it.
+    /// Of a pinned string, which is read where it lies: its block, and the value in it.
     var block: Handle?
+    var value = ByteRun.empty
+    var saved: SavedPages?
     /// The key has been removed or overwritten, and the block is the snapshot's to free.
     var ownsBlock = false
 }
@@ -56,29 +58,19 @@ extension Shard {
         guard let frozen = snapshot.thawing, let sink = snapshot.sink as? any SlicingSnapshotSink else {
             return
         }
-        let isDone: Bool
-        if let block = frozen.block {
-            isDone = slice(Entry(block, arena.addresses), frozen.database, into: sink, atMost: elements)
-        } else {
-            // Unsafe: the copy is a whole entry, and only read.
-            isDone = unsafe frozen.bytes.withUnsafeBytes { bytes in
-                let entry = unsafe Entry(ByteRun(bytes).start.pointer)
-                return slice(entry, frozen.database, into: sink, atMost: elements)
-            }
+        // Unsafe: the copy is a whole entry, or all of it before a pinned value, and only read.
+        let isDone = unsafe frozen.bytes.withUnsafeBytes { bytes in
+            let entry = unsafe Entry(ByteRun(bytes).start.pointer)
+            let found = SnapshotEntry(
+                entry, database: frozen.database, isHurried: false, at: latest,
+                frequency: frequency(entry.header.clock, at: latest), arena.addresses, memberHasher,
+                pinned: frozen.block == nil ? nil : frozen.value, saved: frozen.saved)
+            return sink.takeSlice(of: found, atMost: elements)
         }
         guard isDone else { return }
         snapshot.thawing = nil
         snapshot.entries += 1
         letGo(of: frozen)
-    }
-
-    private func slice(
-        _ entry: Entry, _ database: Int, into sink: any SlicingSnapshotSink, atMost elements: Int
-    ) -> Bool {
-        let found = SnapshotEntry(
-            entry, database: database, isHurried: false, at: latest,
-            frequency: frequency(entry.header.clock, at: latest), arena.addresses, memberHasher)
-        return sink.takeSlice(of: found, atMost: elements)
     }
 
     /// Hands out all that is frozen, now.

@@ -23,17 +23,21 @@ public struct SnapshotEntry: ~Escapable {
     package let tag: ItemTag
     /// The elements, unless it is a string; `value` means nothing then.
     package let collection: CollectionView
+    let saved: SavedPages?
 
     @_lifetime(borrow entry)
     init(
         _ entry: borrowing Entry, database: Int, isHurried: Bool, at now: UnixMillis, frequency: Int,
-        _ addresses: AddressMap, _ hasher: KeyHasher
+        _ addresses: AddressMap, _ hasher: KeyHasher, pinned: ByteRun? = nil, saved: SavedPages? = nil
     ) {
         let header = entry.header
         // Unsafe: the walk holds the shard while the sink looks at the entry, so its block stays where it is.
         let key = unsafe RawSpan(_unsafeBytes: entry.keyBytes)
         self.key = unsafe _overrideLifetime(key, borrowing: entry)
-        let value = unsafe RawSpan(_unsafeBytes: UnsafeRawBufferPointer(entry.valueBytes))
+        var bytes = unsafe UnsafeRawBufferPointer(entry.valueBytes)
+        if let pinned { unsafe bytes = pinned.buffer }
+        let value = unsafe RawSpan(_unsafeBytes: bytes)
+        self.saved = saved
         self.value = unsafe _overrideLifetime(value, borrowing: entry)
         kind = header.kind
         collection = CollectionView(header.kind == .string ? nil : copy entry, header.kind, addresses, hasher)

@@ -205,12 +205,12 @@ extension Shard {
 extension Shard {
     /// Called before an entry changes or goes.
     @inline(__always) mutating func preserve(_ id: EntryID, in database: Int) {
-        preserveBeforeFreeing(id, in: database)
+        preserveKeepingPin(id, in: database)
         unpin(id.handle)
     }
 
-    /// The same, for a caller that either leaves the block unchanged and calls `freeUnlessPinned`, or calls `unpin`.
-    @inline(__always) mutating func preserveBeforeFreeing(_ id: EntryID, in database: Int) {
+    /// The same, for a caller that sees to a pinned string itself: see `PinnedStrings.swift`.
+    @inline(__always) mutating func preserveKeepingPin(_ id: EntryID, in database: Int) {
         guard snapshot.number | observation.copied.count != 0 else { return }
         if observation.copied.count != 0 { revokeCopy(of: id) }
         if snapshot.number != 0 { handOut(id, in: database, isNew: false) }
@@ -218,10 +218,14 @@ extension Shard {
 
     /// Called before an entry changes, where its database is not known.
     @inline(__always) mutating func preserve(_ id: EntryID) {
+        preserveKeepingPin(id)
+        unpin(id.handle)
+    }
+
+    @inline(__always) mutating func preserveKeepingPin(_ id: EntryID) {
         guard snapshot.number | observation.copied.count != 0 else { return }
         if observation.copied.count != 0 { revokeCopy(of: id) }
         if snapshot.number != 0 { handOut(id, in: owner(of: id), isNew: false) }
-        unpin(id.handle)
     }
 
     /// Called when an entry has been added: the snapshot under way does not show it.

@@ -15,7 +15,9 @@ import Wire
         return Array([[UInt8]](repeating: block, count: count / block.count + 1).joined().prefix(count))
     }
 
-    enum Write: CaseIterable { case none, change, grow, overwrite, replace, remove, lease, flush }
+    enum Write: CaseIterable {
+        case none, change, changePages, expire, shrink, grow, overwrite, replace, remove, lease, flush
+    }
 
     @Test(arguments: Write.allCases, [0, 5])
     func aHugeStringIsSavedAsItWas(_ write: Write, afterSteps steps: Int) throws {
@@ -35,6 +37,17 @@ import Wire
         case .change:
             var bytes = shard.mutableValue(of: id)
             bytes.write(key.span.raw, at: value.count - key.count)
+        case .changePages:
+            for offset in [0, 4094, 1 << 20, 4095, value.count - key.count] {
+                var bytes = shard.mutableValue(of: id, changing: offset..<offset + key.count)
+                bytes.write(key.span.raw, at: offset)
+            }
+            // The pages must survive a copy of the whole value too.
+            if steps > 0 { store(&shard, "large", noise(value.count, seed: 2)) }
+        case .expire: _ = shard.setExpiry(of: id, to: UnixMillis(rawValue: start.rawValue + 1000))
+        case .shrink:
+            let shorter = shard.resizeValue(of: id, to: value.count - 100)
+            _ = shard.resizeValue(of: try #require(shorter), to: value.count)
         case .grow: _ = shard.resizeValue(of: id, to: 2 * value.count)
         case .overwrite: store(&shard, "large", noise(value.count, seed: 2))
         case .replace: store(&shard, "large", "short")
