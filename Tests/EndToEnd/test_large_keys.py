@@ -89,7 +89,8 @@ def test_every_load_mode_takes_large_keys(start, source):
         primary = start(with_cores(3))
     else:
         primary = start(NO_DELAY, binary=settings.REDIS if source == "redis7" else getattr(peers, source)())
-    add(primary, PLAIN_KINDS if source == "redis7" else KINDS)
+    # Redis 7.0 has no field TTLs, and Valkey's digest leaves them out.
+    add(primary, PLAIN_KINDS if source in ("redis7", "valkey9") else KINDS)
     fill(primary, 500)
     wanted = state(primary)
     for count, (mode, cores) in enumerate([("disabled", 2), ("on-empty-db", 1), ("swapdb", 2), ("flushdb", 1)], 1):
