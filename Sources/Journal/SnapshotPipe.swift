@@ -19,7 +19,9 @@ package final class SnapshotPipe: Sendable {
     /// Bytes written so far.
     package var count: Int { Int(bytes.end) }
     package var state: State { status.load(ordering: .acquiring) }
-    package var isFull: Bool { bytes.lagMax ?? 0 > 8 << 20 }
+    package var isFull: Bool { unreadBytes > 8 << 20 }
+    /// What the slowest reader has not read.
+    package var unreadBytes: Int { Int(bytes.lagMax ?? 0) }
     package var hasReaders: Bool { bytes.lagMax != nil }
 
     /// Returns where the bytes start.

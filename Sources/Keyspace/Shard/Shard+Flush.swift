@@ -76,6 +76,9 @@ extension Shard {
         arena.prepare(atMost: ahead)
     }
 
+    /// Has at most so many bytes ready that were never used, until the next call of this or of `limitSpare`.
+    package mutating func limitPagesAhead(to byteCount: Int) { arena.prepare(atMost: byteCount) }
+
     /// Gives back memory that was made ready for a growth that has ended. For once a second.
     public mutating func giveBackUnused() {
         arena.returnEmptySlabs()

@@ -29,6 +29,8 @@ extension CoreState {
         var end = Cycles.now() &+ Cycles.ticks(micros: Self.loadSliceMicros)
         var hasInput = true
         share.isStarved = false
+        // A growing arena has an eighth of its size ready in advance, which is too much extra memory for a full sync.
+        if limitsPagesAhead(for: share) { shard.limitPagesAhead(to: max(8 << 20, shard.usedBytes / 32)) }
         repeat {
             if let batch = share.batch {
                 do throws(RDBReader.Failure) { try store(batch, for: share) } catch {
@@ -50,6 +52,11 @@ extension CoreState {
             }
         } while Cycles.now() < end && !share.isStarved
         noteProgress(of: share)
+    }
+
+    /// With `maxmemory` or active defragmentation, `limitSpareMemory` sets that limit.
+    private func limitsPagesAhead(for share: LoadShare) -> Bool {
+        share.job.incoming != nil && tuning.maxMemory == 0 && !tuning.compaction.isActive
     }
 
     private mutating func wakeForLoading(_ cores: [CoreID]) {
@@ -149,6 +156,7 @@ extension CoreState {
     private mutating func endLoading(_ share: LoadShare) {
         loading = nil
         share.store.finish(&shard)
+        if limitsPagesAhead(for: share) { shard.limitPagesAhead(to: .max) }
         noteProgress(of: share)
         guard let outcome = share.job.end(of: share.store) else { return }
         let job = share.job

@@ -35,6 +35,8 @@ final class SnapshotReceiver {
     /// Set once the file could not be written. The rest stays in memory, up to `memoryBytesMax`.
     var fileError: DiskError?
 
+    /// Receiving pauses while the load is so far behind.
+    static let readAheadBytes = 2 << 20
     /// Memory holds a sixteenth of the size of the replica's data, within these bounds.
     static let memoryBytesMin = 8 << 20
     static let memoryBytesMax = 64 << 20
@@ -80,7 +82,8 @@ extension CoreState {
             replication.coordinator.streamDatabase = database
             return beginStreaming(session)
         case .loaded: if !hasRoom { throw ReplicationError("the primary's snapshot goes on after its end") }
-        case .countingKeys, .loading, .failed: break
+        case .loading: hasRoom = pipe.unreadBytes <= SnapshotReceiver.readAheadBytes
+        case .countingKeys, .failed: break
         }
         links.setReceiving(
             isComplete ? link.input.count < PrimarySession.inputBytesMaxWhileLoading : hasRoom, on: link)
