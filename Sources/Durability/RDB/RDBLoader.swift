@@ -79,7 +79,8 @@ package struct RDBLoader: ~Copyable, Sendable {
         _ items: Int, with store: inout RDBEntryStore, into shard: inout Shard, at now: UnixMillis
     ) throws(RDBReader.Failure) -> Progress {
         var effort = 0
-        for _ in 0..<items where effort < RDBSplitter.pieceBytes {
+        for _ in 0..<items {
+            guard effort < RDBSplitter.pieceBytes else { break }
             let unit: RDBUnit?
             do throws(RDBReader.Failure) { unit = try reader.nextUnit() } catch {
                 // An earlier entry may be damaged too.
@@ -110,7 +111,8 @@ package struct RDBLoader: ~Copyable, Sendable {
     /// - Parameter stripeWidth: set in cluster mode, where slots are striped over the cores.
     package mutating func split(_ items: Int, stripeWidth: Int?) throws(RDBReader.Failure) -> Progress {
         var effort = 0
-        for _ in 0..<items where effort < 16 * RDBSplitter.pieceBytes {
+        for _ in 0..<items {
+            guard effort < 16 * RDBSplitter.pieceBytes else { break }
             guard let unit = try reader.nextUnit() else { return .needsBytes }
             let work = UInt16(clamping: reader.splitter.effort)
             effort += Int(work)
