@@ -103,6 +103,13 @@ def test_maxmemory_clients_covers_it(start, kind):
         assert bystander.command("PING") == b"+PONG\r\n"
 
 
+def test_the_logs_do_not_keep_long_client_names(start):
+    with start({"slowlog-log-slower-than": 0}).connect() as client:
+        client.pipeline([("CLIENT", "SETNAME", "n" * 100_000), ("AUTH", "nobody", "wrong"), ("SET", "k", 1)])
+        assert client.ask("SLOWLOG", "GET", 1)[0][5] == b"n" * 1024
+        assert 4096 < len(client.command("ACL", "LOG")) < 5000
+
+
 def test_scripts_do_not_push_out_the_cache(start):
     server = start({"maxmemory": "32mb", "maxmemory-policy": "allkeys-lru"})
     with server.connect(timeout=60) as client:
