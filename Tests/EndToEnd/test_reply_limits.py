@@ -125,6 +125,18 @@ def test_other_ways_to_a_long_reply(start, cores):
             assert growth() < 12 * MIB, call[:6]
 
 
+def test_a_reply_to_a_script_stops_at_its_memory_limit(start):
+    server = start([("lua-memory-limit", "2mb"), SMALL_PAGES], cores=2)
+    with server.connect(timeout=60) as client:
+        client.pipeline([("MSET", "a", b"x" * 100_000, "b", b"x" * 100_000), *_filling("stream", "{b}log", 4, 100_000)])
+        # The script runs on the core of `a`.
+        for call in [("MGET", *["b"] * 400), ("MGET", *["a", "b"] * 400), ("XREAD", "STREAMS", "{a}log", *["{b}log"] * 100, *[0] * 101)]:
+            growth = _watch_growth(server, client)
+            script = "return {redis.pcall(unpack(ARGV)).err, #redis.call('GET', KEYS[2])}"
+            assert client.ask("EVAL", script, 2, "a", "b", *call) == [b"ERR the reply is larger than lua-memory-limit", 100_000]
+            assert growth() < 12 * MIB, call[:4]
+
+
 def test_a_write_is_whole_although_its_reply_is_cut(start, cores):
     server = start([LIMIT, SMALL_PAGES, ("appendonly", "yes")], cores=cores)
     with server.connect(timeout=60) as client:

@@ -45,7 +45,7 @@ struct ReplyOrder: ~Copyable {
     private var head = 0
     private var headTicket: UInt32 = 0
     /// Bytes of requests that other cores have and have not answered. One may come on top of `windowBytes`.
-    private var awaitedBytes: UInt32 = 0
+    private(set) var awaitedBytes: UInt32 = 0
     private var parked = ByteBuffer()
     /// While replies ahead of the queue are held back: the first ticket that they do not wait for.
     private var heldBackUntil: UInt32?

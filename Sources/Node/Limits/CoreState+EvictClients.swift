@@ -119,5 +119,6 @@ extension Connection {
     fileprivate var usedBytes: Int {
         MemoryLayout<Connection>.stride + carry.count + (transaction?.usedBytes ?? 0) + reply.buffer.count
             + inFlight.count + order.parkedBytes + (memcached?.session.pendingBytes ?? 0)
+            + (flags.contains(.openEnded) ? Int(order.awaitedBytes) : 0)
     }
 }

@@ -11,18 +11,28 @@ extension CoreState {
     @inline(__always)
     mutating func replyAccount(_ index: Int) -> OutputAccount? {
         tuning.limitsClients || connections[index].dropsOutput
-            || connections[index].flags.contains(.subscribed) ? openAccount(index) : nil
+            || connections[index].flags.contains(anyOf: [.subscribed, .scriptClient])
+            ? openAccount(index) : nil
     }
 
     @inline(never)
     private mutating func openAccount(_ index: Int) -> OutputAccount? {
         let flags = connections[index].flags
+        if flags.contains(.scriptClient) { return openScriptAccount(index) }
         guard flags.isDisjoint(with: .unlimited) else { return nil }
         let isSilenced = flags.contains(anyOf: flags.contains(.executing) ? .replyOff : .silenced)
         if isSilenced || connections[index].dropsOutput { return .discarding }
         if connections[index].account == nil { connections[index].account = OutputAccount(node.clientMemory) }
         updateAccount(index)
         return connections[index].account
+    }
+
+    /// A reply that another core builds for a script is limited by `lua-memory-limit`, like one of the script's own core.
+    private mutating func openScriptAccount(_ index: Int) -> OutputAccount {
+        let account = connections[index].account ?? OutputAccount(ClientMemory())
+        account.update(queued: 0, outputMax: tuning.scripts.memoryLimit, memoryMax: 0)
+        connections[index].account = account
+        return account
     }
 
     /// Shows the connection's output and limits to the cores that build its replies.

@@ -37,7 +37,7 @@ extension CoreState {
     /// Hands the script what the script client has received.
     mutating func passReply(to run: ScriptRun) -> Interpreter.Event {
         let client = scriptClient
-        if connections[client].reply.isOverLimit {
+        if connections[client].reply.isOverLimit || connections[client].account?.exceededLimit != nil {
             connections[client].reply.buffer.removeAll(keepingCapacity: false)
             connections[client].reply.error("ERR the reply is larger than lua-memory-limit" as StaticString)
         }
@@ -52,6 +52,7 @@ extension CoreState {
         let isSmall = connections[client].reply.buffer.capacity <= 64 << 10
         connections[client].reply.buffer.removeAll(keepingCapacity: isSmall)
         connections[client].reply.limit = .max
+        if connections[client].account?.exceededLimit != nil { connections[client].account = nil }
     }
 
     private mutating func checkPermission(for words: Arguments, of user: User?) {
