@@ -11,8 +11,10 @@ import Wire
 
     private func noise(_ count: Int, seed: UInt64) -> [UInt8] {
         var dice = Dice(seed: seed)
-        let block = (0..<1021).map { _ in UInt8(dice.below(256)) }
-        return Array([[UInt8]](repeating: block, count: count / block.count + 1).joined().prefix(count))
+        var bytes = (0..<1021).map { _ in UInt8(dice.below(256)) }
+        while bytes.count < count { bytes += bytes }
+        bytes.removeLast(bytes.count - count)
+        return bytes
     }
 
     enum Write: CaseIterable {
