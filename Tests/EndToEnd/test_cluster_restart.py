@@ -139,6 +139,24 @@ def test_a_primary_that_lost_its_files_yields_to_a_replica_that_loaded_some(clus
     assert_wins(cluster, replica, primary, ["first"])
 
 
+def test_a_primary_that_resumed_empty_yields_to_a_replica_that_was_cut_off(cluster):
+    primary, replica = shard(cluster, {"cluster-node-timeout": 2000})
+    with replica.frozen():
+        primary.kill()
+        primary.start().wait_for_log("it does not answer")
+    assert_wins(cluster, replica, primary, ["first"])
+
+
+def test_a_backup_replaces_newer_data_if_the_replica_may_not_take_over(cluster):
+    primary, replica = shard(cluster, {})
+    primary.run("SAVE")
+    write(primary, replica, "second")
+    replica.run("CONFIG", "SET", "cluster-replica-no-failover", "yes")
+    primary.kill()
+    primary.start()
+    assert_wins(cluster, primary, replica, ["first"])
+
+
 @pytest.mark.parametrize("binary", [settings.CORONET, settings.REDIS], ids=["coronet", "redis"])
 def test_a_replica_does_not_copy_another_node_at_its_primarys_address(cluster, binary):
     first = cluster.add(AOF)

@@ -107,6 +107,8 @@ final class Member {
     var restartFlags: RestartFlags = []
     /// What a replica of this node has last said that it holds.
     var copy: DataCopy?
+    /// This node has resumed after a restart without this replica's answer, and has not heard from it since.
+    var wasMissed = false
     /// The marks of this node's primary.
     var openSlots: [OpenSlot] = []
     var outbound: LinkID?

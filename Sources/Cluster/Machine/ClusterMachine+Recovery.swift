@@ -73,8 +73,11 @@ extension ClusterMachine {
         if sender.id == myself.primaryID, !isAskedForCopy { reportedCopy = nil }
         guard message.primaryID == myself.id else { return }
         if case .heartbeat(let heartbeat) = message.body { sender.copy = heartbeat.copy }
-        // It was down when this node gave up waiting, and nothing has been written since.
-        guard servesWithoutData, message.restartFlags.contains(.hasLoadedCopy), myself.isVoter,
+        let hasEarlierData =
+            message.restartFlags.contains(.hasLoadedCopy) || sender.wasMissed && message.offset > 0
+        sender.wasMissed = false
+        // It was down or cut off when this node gave up waiting, and nothing has been written since.
+        guard servesWithoutData, hasEarlierData, myself.isVoter,
             sender.primaryID == myself.id, !message.flags.has(.noFailover)
         else { return }
         (servesWithoutData, hasNews) = (false, true)
@@ -151,6 +154,7 @@ extension ClusterMachine {
             let reason = row?.replicaWins == false ? row?.reason : nil
             notice("restarted: not yielding to replica \(replica.id): \(reason ?? "it does not answer")")
         }
+        for entry in open { entry.replica.wasMissed = true }
         (recovery, servesWithoutData) = (nil, current.hasNothing)
         announce(to: replicas(of: myself))
     }
