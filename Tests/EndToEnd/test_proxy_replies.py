@@ -196,3 +196,16 @@ def test_invented_error_codes_hide_no_real_one_and_forge_no_field(node1):
     counts = node1.info("errorstats")
     assert len(counts) <= 128
     assert [counts[f"errorstat_{code}"] for code in ("WRONGTYPE", "a_b", "_loading_1", "x_count_9")] == ["count=1"] * 4
+
+
+@pytest.mark.parametrize("limit", [{"client-output-buffer-limit": ["normal", "1mb", 0, 0]}, {"maxmemory-clients": "4mb"}], ids=str)
+def test_a_reply_above_the_nodes_limit_fails_only_its_command(cluster, limit):
+    cluster.start(1, limit)
+    [node] = cluster.form(primaries=1).nodes
+    node.run("SETRANGE", "large", 8 << 20, "x")
+    with Proxy("--cluster", node) as proxy, proxy.connect(timeout=60) as reader, proxy.connect(timeout=60) as writer:
+        for number in range(20):
+            reader.send(encode("GET", "large"))
+            assert writer.pipeline([("INCR", "visits")] * 50)[-1] == b":%d\r\n" % (50 * number + 50)
+            assert reader.read() == b"-ERR reply too large\r\n"
+    assert (node.info()["closed_for_output_limit"], node.info()["evicted_clients"]) == ("0", "0")

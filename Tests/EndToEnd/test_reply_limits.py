@@ -12,6 +12,7 @@ pytestmark = pytest.mark.memory_limited
 
 MIB = 1 << 20
 LIMIT = ("client-output-buffer-limit", ["normal", "1mb", "0", "0"])
+TOO_LARGE = b"-ERR reply too large\r\n"
 SMALL_PAGES = ("huge-pages", "no")
 # `a` and `b` lie on different cores.
 SHAPES = [line.split() for line in """
@@ -89,6 +90,12 @@ def _assert_disconnected(server, command, trigger=None):
     assert int(server.info()["closed_for_output_limit"]) == count + 1, command
 
 
+def _assert_shared_connection_stays(server, command):
+    with server.connect(timeout=30) as client:
+        replies = client.pipeline([("HELLO", 2, "SHARED"), ("DEL", "{a}x", "{b}x"), command, ("INCR", "{a}x"), ("INCR", "{b}x")])
+    assert [reply[:100] for reply in replies[2:]] == [TOO_LARGE, b":1\r\n", b":1\r\n"], command
+
+
 @pytest.mark.parametrize("group", LONG_REPLIES)
 def test_every_long_reply_stops_at_the_limit(start, cores, group):
     server = start([LIMIT, SMALL_PAGES], cores=cores)
@@ -104,8 +111,10 @@ def test_every_long_reply_stops_at_the_limit(start, cores, group):
             growth = _watch_growth(server, client)
             _assert_disconnected(server, call)
             assert growth() < (70 if name.startswith(COPY_THEIR_INPUT) else 12) * MIB, call
-            if b"+write\r\n" in client.command("COMMAND", "INFO", name):
-                client.pipeline(RESTORE_KEYS)
+            restoring = RESTORE_KEYS if b"+write\r\n" in client.command("COMMAND", "INFO", name) else []
+            client.pipeline(restoring)
+            _assert_shared_connection_stays(server, call)
+            client.pipeline(restoring)
 
 
 def test_other_ways_to_a_long_reply(start, cores):
@@ -135,6 +144,23 @@ def test_a_reply_to_a_script_stops_at_its_memory_limit(start):
             script = "return {redis.pcall(unpack(ARGV)).err, #redis.call('GET', KEYS[2])}"
             assert client.ask("EVAL", script, 2, "a", "b", *call) == [b"ERR the reply is larger than lua-memory-limit", 100_000]
             assert growth() < 12 * MIB, call[:4]
+
+
+@pytest.mark.parametrize("limit", [LIMIT, ("maxmemory-clients", "4mb")], ids=["output", "clients"])
+def test_a_shared_connection_is_closed_only_if_it_is_not_read(start, cores, limit):
+    server = start([limit], cores=cores)
+    with server.connect(timeout=60) as client, server.connect(timeout=60, receive_buffer=4096) as stalled:
+        client.pipeline([("HELLO", 2, "SHARED"), ("SETRANGE", "a", 800_000, "x"), ("SETRANGE", "b", 800_000, "x")])
+        assert {reply[:9] for reply in client.pipeline([("GET", "a"), ("GET", "b")] * 2)} == {b"$800001\r\n"}
+        for keys in ("a", "b", "ab"):
+            client.pipeline([("MULTI",), *[("GET", key) for key in keys * 20]])
+            reply = client.command("EXEC")
+            assert TOO_LARGE in reply and len(reply) < 10 * MIB
+            assert client.ask("PING") == b"PONG"
+        stalled.ask("HELLO", 2, "SHARED")
+        stalled.send(encode("EVAL", "return string.rep('x', 3e7)", 0) + encode("MGET", *["a"] * 4) * 20)
+        wait_for(lambda: server.info("clients")["connected_clients"] == "2", seconds=60)
+        assert client.ask("PING") == b"PONG"
 
 
 def test_a_write_is_whole_although_its_reply_is_cut(start, cores):

@@ -65,6 +65,9 @@ extension CoreState {
             } else if option.spells("scripterrors") {
                 connections[slot].flags.insert(.marksScriptErrors)
                 index += 1
+            } else if option.spells("shared") {
+                connections[slot].flags.insert(.shared)
+                index += 1
             } else {
                 connections[slot].reply.error("ERR Syntax error in HELLO option '", quoting: option, "'")
                 return false

@@ -47,7 +47,9 @@ extension CoreState {
         if connections[slot].flags.contains(.monitor) { forgetMonitor(connections[slot].socket) }
         connections[slot].flags.subtract([
             .monitor, .readOnly, .replyOff, .replySkipNext, .noTouch, .authenticated, .marksScriptErrors,
+            .shared,
         ])
+        connections[slot].account = nil
         forgetTransaction(slot)
         endSubscriptions(of: slot)
         endCaching(slot)

@@ -14,7 +14,9 @@ extension CoreState {
     /// counts it if it is an error, and sees to it that it is sent.
     @inline(__always)
     mutating func endReply(slot: Int, since start: Int) {
-        if connections[slot].flags.contains(anyOf: .silenced) { dropReply(slot: slot, since: start) }
+        if connections[slot].flags.contains(anyOf: [.silenced, .shared]) {
+            dropReply(slot: slot, since: start)
+        }
         if !connections[slot].order.isEmpty {
             connections[slot].park(since: start)
         }
@@ -27,6 +29,8 @@ extension CoreState {
     }
 
     private mutating func dropReply(slot: Int, since start: Int) {
+        if connections[slot].flags.contains(.shared) { connections[slot].replaceReplyOverLimit(since: start) }
+        guard connections[slot].flags.contains(anyOf: .silenced) else { return }
         if connections[slot].takeSilence() { connections[slot].reply.buffer.truncate(to: start) }
     }
 
@@ -100,7 +104,8 @@ extension CoreState {
         if connections[slot].dropsOutput { return connections[slot].dropOutput() }
         limitOutput(slot: slot)
         let limit = tuning.outputLimit(of: connections[slot].flags)
-        guard limit.hardBytes == 0, limit.softBytes == 0 else { return }
+        let isShared = connections[slot].flags.contains(.shared)
+        guard isShared || (limit.hardBytes == 0 && limit.softBytes == 0) else { return }
         let patience = Int(connections[slot].patience) << 10
         if connections[slot].outputBytes >= CoreTuning.outputThrottled + patience { throttle(slot: slot) }
     }
@@ -108,6 +113,8 @@ extension CoreState {
     /// A connection may have so much output standing: beyond its class's limit it is closed.
     mutating func limitOutput(slot: Int) {
         if connections[slot].flags.contains(anyOf: .unlimited) { return }
+        if connections[slot].flags.contains(.shared) { updateAccount(slot) }
+        if connections[slot].isOutputExempt(at: now.rawValue) { return }
         let bytes = UInt64(connections[slot].outputBytes)
         let limit = tuning.outputLimit(of: connections[slot].flags)
         if limit.hardBytes > 0, bytes >= limit.hardBytes {

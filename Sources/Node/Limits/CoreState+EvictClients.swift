@@ -54,7 +54,10 @@ extension CoreState {
             tuning.clientBytesMax > 0
             && connections[index].flags.intersection([.open, .replicationLink]) == .open
             && !connections[index].isDisconnected
-        let exempt = clientBudget.exemptBacklog(counts ? connections[index].backlogBytes : 0, of: index)
+        var exempt = clientBudget.exemptBacklog(counts ? connections[index].backlogBytes : 0, of: index)
+        if counts, connections[index].isOutputExempt(at: now.rawValue) {
+            exempt += connections[index].sharedBacklogBytes
+        }
         let bytes = counts ? connections[index].usedBytes + stateBytes(of: index) - exempt : 0
         clientBudget.bytes += bytes - connections[index].countedBytes
         connections[index].countedBytes = bytes
@@ -113,6 +116,12 @@ extension Connection {
     fileprivate var backlogBytes: Int {
         flags.contains(anyOf: [.blocked, .resuming]) && !flags.contains(anyOf: [.throttled, .openEnded])
             ? carry.count : 0
+    }
+
+    /// The replies that a shared connection is busy reading.
+    fileprivate var sharedBacklogBytes: Int {
+        guard flags.contains(.throttled) || outputBytes >= CoreTuning.outputThrottled else { return 0 }
+        return reply.buffer.count + inFlight.count + order.parkedBytes
     }
 
     /// Bytes in use, not capacities: a client is not to blame for the size of a buffer that the pool has lent it.

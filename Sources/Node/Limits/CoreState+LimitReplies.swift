@@ -43,6 +43,10 @@ extension CoreState {
             queued: connections[index].outputBytes,
             outputMax: Int(clamping: tuning.outputLimit(of: flags).hardBytes),
             memoryMax: flags.contains(.noEvict) ? 0 : tuning.clientBytesMax)
+        guard flags.contains(.shared) else { return }
+        account.share(
+            queued: connections[index].outputBytes, isInTransaction: flags.contains(.executing),
+            nowMillis: now.rawValue)
     }
 
     /// Routes a command, and limits what it writes to the connection's output buffer.

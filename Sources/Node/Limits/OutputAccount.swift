@@ -21,7 +21,8 @@ final class ClientMemory: Sendable {
 /// a reply for the client consults it.
 ///
 /// A reply that does not fit is abandoned where it is built, and the account is marked. The client's core looks at the mark
-/// whenever a reply arrives and disconnects the client, which therefore never receives an incomplete reply.
+/// whenever a reply arrives and disconnects the client, which therefore never receives an incomplete reply. A
+/// shared connection gets an error in place of that reply, and is not marked.
 final class OutputAccount: Sendable {
     /// Smaller changes are not written to memory that other cores read.
     static let granularity = 16 << 10
@@ -39,8 +40,40 @@ final class OutputAccount: Sendable {
     private let queued = Atomic<Int>(0)
     private let inTransit = Atomic<Int>(0)
     private let exceeded = Atomic<UInt8>(0)
+    private let isShared = Atomic<Bool>(false)
+    private let limitsEachReply = Atomic<Bool>(false)
+    /// A shared connection's backlog, which counts as in transit, and when it began (0: there is none).
+    private let backlogBytes = Atomic<Int>(0)
+    private let backlogMillis = Atomic<Int64>(0)
 
     init(_ memory: ClientMemory) { self.memory = memory }
+
+    deinit {
+        let bytes = backlogBytes.load(ordering: .relaxed)
+        if bytes > 0 { memory.inTransit.subtract(bytes, ordering: .relaxed) }
+    }
+
+    /// Since when a shared connection has had a backlog, in milliseconds since 1970.
+    var backlogStart: Int64? {
+        let millis = backlogMillis.load(ordering: .relaxed)
+        return millis == 0 ? nil : millis
+    }
+
+    /// Takes the state of a shared connection. A transaction does not wait for a backlog, so its replies count together.
+    func share(queued bytes: Int, isInTransaction: Bool, nowMillis: Int64) {
+        if !isShared.load(ordering: .relaxed) { isShared.store(true, ordering: .relaxed) }
+        if limitsEachReply.load(ordering: .relaxed) == isInTransaction {
+            limitsEachReply.store(!isInTransaction, ordering: .relaxed)
+        }
+        let backlog = bytes < CoreTuning.outputThrottled ? 0 : bytes
+        let before = backlogBytes.load(ordering: .relaxed)
+        guard backlog != before else { return }
+        backlogBytes.store(backlog, ordering: .relaxed)
+        memory.inTransit.add(backlog - before, ordering: .relaxed)
+        if backlog == 0 || before == 0 {
+            backlogMillis.store(backlog == 0 ? 0 : nowMillis, ordering: .relaxed)
+        }
+    }
 
     /// The limit that a reply has run into.
     var exceededLimit: ClientLimit? { ClientLimit(rawValue: exceeded.load(ordering: .relaxed)) }
@@ -59,7 +92,9 @@ final class OutputAccount: Sendable {
     /// Bytes that the next reply may have, and the limit that says so.
     var room: (bytes: Int, limit: ClientLimit) {
         if let exceededLimit { return (0, exceededLimit) }
-        let own = queued.load(ordering: .relaxed) + inTransit.load(ordering: .relaxed)
+        let own =
+            limitsEachReply.load(ordering: .relaxed)
+            ? 0 : queued.load(ordering: .relaxed) + inTransit.load(ordering: .relaxed)
         let (outputMax, memoryMax) = (outputMax.load(ordering: .relaxed), memoryMax.load(ordering: .relaxed))
         let small = CoreTuning.outputWorthChecking
         let forOutput = min(outputMax > 0 ? max(outputMax, small) : .max, Int.max / 2) - own
@@ -71,6 +106,11 @@ final class OutputAccount: Sendable {
         return (max(0, min(forOutput, forMemory)), forOutput <= forMemory ? .outputBuffer : .memory)
     }
 
+    /// A reply has been abandoned, and `ReplyCharge.placeholder` stands for it.
+    fileprivate func noteAbandonedReply(_ limit: ClientLimit) {
+        if !isShared.load(ordering: .relaxed) { mark(limit) }
+    }
+
     /// No further reply is built for the client.
     func mark(_ limit: ClientLimit) {
         if exceededLimit == nil { exceeded.store(limit.rawValue, ordering: .relaxed) }
@@ -79,11 +119,12 @@ final class OutputAccount: Sendable {
     /// Limits a writer that will hold one whole reply.
     func limit(_ reply: inout ReplyWriter) { reply.limit = room.bytes }
 
-    /// Empties such a writer and marks the account if the reply did not fit.
+    /// Abandons the reply in such a writer if it did not fit.
     func dropIfOverLimit(_ reply: inout ReplyWriter) {
         guard reply.isOverLimit else { return }
-        mark(room.limit)
+        noteAbandonedReply(room.limit)
         reply.buffer.removeAll(keepingCapacity: false)
+        reply.buffer.append(ReplyCharge.placeholder)
     }
 
     fileprivate func addInTransit(_ bytes: Int) {
@@ -118,7 +159,7 @@ final class ReplyCharge {
     func end(_ reply: inout ReplyWriter, since start: Int) {
         let length = reply.buffer.count - start
         if reply.isOverLimit {
-            account.mark(nearestLimit)
+            account.noteAbandonedReply(nearestLimit)
             reply.buffer.truncate(to: start)
             if length > max(start, OutputAccount.granularity) {
                 let kept = ByteBuffer(reply.buffer.bytes)
@@ -135,7 +176,7 @@ final class ReplyCharge {
     func admit(_ byteCount: Int) -> Bool {
         let room = account.room
         guard byteCount <= room.bytes else {
-            account.mark(room.limit)
+            account.noteAbandonedReply(room.limit)
             return false
         }
         add(byteCount)

@@ -63,9 +63,15 @@ final class Backend: Connection {
             output.append(texts: ["READONLY"])
             handshakeReplies += 1
         }
+        if isShared {
+            output.append(words: hello + [Array("SHARED".utf8)])
+            handshakeReplies += 1
+        }
     }
 
     var endpoint: Endpoint { key.endpoint }
+    /// Its handshake ends with `HELLO SHARED`, so that a reply above the node's limits does not close it. Redis refuses that.
+    var isShared: Bool { key.purpose == .shared || key.purpose == .replicaReads }
     var isReady: Bool { handshakeReplies == 0 }
     var isFull: Bool { requests.count >= Self.requestsMax || requestBytes >= Self.requestBytesMax }
 

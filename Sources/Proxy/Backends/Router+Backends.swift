@@ -192,7 +192,7 @@ extension Router {
     }
 
     private func continueHandshake(of backend: Backend, error: String?) {
-        if let error {
+        if let error, !(backend.isShared && backend.handshakeReplies == 1) {
             return close(
                 backend, because: error,
                 isFinal: ["NOAUTH", "WRONGPASS", "DENIED"].contains { error.hasPrefix($0) })
