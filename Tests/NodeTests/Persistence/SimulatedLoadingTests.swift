@@ -45,7 +45,8 @@ import Testing
         let file = snapshot(keys: Array(0..<900))
         let job = try beginLoad(file, harness, disk)
         #expect(harness.settle())
-        #expect(disk.bytesRead == file.count)
+        // Each core also looks for the replication position in the header.
+        #expect(disk.bytesRead == file.count + 512 * cores)
         #expect(job.bytesLoaded == file.count && job.keysLoaded == 900)
         let peer = harness.connect(core: 0)
         #expect(harness.ask(peer, ["DBSIZE"]) == ":900\r\n")
@@ -60,9 +61,9 @@ import Testing
         let file = snapshot(keys: Array(0..<4000))
         let job = try beginLoad(file, harness, disk)
         while harness.step(except: 1) {}
-        #expect(disk.bytesRead > 1 << 20 && disk.bytesRead <= job.queues.bytesMax + 1 << 20)
+        #expect(disk.bytesRead > 1 << 20 && disk.bytesRead <= job.queues.bytesMax + 1 << 20 + 512 * 2)
         #expect(harness.settle())
-        #expect(disk.bytesRead == file.count)
+        #expect(disk.bytesRead == file.count + 512 * 2)
         #expect(harness.ask(harness.connect(core: 0), ["DBSIZE"]) == ":4000\r\n")
     }
 
@@ -82,7 +83,7 @@ import Testing
             case 4: requests += [["MULTI"], ["LMOVE", "l\(b % 4)", "l\(c % 4)", "LEFT", "RIGHT"], ["EXEC"]]
             case 5: requests.append(["SELECT", "\(a % 2)"])
             case 6: requests.append(["SWAPDB", "0", "1"])
-            case 7: requests.append(["MSET", "s\(a)", "no", "s\(b)"])
+            case 7: requests.append(["RENAME", "missing", "s\(b)"])
             case 8 where number > 350: requests.append(["SORT", "l\(b % 4)", "GET", "s*", "STORE", "l4"])
             default: requests.append(["INCR", "l\(b % 4)"])
             }
