@@ -1,5 +1,6 @@
 """Every data command stops building its reply at the output limit, and works in memory that follows its result."""
 
+import contextlib
 import random
 
 import pytest
@@ -149,7 +150,7 @@ def test_a_reply_to_a_script_stops_at_its_memory_limit(start):
 @pytest.mark.parametrize("limit", [LIMIT, ("maxmemory-clients", "4mb")], ids=["output", "clients"])
 def test_a_shared_connection_is_closed_only_if_it_is_not_read(start, cores, limit):
     server = start([limit], cores=cores)
-    with server.connect(timeout=60) as client, server.connect(timeout=60, receive_buffer=4096) as stalled:
+    with server.connect(timeout=60) as client, contextlib.ExitStack() as stack:
         client.pipeline([("HELLO", 2, "SHARED"), ("SETRANGE", "a", 800_000, "x"), ("SETRANGE", "b", 800_000, "x")])
         assert {reply[:9] for reply in client.pipeline([("GET", "a"), ("GET", "b")] * 2)} == {b"$800001\r\n"}
         for keys in ("a", "b", "ab"):
@@ -157,9 +158,11 @@ def test_a_shared_connection_is_closed_only_if_it_is_not_read(start, cores, limi
             reply = client.command("EXEC")
             assert TOO_LARGE in reply and len(reply) < 10 * MIB
             assert client.ask("PING") == b"PONG"
-        stalled.ask("HELLO", 2, "SHARED")
-        stalled.send(encode("EVAL", "return string.rep('x', 3e7)", 0) + encode("MGET", *["a"] * 4) * 20)
-        wait_for(lambda: server.info("clients")["connected_clients"] == "2", seconds=60)
+        for _ in range(4):
+            stalled = stack.enter_context(server.connect(receive_buffer=4096))
+            stalled.ask("HELLO", 2, "SHARED")
+            stalled.send(encode("EVAL", "return string.rep('x', 3e7)", 0) + encode("MGET", *["a"] * 4) * 20)
+        wait_for(lambda: int((info := server.info())["closed_for_output_limit"]) + int(info["evicted_clients"]) > 0, seconds=60)
         assert client.ask("PING") == b"PONG"
 
 

@@ -75,6 +75,17 @@ final class OutputAccount: Sendable {
         }
     }
 
+    /// The account for the replies of one transaction, which count together also on a shared connection.
+    func forTransaction() -> OutputAccount {
+        guard isShared.load(ordering: .relaxed) else { return self }
+        let account = OutputAccount(memory)
+        account.isShared.store(true, ordering: .relaxed)
+        account.update(
+            queued: 0, outputMax: outputMax.load(ordering: .relaxed),
+            memoryMax: memoryMax.load(ordering: .relaxed))
+        return account
+    }
+
     /// The limit that a reply has run into.
     var exceededLimit: ClientLimit? { ClientLimit(rawValue: exceeded.load(ordering: .relaxed)) }
 

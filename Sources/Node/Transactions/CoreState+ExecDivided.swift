@@ -33,7 +33,7 @@ extension CoreState {
         connections[slot].lastCommand = StatIndex(.exec)
         let requestBytes = transaction.bytes
         let parts = divide(transaction, among: cores)
-        let account = replyAccount(slot)
+        let account = replyAccount(slot)?.forTransaction()
         for part in parts { part.charge(to: account) }
         let isOrdered = connections[slot].flags.contains(anyOf: .spread)
         if cores == [id], !isOrdered, !mustWait(for: parts[0], of: transaction) {
