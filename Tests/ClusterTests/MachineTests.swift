@@ -203,6 +203,13 @@ private final class Fixture {
         }
     }
 
+    @Test func aLinkThatWasUpOnlyBetweenTwoTicksLeavesACopy() throws {
+        let replica = try Fixture("d", hasData: false)
+        replica.machine.replication = ReplicationStatus(offset: 50, millisSinceContact: 0, hasSynced: true)
+        replica.run(millis: 100)
+        #expect(replica.machine.advertisedOffset == 50)
+    }
+
     @Test func aRestartedPrimaryWaitsForAReplicaThatLoads() throws {
         let primary = try Fixture("b", hasData: false)
         try primary.hear(.pong, from: "f") { $0.restartFlags = [.reportsCopy, .loading] }

@@ -154,13 +154,13 @@ extension ClusterMachine {
         var address = head.address
         if options.replicatesOnOtherPort, head.otherPort != 0 { address.port = head.otherPort }
         if followed == address {
-            guard awaitsSync, replication.isLinkUp else { return }
+            guard awaitsSync, replication.isLinkUp || replication.hasSynced else { return }
             awaitsSync = false
             viewVersion += 1
             announce()
         } else if !head.address.ip.isEmpty {
             followed = address
-            replication.isLinkUp = false
+            (replication.isLinkUp, replication.hasSynced) = (false, false)
             actions.append(.follow(host: address.ip, port: address.port))
         }
     }

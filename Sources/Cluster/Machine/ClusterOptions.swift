@@ -45,6 +45,8 @@ package struct ReplicationStatus: Sendable {
     package var isLinkUp = false
     /// Nil on a replica that holds no complete copy.
     package var millisSinceContact: Int64?
+    /// The link has been up since the last `follow`, if only between two ticks.
+    package var hasSynced = false
 }
 
 /// What the machine asks its node to do.

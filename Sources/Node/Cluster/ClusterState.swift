@@ -69,6 +69,8 @@ final class ClusterBus {
     var publishedVersion: Int?
     /// Counts role changes, so that the completion of an earlier one is ignored.
     var roleChanges = 0
+    /// See `ReplicationStatus.hasSynced`.
+    var hasSynced = false
     var isPromoting = false { didSet { publishedVersion = nil } }
     /// Slots whose keys are being deleted, and those that are next.
     var purging = SlotSet.empty { didSet { publishedVersion = nil } }

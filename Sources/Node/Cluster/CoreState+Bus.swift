@@ -69,6 +69,7 @@ extension CoreState {
         let progress = replicationProgress
         machine.replication.offset = progress.offset
         machine.replication.isLinkUp = progress.isLinkUp
+        machine.replication.hasSynced = bus.hasSynced
         machine.replication.millisSinceContact = progress.millisSinceContact
         if !replication.coordinator.holdsLoadedData { machine.forgetLoadedCopy() }
         if machine.servesWithoutData, publishedKeyCount > 0 { machine.servesWithoutData = false }
@@ -228,6 +229,7 @@ extension CoreState {
         case .follow(let host, let port):
             cancelPurge(bus)
             bus.roleChanges += 1
+            bus.hasSynced = false
             followPrimary(host: host, port: port)
         case .becomePrimary:
             bus.roleChanges += 1
