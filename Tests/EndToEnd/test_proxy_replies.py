@@ -209,3 +209,17 @@ def test_a_reply_above_the_nodes_limit_fails_only_its_command(cluster, limit):
             assert writer.pipeline([("INCR", "visits")] * 50)[-1] == b":%d\r\n" % (50 * number + 50)
             assert reader.read() == b"-ERR reply too large\r\n"
     assert (node.info()["closed_for_output_limit"], node.info()["evicted_clients"]) == ("0", "0")
+
+
+@pytest.mark.parametrize("limit", [{"client-query-buffer-limit": "2mb"}, {"maxmemory-clients": "8mb"}], ids=str)
+def test_requests_that_wait_on_a_node_do_not_close_the_shared_connection(cluster, limit):
+    cluster.start(1, limit)
+    [node] = cluster.form(primaries=1).nodes
+
+    def write(number):
+        with proxy.connect(timeout=60) as client:
+            return set(client.pipeline([("SET", f"{number}:{index}", bytes(100_000)) for index in range(35)]))
+
+    with Proxy("--cluster", node) as proxy, ThreadPoolExecutor(4) as pool:
+        node.run("CLIENT", "PAUSE", 1000, "WRITE")
+        assert list(pool.map(write, range(4))) == [{b"+OK\r\n"}] * 4

@@ -149,10 +149,16 @@ def test_a_reply_to_a_script_stops_at_its_memory_limit(start):
 
 @pytest.mark.parametrize("limit", [LIMIT, ("maxmemory-clients", "4mb")], ids=["output", "clients"])
 def test_a_shared_connection_is_closed_only_if_it_is_not_read(start, cores, limit):
-    server = start([limit], cores=cores)
+    server = start([limit, SMALL_PAGES], cores=cores)
     with server.connect(timeout=60) as client, contextlib.ExitStack() as stack:
         client.pipeline([("HELLO", 2, "SHARED"), ("SETRANGE", "a", 800_000, "x"), ("SETRANGE", "b", 800_000, "x")])
-        assert {reply[:9] for reply in client.pipeline([("GET", "a"), ("GET", "b")] * 2)} == {b"$800001\r\n"}
+        assert {reply[:9] for reply in client.pipeline([("GET", "a"), ("GET", "b")])} == {b"$800001\r\n"}
+        growth = _watch_growth(server, client)
+        for key in "ab":
+            client.pipeline([("EXISTS", key)] * 2000)
+            replies = client.pipeline([("GET", key)] * 100 + [("INCR", key + "count")])
+            assert {reply[:9] for reply in replies[:-1]} <= {b"$800001\r\n", TOO_LARGE[:9]} and replies[-1] == b":1\r\n"
+        assert growth() < 50 * MIB
         for keys in ("a", "b", "ab"):
             client.pipeline([("MULTI",), *[("GET", key) for key in keys * 20]])
             reply = client.command("EXEC")

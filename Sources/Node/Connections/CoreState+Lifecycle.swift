@@ -96,7 +96,7 @@ extension CoreState {
         // What stands behind a transaction that is being executed waits elsewhere.
         let count = connections[slot].carry.count + (connections[slot].transaction?.later.count ?? 0)
         let flags = connections[slot].flags
-        if flags.contains(.throttled),
+        if flags.contains(.throttled), !flags.contains(.shared),
             count > max(tuning.blockedCarryLimit, connections[slot].outputBytes)
         {
             // What it asks takes more room by now than what it does not read: most replies are shorter than their requests.
@@ -105,9 +105,12 @@ extension CoreState {
         }
         // While it is blocked the peer's window fills instead. Not so for one that is throttled: many clients write all of a
         // pipeline before they read, and would never get there. Nor while it must be seen whether the client leaves.
+        // A proxy reads while it writes, so its shared connection is always paused rather than closed.
         let mayPause =
-            flags.contains(anyOf: [.blocked, .resuming, .executing])
-            && !flags.contains(anyOf: [.throttled, .openEnded])
+            flags.contains(.shared)
+            ? flags.contains(anyOf: [.waiting, .executing])
+            : flags.contains(anyOf: [.blocked, .resuming, .executing])
+                && !flags.contains(anyOf: [.throttled, .openEnded])
         let limit =
             flags.contains(.authenticated)
             ? tuning.queryBufferLimit : CoreTuning.unauthenticatedQueryBufferLimit

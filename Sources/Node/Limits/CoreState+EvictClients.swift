@@ -114,8 +114,12 @@ extension CoreState {
 extension Connection {
     /// Input that waits for other cores or for its turn, not for the client to read or for a key.
     fileprivate var backlogBytes: Int {
-        flags.contains(anyOf: [.blocked, .resuming]) && !flags.contains(anyOf: [.throttled, .openEnded])
-            ? carry.count : 0
+        let isHeldByNode =
+            flags.contains(.shared)
+            ? flags.contains(anyOf: .waiting)
+            : flags.contains(anyOf: [.blocked, .resuming])
+                && !flags.contains(anyOf: [.throttled, .openEnded])
+        return isHeldByNode ? carry.count : 0
     }
 
     /// The replies that a shared connection is busy reading.

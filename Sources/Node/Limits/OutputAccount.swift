@@ -103,12 +103,16 @@ final class OutputAccount: Sendable {
     /// Bytes that the next reply may have, and the limit that says so.
     var room: (bytes: Int, limit: ClientLimit) {
         if let exceededLimit { return (0, exceededLimit) }
-        let own =
-            limitsEachReply.load(ordering: .relaxed)
-            ? 0 : queued.load(ordering: .relaxed) + inTransit.load(ordering: .relaxed)
+        var own = queued.load(ordering: .relaxed) + inTransit.load(ordering: .relaxed)
         let (outputMax, memoryMax) = (outputMax.load(ordering: .relaxed), memoryMax.load(ordering: .relaxed))
         let small = CoreTuning.outputWorthChecking
-        let forOutput = min(outputMax > 0 ? max(outputMax, small) : .max, Int.max / 2) - own
+        var forOutput = min(outputMax > 0 ? max(outputMax, small) : .max, Int.max / 2) - own
+        if limitsEachReply.load(ordering: .relaxed) {
+            // Other cores build a pipeline's replies at once, so these share twice the limit. Small ones always pass.
+            let limit = min(forOutput + own, Int.max / 4)
+            forOutput = max(small, min(limit, 2 * limit + CoreTuning.outputThrottled - own))
+            own = 0
+        }
         guard memoryMax > 0 else { return (max(0, forOutput), .outputBuffer) }
         // At the limit the largest client has to go, which need not be this one. Its core finds that out when the reply has
         // arrived; until then all together may take twice the limit, and small replies always pass.

@@ -31,6 +31,10 @@ extension Router {
         case "TRYAGAIN", "CLUSTERDOWN", "LOADING", "MASTERDOWN", "READONLY":
             hold(request, "\(backend.endpoint): \(error)")
         case "UNBLOCKED" where error.hasSuffix("replica"): hold(request, "\(backend.endpoint): \(error)")
+        case "ERR"
+        where error == "ERR reply too large" && request.state.isRepeatable && request.state.retries < 2:
+            // Another client's replies may have used up the connection's share of the limit.
+            hold(request, "\(backend.endpoint): \(error)")
         default: return false
         }
         return true

@@ -317,7 +317,7 @@ class Stream:
 
     def bitop(self):
         family = self.family()
-        operation = self.cased(self.one([b"AND", b"OR", b"XOR", b"NOT", b"NOT", b"DIFF"]))
+        operation = self.cased(self.one([b"AND", b"OR", b"XOR", b"NOT", b"NOT", b"NAND"]))
         sources = [self.one(family) for _ in range(1 if self.chance(0.4) else 1 + int(self.random.random() * 5))]
         return [b"BITOP", operation, self.one(family)] + sources
 
