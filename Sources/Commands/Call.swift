@@ -22,6 +22,8 @@ public struct Call: ~Copyable, ~Escapable {
     public var databaseCount: Int
     /// Where chance comes from (RANDOMKEY).
     public var random: UInt64
+    /// The node's `maxmemory`; 0 if it has none.
+    private var maxMemory = 0
 
     /// A call; `stringLengthMax` is 512 MiB unless configured.
     @_lifetime(copy arguments)
@@ -40,6 +42,29 @@ public struct Call: ~Copyable, ~Escapable {
         self.databaseCount = databaseCount
         self.random = random
     }
+
+    /// A call on a node with this `maxmemory`.
+    @_lifetime(copy arguments)
+    @inline(__always)
+    package init(
+        _ command: CommandID, _ arguments: Arguments, hash: KeyHash, database: DatabaseIndex, now: UnixMillis,
+        flags: CallFlags, stringLengthMax: Int, databaseCount: Int, random: UInt64 = 0, maxMemory: Int
+    ) {
+        self.command = command
+        self.arguments = arguments
+        self.hash = hash
+        self.database = database
+        self.now = now
+        self.flags = flags
+        self.stringLengthMax = stringLengthMax
+        self.databaseCount = databaseCount
+        self.random = random
+        self.maxMemory = maxMemory
+    }
+
+    /// A larger value can never fit, so a command refuses to build it. Values up to 1 MiB always pass, for transactions and
+    /// scripts that may run on a full node. What a primary or the AOF has stored is never refused.
+    var storedBytesMax: Int { maxMemory == 0 || flags.contains(.replays) ? .max : max(maxMemory, 1 << 20) }
 }
 
 /// Circumstances of a call beyond its arguments.

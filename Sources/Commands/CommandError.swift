@@ -97,3 +97,10 @@ enum CommandError: Error, BitwiseCopyable {
         }
     }
 }
+
+extension CommandError {
+    /// The value that a command would build is larger than `maxmemory`.
+    static var exceedsMemory: CommandError {
+        .message("OOM command not allowed when used memory > 'maxmemory'.")
+    }
+}

@@ -141,3 +141,35 @@ def _peak(server) -> int:
     """The most memory that the process has had, in bytes."""
     status = Path(f"/proc/{server.process.pid}/status").read_text()
     return int(status.split("VmHWM:")[1].split()[0]) << 10
+
+
+@pytest.mark.parametrize("policy", ["noeviction", "allkeys-lru"])
+def test_a_result_that_can_never_fit_is_refused_before_it_is_built(start, cores, policy):
+    server = start({"maxmemory": "16mb", "maxmemory-policy": policy, "huge-pages": "no"}, cores=cores)
+    large = "v" * 100_000
+    with server.connect(timeout=60) as client:
+        client.pipeline([("MSET", "large", large, "a", "old"), ("RPUSH", "list", *["g"] * 2000), ("RPUSH", "one", large)])
+        before = _peak(server)
+        for key in "ab":
+            for command in [
+                ("SORT", "list", "BY", "nosort", "GET", "lar*e", "STORE", key),
+                ("SORT", "one", "ALPHA", *["GET", "#"] * 2000, "STORE", key),
+                ("SETRANGE", key, 200 * MIB, "x"), ("SETBIT", key, 1600 * MIB, 1), ("BITFIELD", key, "SET", "u8", 1600 * MIB, 1),
+            ]:
+                assert client.command(*command) == OOM, command[:6]
+                assert client.pipeline([("MULTI",), command, ("EXEC",)])[2] == b"*1\r\n" + OOM, command[:6]
+                assert client.command("EVAL", "return redis.pcall(unpack(ARGV))", 0, *command) == OOM, command[:6]
+        assert _peak(server) - before < 32 * MIB
+        assert client.ask("MGET", "a", "b") == [b"old", None] and client.ask("DBSIZE") == 4
+        assert client.ask("SORT", "list", "BY", "nosort", "LIMIT", 0, 20, "GET", "lar*e", "STORE", "b") == 20
+
+
+def test_the_aof_may_hold_results_above_the_limit(start, cores, tmp_path):
+    commands = [
+        ("SETRANGE", "large", 3 * MIB, "x"), ("SETBIT", "bits", 24 * MIB, 1), ("RPUSH", "list", "g", "g"),
+        ("SORT", "list", "BY", "nosort", "GET", "lar*e", "STORE", "sorted"),
+    ]
+    (tmp_path / "appendonly.aof").write_bytes(b"".join(encode(*command) for command in commands))
+    server = start({"maxmemory": "2mb", "appendonly": "yes", "dir": tmp_path}, cores=cores)
+    with server.connect(timeout=60) as client:
+        assert client.ask("EXISTS", "large", "bits", "sorted") == 3

@@ -55,12 +55,14 @@ extension Shard {
     ) throws(CommandError) -> (id: EntryID, hasGrown: Bool) {
         let length = bit >> 3 + 1
         guard let id = try writeString(call) else {
+            guard length <= call.storedBytesMax else { throw .exceedsMemory }
             return (try storeZeros(length, for: call), true)
         }
         guard value(of: id).byteCount < length else {
             setEncoding(of: id, .raw)
             return (id, false)
         }
+        guard length <= call.storedBytesMax else { throw .exceedsMemory }
         guard let grown = resizeValue(of: id, to: length) else { throw .outOfMemory }
         setEncoding(of: grown, .raw)
         return (grown, true)

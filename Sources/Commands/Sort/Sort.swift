@@ -10,8 +10,10 @@ struct Sort: SpanningCommand {
         var elements: [[UInt8]] = []
         /// By element and pattern: `place * patterns.count + pattern`.
         var values: [Int: [UInt8]] = [:]
-        /// The values exceed the client's output limit.
+        /// The values exceed the client's output limit, or what can be stored.
         var isCut = false
+        /// What the shard that was read may hold.
+        var shardBytes = Int.max
     }
 
     private enum Round { case elements, weights, results }
@@ -24,6 +26,9 @@ struct Sort: SpanningCommand {
     private var isList = false
     private var round = Round.elements
     private var elements: [[UInt8]] = []
+    /// The largest result that STORE builds, counting `elementOverhead` for each element.
+    private var storedBytesMax = Int.max
+    private static let elementOverhead = 8
     var replyRoom = Int.max
 
     init(_ call: borrowing Call, version: RESPVersion) throws(CommandError) {
@@ -66,6 +71,7 @@ struct Sort: SpanningCommand {
                     kind, call.key, shard.hash(call.key), in: call.database, at: call.now, .peek)
             else { throw .wrongKind }
             piece.kind = kind
+            if !call.flags.contains(.replays) { piece.shardBytes = shard.limitBytes }
             shard.view(of: source).forEach { piece.elements.append($0.key.copied()) }
         } else if round != .elements, index == Plan.wholeShard {
             return lookUp(round == .weights ? [by].compactMap { $0 } : gets, call, on: &shard)
@@ -75,7 +81,8 @@ struct Sort: SpanningCommand {
 
     private func lookUp(_ patterns: [SortPattern], _ call: borrowing Call, on shard: inout Shard) -> Piece {
         var piece = Piece()
-        var room = round == .results && destination == nil ? replyRoom : .max
+        var room = round != .results ? .max : destination == nil ? replyRoom : storedBytesMax
+        let overhead = destination == nil ? 6 : Self.elementOverhead
         for (number, pattern) in patterns.enumerated() {
             // An element that a list holds many times shares one copy of a large value.
             var large: [[UInt8]: [UInt8]] = [:]
@@ -84,7 +91,7 @@ struct Sort: SpanningCommand {
                     continue
                 }
                 if value.count > 256 { large[element] = value }
-                room -= value.count + 6
+                room -= value.count + overhead
                 guard room >= 0 else { return Piece(isCut: true) }
                 piece.values[place * patterns.count + number] = value
             }
@@ -97,12 +104,14 @@ struct Sort: SpanningCommand {
     ) throws(CommandError) -> Decision {
         let all = try pieces.all()
         if all.contains(where: \.isCut) {
+            guard destination == nil else { throw tooLarge(call) }
             reply.exceedLimit()
             return .done
         }
         let values = all.reduce(into: [Int: [UInt8]]()) { $0.merge($1.values) { first, _ in first } }
         if round == .elements {
             elements = all[0].elements
+            storedBytesMax = min(call.storedBytesMax, all[0].shardBytes)
             isList = all[0].kind == .list
             // A set has no order of its own to keep.
             if keepsOrder, all[0].kind == .set { (keepsOrder, isAlphabetic, by) = (false, true, nil) }
@@ -118,7 +127,11 @@ struct Sort: SpanningCommand {
             round = .results
             if gets.contains(where: \.namesKeys) { return .readAgain }
         }
-        return finish(values, call, &reply)
+        return try finish(values, call, &reply)
+    }
+
+    private func tooLarge(_ call: borrowing Call) -> CommandError {
+        storedBytesMax < call.storedBytesMax ? .outOfMemory : .exceedsMemory
     }
 
     /// In ascending order of the weights; equal weights by the elements' bytes.
@@ -145,7 +158,7 @@ struct Sort: SpanningCommand {
     }
 
     private func finish(_ values: [Int: [UInt8]], _ call: borrowing Call, _ reply: inout ReplyWriter)
-        -> Decision
+        throws(CommandError) -> Decision
     {
         let width = max(1, gets.count)
         let results = (0..<elements.count * width).lazy.map { [elements, gets] position -> [UInt8]? in
@@ -160,6 +173,11 @@ struct Sort: SpanningCommand {
                 break
             }
             return .done
+        }
+        var room = storedBytesMax
+        for result in results {
+            room -= (result?.count ?? 0) + Self.elementOverhead
+            guard room >= 0 else { throw tooLarge(call) }
         }
         var image = CollectionImage(kind: .list)
         for result in results.lazy.map({ $0 ?? [] }) { image.append(result.span.raw) }

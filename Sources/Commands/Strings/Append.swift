@@ -30,6 +30,7 @@ extension Strings {
         guard !patch.isEmpty else { return reply.integer(length) }
         let (end, overflows) = offset.addingReportingOverflow(Int64(patch.byteCount))
         guard !overflows, end <= call.stringLimit else { throw .stringTooLong }
+        guard end <= max(length, call.storedBytesMax) else { throw .exceedsMemory }
         let id = if let old { old } else { try shard.storeZeros(Int(end), for: call) }
         try shard.write(patch, at: Int(offset), of: id, growingTo: max(length, Int(end)))
         reply.integer(max(length, Int(end)))

@@ -49,7 +49,7 @@ extension CoreState {
             flags: connections[slot].flags.isDisjoint(with: [.noTouch, .executing, .primaryLink])
                 ? tuning.callFlags : callFlags(slot),
             stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
-            random: statistics.chance)
+            random: statistics.chance, maxMemory: tuning.maxMemory)
         let progress =
             if command == .leaseGet || connections[slot].flags.contains(.tracking) {
                 routeCaching(slot, call, profile)

@@ -169,7 +169,7 @@ extension HopBatch.Body {
         Call(
             request.command, arguments(of: request), hash: request.hash, database: request.database, now: now,
             flags: request.flags, stringLengthMax: tuning.parserLimits.maxBulkLength,
-            databaseCount: tuning.databases, random: random)
+            databaseCount: tuning.databases, random: random, maxMemory: tuning.maxMemory)
     }
 
     /// The arguments of one of its requests.

@@ -204,7 +204,8 @@ extension CoreState {
     private func call(of call: MultiCall, _ arguments: Arguments, hash: KeyHash = .none) -> Call {
         Call(
             call.command, arguments, hash: hash, database: call.database, now: call.now, flags: call.flags,
-            stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases)
+            stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
+            maxMemory: tuning.maxMemory)
     }
 }
 

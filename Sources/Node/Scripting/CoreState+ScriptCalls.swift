@@ -100,7 +100,7 @@ extension CoreState {
             hash: firstKey > 0 && firstKey < words.count ? shard.hash(words[firstKey]) : .none,
             database: connections[client].database, now: now, flags: run.request.flags.union(.holdsKeys),
             stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
-            random: statistics.chance)
+            random: statistics.chance, maxMemory: tuning.maxMemory)
         if run.request.tracksReads, profile.flags.contains(.readonly) {
             track(call, profile, for: ClientAddress(run.request.caller, on: run.request.origin))
             // The next read may follow a write, and must not be entered ahead of it.
