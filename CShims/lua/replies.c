@@ -146,6 +146,8 @@ static void write_array(lua_State *L, coronet_lua *lua, int table, int depth) {
 
 void reply_write(lua_State *L, coronet_lua *lua, int depth) {
     machine_step(lua);
+    // Tables that share their elements make a reply exponentially larger than the script's memory.
+    if (lua->job.reply_bytes_max > 0 && lua->byte_count > lua->job.reply_bytes_max) luaL_error(L, "reply too large");
     int value = lua_gettop(L);
     const char *null = lua->job.version == 2 ? "$-1\r\n" : "_\r\n";
     switch (lua_type(L, value)) {

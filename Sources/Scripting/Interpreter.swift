@@ -162,8 +162,9 @@ import Wire
 
     /// Begins a script.
     /// - Parameter request: the whole EVAL or FCALL, whose keys begin at argument 3.
+    /// - Parameter replyBytesMax: where the conversion of a returned table ends with an error; 0 is no limit.
     package func run(
-        _ script: Script, _ request: Arguments, keyCount: Int, version: RESPVersion
+        _ script: Script, _ request: Arguments, keyCount: Int, version: RESPVersion, replyBytesMax: Int = 0
     ) throws(ScriptError) -> Event {
         precondition(
             keyCount >= 0 && 3 + keyCount <= request.count, "a script's keys are among its arguments")
@@ -178,7 +179,7 @@ import Wire
                         handle: handle, name: name.baseAddress, name_length: name.count,
                         bytes: bytes.baseAddress,
                         arguments: first?.advanced(by: 3), key_count: keyCount, argument_count: argumentCount,
-                        version: Int32(version.rawValue))
+                        version: Int32(version.rawValue), reply_bytes_max: replyBytesMax)
                     return unsafe coronet_lua_run(machine, &job)
                 }
             }

@@ -199,3 +199,49 @@ def test_a_replica_runs_a_transaction_that_only_names_a_writing_container(start)
     node = start()
     with replica(node), node.connect() as client:
         assert parse(client.pipeline([("MULTI",), ("FUNCTION", "LIST"), ("EXEC",)])[-1]) == [[]]
+
+
+LIBRARY = """#!lua name=library
+redis.register_function('write', function(keys) return redis.call('incr', keys[1]) end)
+redis.register_function{function_name='read', callback=function() return 1 end, flags={'no-writes'}}
+"""
+
+
+def test_a_full_node_runs_all_of_a_transaction_with_scripts_or_none(start, cores):
+    node = start({"maxmemory-policy": "noeviction"}, cores=cores)
+    ask(node, "FUNCTION", "LOAD", LIBRARY)
+    digest = ask(node, "SCRIPT", "LOAD", WRITE_SCRIPTS[1])
+    writers = [("FCALL", "write"), ("EVALSHA", digest), ("EVAL", WRITE_SCRIPTS[1]), ("EVAL", WRITE_SCRIPTS[1] + " -- not cached")]
+    allowed = [("FCALL", "read"), ("EVAL", "return 1"), ("EVAL", "#!lua flags=allow-oom\nreturn redis.call('incr', KEYS[1])")]
+    with contextlib.ExitStack() as stack:
+        for script in writers + allowed:
+            ask(node, "SET", "a", "old")
+            client = queued(stack, node, [("DEL", "a"), (*script, 1, "b")])
+            with setting(node, "maxmemory", 1, 0):
+                reply = client.ask("EXEC")
+            if script in writers:
+                assert code(reply) == "OOM" and ask(node, "MGET", "a", "b") == [b"old", None], script
+            else:
+                assert reply == [1, 1], script
+        # The node becomes full in the middle.
+        for script in [*writers, ("EVAL", WRITE_SCRIPTS[0])]:
+            commands = [("CONFIG", "SET", "maxmemory", 1), ("DEL", "b"), (*script, 1, "b"), ("FUNCTION", "LOAD", "REPLACE", LIBRARY)]
+            assert queued(stack, node, commands).ask("EXEC")[2:] == [1, b"library"], script
+            ask(node, "CONFIG", "SET", "maxmemory", 0)
+            wait_for_code(node, None)
+
+
+def test_a_write_pause_holds_a_transaction_only_if_replicas_may_hear_of_it(start, cores):
+    node = start(cores=cores)
+    ask(node, "FUNCTION", "LOAD", LIBRARY)
+    writers = [("PUBLISH", "news", "x"), ("SPUBLISH", "news", "x"), ("FCALL", "write", 1, "a"), ("EVAL", "return 1", 0)]
+    readers = [("EVAL_RO", "return 1", 0), ("EVAL", "#!lua flags=no-writes\nreturn 1", 0), ("FCALL", "read", 0), ("FCALL_RO", "read", 0)]
+    with contextlib.ExitStack() as stack:
+        held = [queued(stack, node, [command]) for command in writers]
+        assert ask(node, "CLIENT", "PAUSE", 600_000, "WRITE") == b"OK"
+        for connection in held:
+            connection.send(encode("EXEC"))
+        wait_for(lambda: int(node.info("clients")["blocked_clients"]) == len(held))
+        assert queued(stack, node, readers).ask("EXEC") == [1] * len(readers)
+        assert ask(node, "CLIENT", "UNPAUSE") == b"OK"
+        assert [parse(connection.read()) for connection in held] == [[0], [0], [1], [1]]

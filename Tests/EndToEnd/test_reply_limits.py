@@ -135,6 +135,16 @@ def test_other_ways_to_a_long_reply(start, cores):
             assert growth() < 12 * MIB, call[:6]
 
 
+@pytest.mark.parametrize("limit, error", [
+    (LIMIT, "reply too large"), (("maxmemory-clients", "2mb"), "reply too large"), (("lua-memory-limit", "2mb"), "not enough memory"),
+], ids=["output", "clients", "lua"])
+def test_a_script_cannot_return_an_exponentially_large_reply(start, limit, error):
+    with start([limit], cores=2).connect(timeout=60) as client:
+        for key, table in [("a", "{t, t}"), ("b", "{map = {a = t, b = t}}")]:
+            assert error in client.ask("EVAL", f"local t = {{1}} for i = 1, 40 do t = {table} end return t", 1, key)
+            assert client.ask("EVAL", "return {{1}, {2}}", 1, key) == [[1], [2]]
+
+
 def test_a_reply_to_a_script_stops_at_its_memory_limit(start):
     server = start([("lua-memory-limit", "2mb"), SMALL_PAGES], cores=2)
     with server.connect(timeout=60) as client:

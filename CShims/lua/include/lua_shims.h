@@ -53,6 +53,8 @@ typedef struct {
     size_t key_count, argument_count;
     // The RESP version of the reply.
     int version;
+    // A reply that has more bytes than this and further elements to come becomes an error. 0 is no limit.
+    size_t reply_bytes_max;
 } coronet_lua_job;
 
 // NULL if there is no memory. Functions get their keys and arguments as parameters, scripts as KEYS and ARGV.

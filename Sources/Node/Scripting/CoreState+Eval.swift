@@ -116,6 +116,7 @@ extension CoreState {
             version: connections[index].reply.version, flags: call.flags, origin: id,
             caller: connections[index].socket)
         if connections[index].flags.contains(.restricted) { request.user = user(of: index) }
+        if tuning.limitsClients { request.replyBytesMax = replyBytesMax(for: connections[index].flags) }
         request.marksError = connections[index].flags.marksScriptError
         if connections[index].flags.contains(.tracking) {
             request.tracksReads = caching.trackers[request.caller]?.tracksReads == true
@@ -124,6 +125,14 @@ extension CoreState {
             request.checksKeys = (connections[index].flags.contains(.corePort), usesOtherPort(index))
         }
         return request
+    }
+
+    private func replyBytesMax(for flags: Connection.Flags) -> Int {
+        guard flags.isDisjoint(with: .unlimited) else { return 0 }
+        let output = Int(clamping: tuning.outputLimit(of: flags).hardBytes)
+        let memory = flags.contains(.noEvict) ? 0 : tuning.clientBytesMax
+        let limit = output > 0 && memory > 0 ? min(output, memory) : max(output, memory)
+        return limit > 0 ? max(limit, CoreTuning.outputWorthChecking) : 0
     }
 
     private static func keyCount(in arguments: Arguments) throws(ScriptError) -> Int {
@@ -163,6 +172,31 @@ extension CoreState {
 
     // MARK: Whether it may run
 
+    /// What a transaction's scripts need: `write` if one may write, `denyOOM` if one cannot start on a full node.
+    mutating func needs(ofScriptsIn requests: borrowing HopBatch.Body) -> CommandFlags {
+        var needs: CommandFlags = []
+        for request in requests.requests {
+            let command = request.command
+            guard command == .eval || command == .evalsha || command == .fcall else { continue }
+            // An earlier command of the transaction may load a script that is unknown so far.
+            let flags = scriptFlags(command, named: requests.arguments(of: request)[1]) ?? .undeclared
+            if flags.contains(.noWrites) { continue }
+            needs.insert(flags.isDisjoint(with: [.undeclared, .allowOOM]) ? [.write, .denyOOM] : .write)
+        }
+        return needs
+    }
+
+    /// Nil if there is no such script, or its shebang line is invalid. The call reports that when it runs.
+    private mutating func scriptFlags(_ command: CommandID, named name: RawSpan) -> ScriptFlags? {
+        if command == .fcall {
+            refreshFunctions()
+            return scripting.functions.find(name.copied())?.flags
+        }
+        guard let digest = command == .eval ? SHA1(of: name) : SHA1(hexadecimal: name) else { return nil }
+        if let known = scripting.scripts.find(digest, in: node.scripting.scripts) { return known.flags }
+        return command == .eval ? (try? Script(name, digest: digest))?.flags : nil
+    }
+
     /// Throws a refusal; returns how the caller goes on if it has to wait. A script without a shebang line is refused
     /// only when it tries to write.
     private mutating func admit(
@@ -186,11 +220,14 @@ extension CoreState {
         if snapshots.isWalking { weighHeld() }
         if pause.isActive, mustPause(index, call.command, .write) { return .stopBefore }
         guard isOverMemory, !flags.contains(.allowOOM), !pause.isTimed else { return nil }
+        let isInTransaction = call.flags.contains(.holdsKeys)
         switch makeRoom(
             for: EvictionWork.bytesBrought(byteCount: call.arguments.byteCount, keys: request.keyCount))
         {
         case .made: return nil
-        case .later: return call.flags.contains(.holdsKeys) ? nil : postpone(index)
+        case .later: return isInTransaction ? nil : postpone(index)
+        // A transaction that had room when it began runs to its end.
+        case .none where isInTransaction && connections[index].transaction?.lacksMemory == false: return nil
         case .none:
             if declaresWrites { throw ScriptError("\(Refusal.outOfMemory)") }
             request.lacksMemory = true

@@ -11,7 +11,8 @@ extension CoreState {
     mutating func changeFunctions(_ index: Int, _ call: borrowing Call) throws(ScriptError) -> Progress {
         guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
         let adds = call.arguments[1].spells("load") || call.arguments[1].spells("restore")
-        if adds, isOverMemory, !isPrimaryLink(index) {
+        // A transaction has been admitted as a whole.
+        if adds, isOverMemory, !isPrimaryLink(index), !call.flags.contains(.holdsKeys) {
             let room = makeRoom(for: call.arguments.byteCount)
             if room == .none { throw ScriptError("\(Refusal.outOfMemory)") }
         }

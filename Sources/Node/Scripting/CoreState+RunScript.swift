@@ -129,7 +129,8 @@ extension CoreState {
             }
             run.step = .event(
                 try run.interpreter.run(
-                    request.script, arguments, keyCount: request.keyCount, version: request.version))
+                    request.script, arguments, keyCount: request.keyCount, version: request.version,
+                    replyBytesMax: request.replyBytesMax))
             guard runSlice(of: &run, from: run.beganCycles) else {
                 run.arguments = RequestCopy(arguments)
                 suspend(run)

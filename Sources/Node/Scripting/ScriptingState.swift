@@ -72,6 +72,8 @@ struct ScriptRequest: Sendable {
     var isExclusive = false
     /// The node was above `maxmemory`, with nothing to evict.
     var lacksMemory = false
+    /// The largest reply that the caller's limits allow; 0 if it has none.
+    var replyBytesMax = 0
     /// The keys that it reads are registered for the caller's CLIENT TRACKING.
     var tracksReads = false
     /// An error from its run is sent as a bulk error.

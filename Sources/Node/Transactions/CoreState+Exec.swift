@@ -30,14 +30,19 @@ extension CoreState {
         if refuses(transaction.flags) {
             return refuse(slot, StatIndex(.exec), with: refusal(of: transaction.flags))
         }
-        if pause.isActive, mustPause(slot, .exec, transaction.mayWrite ? .write : .readonly) {
-            return .stopBefore
-        }
-        guard transaction.needsMemory, isOverMemory else { return nil }
+        transaction.lacksMemory = false
+        guard pause.isActive || isOverMemory else { return nil }
+        let scripts = transaction.runsScripts ? needs(ofScriptsIn: transaction.commands.body) : []
+        let writes = transaction.writes || scripts.contains(.write) || transaction.publishes && pause.isTimed
+        if pause.isActive, mustPause(slot, .exec, writes ? .write : .readonly) { return .stopBefore }
+        let needsMemory = transaction.needsMemory || scripts.contains(.denyOOM)
+        guard needsMemory || scripts.contains(.write), isOverMemory else { return nil }
         switch makeRoom(for: transaction.commands.body.bytes.count) {
         case .made: return nil
         case .later: return postpone(slot)
-        case .none: return refuseForMemory(slot, .exec)
+        case .none:
+            transaction.lacksMemory = true
+            return needsMemory ? refuseForMemory(slot, .exec) : nil
         }
     }
 

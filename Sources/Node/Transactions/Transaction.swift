@@ -41,6 +41,10 @@ final class Transaction: @unchecked Sendable {
     /// One of them is a script, or changes functions: whether it writes, and which keys it uses, is not known.
     var runsScripts = false
     var hasScriptWritten = false
+    /// One of them publishes a message, which replicas receive too.
+    private(set) var publishes = false
+    /// The node was full when EXEC began: scripts without a shebang line run, but may not add data.
+    var lacksMemory = false
     var mayWrite: Bool { writes || runsScripts }
     /// Instead of commands: a script that begins when its shards are held.
     var script: (request: ScriptRequest, arguments: RequestCopy)?
@@ -116,6 +120,7 @@ final class Transaction: @unchecked Sendable {
         version: RESPVersion
     ) {
         if profile.flags.contains(.write) { writes = true }
+        if call.command == .publish || call.command == .spublish { publishes = true }
         if profile.flags.contains(.denyOOM) { noteGrowth(call) }
         if case .everyShard = profile.route { wantsAllKeys = true }
         if call.command.readsUndeclaredKeys(call.arguments) { wantsAllKeys = true }
