@@ -32,6 +32,16 @@ def test_a_primary_is_added_where_writes_need_a_replica(cluster, directive, refu
     assert new.run("FCALL", "one", 0) == 1
 
 
+def test_a_new_replica_goes_to_the_primary_with_the_fewest_even_if_it_has_no_slots(cluster):
+    [primary] = cluster.start(1, PATIENT)
+    cluster.form(primaries=1)
+    new, first, second = cluster.start(3, PATIENT)
+    admin("add", new, primary, "--no-slots", "--yes")
+    for replica, expected in [(first, primary), (second, new)]:
+        admin("add", replica, primary, "--replica", "--yes")
+        assert replica.info("replication")["master_port"] == str(expected.port)
+
+
 def test_a_removed_node_redirects_until_it_is_used_again(cluster):
     staying, leaving = cluster.start(2, PATIENT)
     cluster.form(primaries=2)

@@ -48,7 +48,7 @@ package struct ChangePlan {
             }
             try replicate(new, primary)
         } else if asReplica {
-            if new.member.primaryID == nil { try replicate(new, survey.primary(for: new)) }
+            if new.member.primaryID == nil { try replicate(new, survey.primary(for: new, needsSlots: false)) }
         } else {
             guard new.member.primaryID == nil else {
                 throw AdminError("\(address) is a replica; remove it from the cluster first")

@@ -62,20 +62,23 @@ struct ClusterSurvey {
         }
     }
 
-    /// The primary with the fewest replicas; among those, one on another host and in another zone.
+    /// The primary with the fewest replicas; among those, one with slots, on another host and in another zone.
     /// - Parameter planned: the IDs of primaries that are about to get a replica.
-    func primary(for replica: Candidate, besides excluded: String? = nil, planned: [String] = []) throws
-        -> Candidate
-    {
-        func rank(_ node: Candidate) -> (Int, Int, Int) {
+    /// - Parameter needsSlots: a primary without slots is chosen only if there is no other.
+    func primary(
+        for replica: Candidate, besides excluded: String? = nil, planned: [String] = [],
+        needsSlots: Bool = true
+    ) throws -> Candidate {
+        func rank(_ node: Candidate) -> (Int, Int, Int, Int) {
             let count = replicas(of: node.id).count + planned.count { $0 == node.id }
             return (
-                count, node.announced.host == replica.announced.host ? 1 : 0,
+                count, node.member.slots.isEmpty ? 1 : 0,
+                node.announced.host == replica.announced.host ? 1 : 0,
                 node.state.zone == replica.state.zone ? 1 : 0
             )
         }
         let others = primaries.filter { $0.id != excluded && $0.id != replica.id }
-        let serving = others.filter { !$0.member.slots.isEmpty }
+        let serving = others.filter { !needsSlots || !$0.member.slots.isEmpty }
         guard let best = (serving.isEmpty ? others : serving).min(by: { rank($0) < rank($1) }) else {
             throw AdminError("there is no primary for \(replica.address) to replicate")
         }
