@@ -68,6 +68,14 @@ package struct HistoryPosition: Equatable, Sendable {
         Int64(text).flatMap { (0...Int64.max / 2).contains($0) ? $0 : nil }
     }
 
+    /// This history at an earlier offset, under the ID that it had there.
+    package func rewound(to earlier: Int64) -> HistoryPosition {
+        // At the very offset of a change of ID, the later ID may hold writes that no offset counts.
+        let passed = ancestors.prefix { earlier < $0.offset }
+        return HistoryPosition(
+            id: passed.last?.id ?? id, offset: earlier, ancestors: Array(ancestors.dropFirst(passed.count)))
+    }
+
     package func relation(to other: HistoryPosition) -> Relation {
         // Offsets continue from one ID to the next, so without IDs they are the best guide, as in an election.
         if id == other.id || id.isEmpty || other.id.isEmpty {

@@ -7,7 +7,7 @@ package struct PrimaryCheck {
         case confirmID(String)
         /// For other servers.
         case askID(String)
-        case askPosition(FullSyncRefusal, own: HistoryPosition)
+        case askPosition(FullSyncRefusal, own: HistoryPosition, lastWrite: Int64?)
     }
 
     private static let infoBytesMax = 1 << 20
@@ -25,8 +25,9 @@ package struct PrimaryCheck {
     package init(nodeID: String) { question = .confirmID(nodeID) }
 
     /// Outside a cluster, for a replica that holds keys.
-    package init(refusing refusal: FullSyncRefusal, own: HistoryPosition) {
-        question = .askPosition(refusal, own: own)
+    /// - Parameter lastWrite: the primary needs the stream only up to this offset.
+    package init(refusing refusal: FullSyncRefusal, own: HistoryPosition, lastWrite: Int64? = nil) {
+        question = .askPosition(refusal, own: own, lastWrite: lastWrite)
     }
 
     /// What to send next; nil once the server has passed.
@@ -51,11 +52,14 @@ package struct PrimaryCheck {
             let isSilent = reply.hasPrefix("-NOPERM") || reply.hasPrefix("-ERR unknown command")
             if reply.hasPrefix("-NOAUTH") { throw Handshake.refusal(of: "CLUSTER MYID", reply) }
             guard reply == id || isSilent else { throw Self.wrongNode(id, reply) }
-        case .askPosition(let refusal, let own):
+        case .askPosition(let refusal, let own, let lastWrite):
             guard let position = Self.position(inInfo: reply) else {
                 throw Handshake.refusal(of: "INFO, which replica-refuse-full-sync needs,", reply)
             }
             guard let reason = refusal.reason(against: position.relation(to: own)) else { break }
+            if let lastWrite, [.same, .ahead].contains(position.relation(to: own.rewound(to: lastWrite))) {
+                break
+            }
             throw ReplicationError(
                 "full sync refused: \(reason). Keep this data with REPLICAOF NO ONE, or discard it with "
                     + "CONFIG SET replica-refuse-full-sync no")

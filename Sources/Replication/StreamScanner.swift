@@ -18,6 +18,8 @@ package struct StreamScanner: ~Copyable {
         package var commands: [Range<Int>] = []
         /// The primary has asked for an acknowledgement.
         package var wantsAck = false
+        /// Where the last write, or its block, ends. Nil if the batch changes no data.
+        package var lastWriteEnd: Int?
     }
 
     /// The largest command or block.
@@ -29,6 +31,8 @@ package struct StreamScanner: ~Copyable {
     private var position = 0
     private var skipped: [Range<Int>] = []
     private var isInBlock = false
+    /// The command or block being scanned changes data.
+    private var hasWrite = false
     private var failure: ReplicationError?
 
     package init() {}
@@ -45,7 +49,9 @@ package struct StreamScanner: ~Copyable {
                 let length = try scan(bytes.from(position), &batch, judge, found)
             {
                 position += length
-                if !isInBlock { batch.length = position }
+                guard !isInBlock else { continue }
+                batch.length = position
+                if hasWrite { (batch.lastWriteEnd, hasWrite) = (position, false) }
             }
         } catch {
             failure = error
@@ -96,7 +102,10 @@ package struct StreamScanner: ~Copyable {
                 }
             }
             switch try verdict(on: found, of: rest, &batch, judge) {
-            case .apply: show(position..<position + length, Arguments(bytes: rest, ranges: found.span))
+            case .apply:
+                let command = Arguments(bytes: rest, ranges: found.span)
+                hasWrite = hasWrite || Self.changesData(command[0])
+                show(position..<position + length, command)
             case .skip: skipped.append(position..<position + length)
             case .refuse(let reason): throw ReplicationError(reason)
             }
@@ -120,6 +129,18 @@ package struct StreamScanner: ~Copyable {
         guard name.byteCount == 8, name.spells("replconf") else { return judge(command) }
         if command[1].spells("getack") { batch.wantsAck = true }
         return .skip
+    }
+
+    /// For a command that a replica applies.
+    private static func changesData(_ name: RawSpan) -> Bool {
+        switch name.byteCount {
+        case 4: !name.spells("exec")
+        case 5: !name.spells("multi")
+        case 6: !name.spells("select")
+        case 7: !name.spells("publish")
+        case 8: !name.spells("spublish")
+        default: true
+        }
     }
 
     static func malformed(_ reason: String) -> ReplicationError {

@@ -167,6 +167,32 @@ def test_a_replica_can_refuse_a_primary_that_restarted_from_an_older_file(start)
     assert ask(primary, "GET", "unsaved") == b"2"
 
 
+@pytest.mark.parametrize(
+    ("files", "replica_files", "replica_end", "per_core"),
+    [("aof", "rdb", None, "yes"), ("aof", "rdb", None, "no"), ("rdb", "rdb", "stop", "yes"), ("aof", "aof", "stop", "yes"), ("aof", "aof", "kill", "no")],
+)
+def test_a_refusing_replica_accepts_a_primary_that_lost_no_write(start, files, replica_files, replica_end, per_core):
+    durable = {"appendfsync": "always"}
+    strict = {"replica-refuse-full-sync": "older", "repl-connection-per-core": per_core}
+    primary, replica = pair(start, {**FILES[files], **durable}, {**FILES[replica_files], **durable, **strict})
+    with primary.connect() as connection:
+        assert connection.pipeline([("SET", "last", 1), ("WAIT", 1, 0)]) == [b"OK", 1]
+        if files == "rdb":
+            connection.ask("SAVE")
+            offset = position(primary)[1]
+            connection.ask("CONFIG", "SET", "repl-ping-replica-period", 1)
+            wait_for(lambda: position(primary)[1] != offset, "the primary sent no PING")
+        connection.pipeline([("SELECT", 3), ("PUBLISH", "channel", "message")])
+    assert_copies(primary, replica)
+    primary.kill()
+    if replica_end:
+        getattr(replica, replica_end)()
+        replica.start()
+    ask(primary.start(), "SET", "later", 1)
+    assert_copies(primary, replica)
+    assert ask(replica, "MGET", "last", "later") == [b"1", b"1"]
+
+
 def test_a_refusing_replica_accepts_newer_data_and_a_primary_that_a_command_names(start):
     primary, replica = pair(start, AOF, {**RDB, "replica-refuse-full-sync": "older"})
     replica.stop()

@@ -163,4 +163,17 @@ struct PrimaryCheckTests {
         ].map { passes(PrimaryCheck(refusing: .older, own: at("a", 5)), $0) }
         #expect(outcomes == [true, true, false, false, false, false])
     }
+
+    @Test func aPrimaryNeedsTheStreamOnlyUpToTheLastWrite() {
+        let info = bulk(
+            "master_replid:\(id("c"))\r\nmaster_repl_offset:99\r\nmaster_repl_ancestors:\(id("a"))@5\r\n")
+        for own in [at("a", 9), at("b", 9, from: ("a", 7))] {
+            let lastWrites: [Int64?] = [4, 5, 6, 8, nil]
+            let outcomes = lastWrites.map {
+                passes(PrimaryCheck(refusing: .older, own: own, lastWrite: $0), info)
+            }
+            #expect(outcomes == [true, true, false, false, false])
+        }
+        #expect(!passes(PrimaryCheck(refusing: .older, own: at("b", 9, from: ("a", 5)), lastWrite: 5), info))
+    }
 }

@@ -85,6 +85,8 @@ extension CoreState {
     {
         session.batch = nil
         if let error = connections[index].takeFirstError() { try commandFailed(error) }
+        replication.coordinator.lastWrite.note(
+            start: node.journal.offset, length: batch.length, lastWriteEnd: batch.lastWriteEnd)
         relay(batch.length, of: &session.link.input)
         replication.coordinator.streamDatabase = connections[index].database
         if batch.wantsAck { acknowledge(session) }

@@ -166,6 +166,7 @@ extension CoreState {
     mutating func leaveHistory(asPrimary: Bool) {
         let (coordinator, offset) = (replication.coordinator, node.journal.offset)
         (coordinator.hasHistory, coordinator.lastContact) = (false, nil)
+        coordinator.lastWrite = LastWrite()
         node.journal.setBacklog(bytes: 0)
         guard asPrimary else { return }
         coordinator.history.leave(for: ReplicationHistory.randomID(), at: offset)

@@ -36,13 +36,17 @@ extension CoreState {
             saved.position.isExact = position.isExact && offset == saved.position.offset
             return saved
         }
-        return SavedPosition(
+        var saved = SavedPosition(
             position, database: replication.isReplica ? coordinator.streamDatabase.number : 0)
+        if replication.isReplica, !cluster.isOn { saved.lastWrite = coordinator.lastWrite.end(at: offset) }
+        return saved
     }
 
     /// The AUX fields for a snapshot. All shards are held.
     func positionFields() -> [(name: String, value: String)] {
         guard let saved = positionToSave(at: node.journal.offset) else { return [] }
+        // A replica that loads this snapshot takes its offset for the last write, so the AOF must reach it too.
+        replication.coordinator.isPositionDue = true
         // Whoever resumes a primary's stream from here learns the database from its next write.
         if !replication.isReplica { node.journal.forgetDatabase() }
         return saved.auxiliaryFields
@@ -53,11 +57,14 @@ extension CoreState {
         // During a full sync the AOF still holds the old data.
         guard !conditions.contains(.loading) else { return }
         replication.coordinator.isPositionDue = false
-        guard let saved = positionToSave(at: offset) else { return }
+        guard var saved = positionToSave(at: offset) else { return }
+        // After a crash the offset only says which writes the file has.
+        if !isLast, let lastWrite = saved.lastWrite { saved.position.offset = lastWrite }
         var writer = log.positions
         writer.note(saved.position, in: &log.pending)
         log.positions = writer
         guard isLast, saved.position.isExact else { return }
+        if let lastWrite = saved.lastWrite { PositionWriter.noteLastWrite(lastWrite, in: &log.pending) }
         let (keyCount, place) = (publishedKeyCount, batchEnd)
         PositionWriter.noteStop(keyCount: keyCount, database: saved.database, place: place, in: &log.pending)
     }
@@ -148,7 +155,7 @@ extension CoreState {
     mutating func setHistory(to position: HistoryPosition) {
         let coordinator = replication.coordinator
         coordinator.history = ReplicationHistory(id: position.id, ancestors: position.ancestors)
-        coordinator.hasHistory = position.isExact
+        (coordinator.hasHistory, coordinator.lastWrite) = (position.isExact, LastWrite())
         node.journal.restart(atOffset: position.offset)
         node.journal.setBacklog(bytes: position.isExact ? tuning.replication.backlogBytes : 0)
     }
@@ -159,6 +166,7 @@ extension CoreState {
         if var saved = coordinator.loaded?.saved {
             saved.position.isExact = coordinator.hasHistory && node.journal.offset == saved.position.offset
             setHistory(to: saved.position)
+            coordinator.lastWrite = LastWrite(saved)
             coordinator.streamDatabase = DatabaseIndex(number: saved.database)
         }
         settleHistory()
@@ -189,7 +197,9 @@ extension CoreState {
             lookForKeys { $0.replication.coordinator.holdsKeys = $1 }
             return nil
         }
-        return holdsKeys ? PrimaryCheck(refusing: refusal, own: currentPosition) : PrimaryCheck()
+        guard holdsKeys else { return PrimaryCheck() }
+        let own = currentPosition
+        return PrimaryCheck(refusing: refusal, own: own, lastWrite: coordinator.lastWrite.end(at: own.offset))
     }
 
     /// Asks all cores whether they have keys, unless that is under way.

@@ -65,6 +65,7 @@ final class ReplicationCoordinator {
     var history = ReplicationHistory(id: ReplicationHistory.randomID()) { didSet { isPositionDue = true } }
     /// The data is exactly `history` up to the journal's offset, and there is a backlog.
     var hasHistory = false
+    var lastWrite = LastWrite()
     /// The database that the primary's stream has selected.
     var streamDatabase = DatabaseIndex(rawValue: 0)
 

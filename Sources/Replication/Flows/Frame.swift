@@ -34,14 +34,17 @@ package final class Frame: Sendable {
     /// Relative to the start of their record.
     package let arguments: [ArgumentRange]
     package let wantsAck: Bool
+    /// Relative to the start of the frame. Nil if it changes no data.
+    package let lastWriteEnd: Int?
     let steps: [Step]
     let lastDatabase: Int?
 
     package static var headerBytes: Int { 16 }
     package static var bytesMax: Int { 4 << 30 }
 
-    init(offset: Int64, bytes: [UInt8], flow: Int, core: Int, plan: FramePlan, wantsAck: Bool) {
-        (self.offset, self.bytes, self.flow, self.core, self.wantsAck) = (offset, bytes, flow, core, wantsAck)
+    init(offset: Int64, bytes: [UInt8], flow: Int, core: Int, plan: FramePlan, batch: StreamScanner.Batch) {
+        (self.offset, self.bytes, self.flow, self.core) = (offset, bytes, flow, core)
+        (wantsAck, lastWriteEnd) = (batch.wantsAck, batch.lastWriteEnd)
         (records, arguments, steps, lastDatabase) = (plan.records, plan.arguments, plan.steps, plan.database)
     }
 
@@ -98,6 +101,6 @@ package struct FrameReader: ~Copyable {
         }
         plan.finish(coreCount: coreCount)
         return Frame(
-            offset: offset, bytes: bytes, flow: flow, core: core, plan: plan, wantsAck: batch.wantsAck)
+            offset: offset, bytes: bytes, flow: flow, core: core, plan: plan, batch: batch)
     }
 }

@@ -115,6 +115,8 @@ extension CoreState {
         if let error = flows.firstError.take() { try commandFailed(error) }
         for frame in batch.frames {
             let bytes = frame.bytes
+            replication.coordinator.lastWrite.note(
+                start: frame.offset, length: bytes.count, lastWriteEnd: frame.lastWriteEnd)
             node.journal.append(bytes.span.raw, for: .replicas)
             flows.shared.gauges[frame.flow].heldBytes.subtract(frame.bytes.count, ordering: .relaxed)
         }
