@@ -169,7 +169,13 @@ def test_a_replica_can_refuse_a_primary_that_restarted_from_an_older_file(start)
 
 @pytest.mark.parametrize(
     ("files", "replica_files", "replica_end", "per_core"),
-    [("aof", "rdb", None, "yes"), ("aof", "rdb", None, "no"), ("rdb", "rdb", "stop", "yes"), ("aof", "aof", "stop", "yes"), ("aof", "aof", "kill", "no")],
+    [
+        ("aof", "rdb", None, "yes"),
+        ("aof", "rdb", None, "no"),
+        ("rdb", "rdb", "stop", "yes"),
+        ("aof", "aof", "stop", "yes"),
+        ("aof", "aof", "kill", "no"),
+    ],
 )
 def test_a_refusing_replica_accepts_a_primary_that_lost_no_write(start, files, replica_files, replica_end, per_core):
     durable = {"appendfsync": "always"}
