@@ -50,6 +50,7 @@ package struct Handshake {
             commands.append(["REPLCONF", "ip-address", replica.announcedHost])
         }
         // Valkey sends hash fields that expire only to a replica that reads its RDB version 80.
+        // A Coronet primary recognizes Coronet by the version coming before the capabilities.
         commands.append(["REPLCONF", "version", "9.0.0"])
         commands.append(
             ["REPLCONF", "capa", "eof", "capa", "psync2"] + (replica.acceptsFlows ? ["capa", "flows"] : []))

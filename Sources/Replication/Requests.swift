@@ -12,6 +12,12 @@ package struct ReplicaOptions: Sendable {
     package var flowOffer: FlowOffer?
     package private(set) var wantsStream = true
     package private(set) var wantsKeys = true
+    /// Which server it is, as far as that decides how it gets the TTLs of hash fields.
+    package private(set) var server = Server.other
+
+    package enum Server: Sendable {
+        case coronet, redis8, valkey9, other
+    }
 
     package init() {}
 
@@ -29,9 +35,12 @@ package struct ReplicaOptions: Sendable {
         case "capa":
             if value.lowercased() == "eof" { acceptsEndMark = true }
             if value.lowercased() == "psync2" { acceptsNewID = true }
-            if value.lowercased() == "flows" { acceptsFlows = true }
-        // Every replica gets the same RDB version.
-        case "version": break
+            if value.lowercased() == "flows" { (acceptsFlows, server) = (true, .coronet) }
+            if value.lowercased() == "rdb-channel-repl" { server = .redis8 }
+        case "version":
+            // Coronet also announces Valkey's version, but before its capabilities. Valkey does so after them.
+            guard server == .other, Int(value.prefix { $0 != "." }) ?? 0 >= 9 else { return }
+            server = acceptsNewID ? .valkey9 : .coronet
         case "rdb-only":
             guard value == "0" || value == "1" else { throw .notInteger }
             wantsStream = value == "0"

@@ -390,6 +390,7 @@ PATHS = [
     *OWN_PATHS,
     *(dataclasses.replace(path, **{side: "redis"}) for path in WITH_REDIS for side in ("source", "target")),
     *(dataclasses.replace(path, source=peer) for path in (RDB, AOF, SYNC) for peer in ("redis8", "valkey")),
+    *(dataclasses.replace(SYNC, target=peer) for peer in ("redis8", "valkey")),
 ]
 
 # Each path at least once, each type alone, and three keys so large that holding one twice would show.

@@ -98,7 +98,9 @@ extension EffectLog {
         let expiry = shard.expiry(of: id)
         guard shard.kind(of: id) == .string else {
             begin(6, in: database, at: now)
-            return DumpPayload.writeRestore(key, shard.view(of: id), expiry: expiry, to: &writer)
+            DumpPayload.writeRestore(key, shard.view(of: id), expiry: expiry, to: &writer)
+            if repeatsFieldTTLs { noteFieldTTLs(of: shard.view(of: id), key, in: database, at: now) }
+            return
         }
         let tag = shard.tag(of: id)
         guard tag.isEmpty else {
@@ -112,6 +114,21 @@ extension EffectLog {
         guard let expiry else { return }
         word("PXAT")
         writer.bulk(integer: expiry.rawValue)
+    }
+
+    private mutating func noteFieldTTLs(
+        of view: CollectionView, _ key: RawSpan, in database: DatabaseIndex, at now: UnixMillis
+    ) {
+        guard view.deadlineCount > 0 else { return }
+        view.forEachDeadline(in: 0..<view.deadlineCount) { field, deadline in
+            begin(6, in: database, at: now)
+            word("HPEXPIREAT")
+            word(key)
+            writer.bulk(integer: deadline.rawValue)
+            word("FIELDS")
+            word("1")
+            word(field)
+        }
     }
 
     private mutating func noteValueOnly(_ call: borrowing Call, on shard: inout Shard) {

@@ -8,6 +8,8 @@ struct CollectionEncoder {
     private var stream = StreamEncoder()
     private var compression = SnapshotCompression()
     private let compresses: Bool
+    /// Set only for a hash with field TTLs, which `appendValue` then writes among the fields.
+    var dialect = RDBDialect.compatible
 
     /// A slice ends early after so many bytes.
     static let sliceBytes = 64 << 10
@@ -32,11 +34,19 @@ struct CollectionEncoder {
         -> Bool
     {
         if view.kind == .stream { return stream.append(view, to: &buffer, atMost: count) }
+        var earliest: Int64 = 0
+        if dialect == .redis {
+            view.forEachDeadline(in: 0..<1) { _, deadline in earliest = deadline.rawValue }
+            if rank == 0 { buffer.append(word: UInt64(earliest), length: 8) }
+        }
         if rank == 0 { buffer.appendRDB(length: UInt64(view.count)) }
         let end = count == .max ? .max : buffer.count + Self.sliceBytes
         view.forEach(in: rank..<rank + min(count, view.count - rank)) { element in
+            let deadline = dialect == .compatible ? nil : view.deadline(of: element.key)?.rawValue
+            if dialect == .redis { buffer.appendRDB(length: UInt64(deadline.map { $0 - earliest + 1 } ?? 0)) }
             append(element.key, to: &buffer)
             if view.kind == .hash { append(element.value, to: &buffer) }
+            if dialect == .valkey { buffer.append(word: UInt64(bitPattern: deadline ?? -1), length: 8) }
             if view.kind == .sortedSet { buffer.append(word: element.score.bitPattern, length: 8) }
             rank += 1
             return buffer.count < end

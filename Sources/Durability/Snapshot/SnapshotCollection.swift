@@ -42,11 +42,14 @@ struct SnapshotCollection: ~Copyable {
             return entry.kind == .string ? encodeSet(entry) : encodeCommands(entry, atMost: count)
         }
         if !hasHead {
-            encoder.announceDeadlines(of: entry.collection, key: entry.key, to: &bytes)
-            guard encoder.appendDeadlines(of: entry.collection, to: &bytes, atMost: count) else {
-                return false
+            if entry.collection.deadlineCount > 0 { encoder.dialect = options.dialect }
+            if encoder.dialect == .compatible {
+                encoder.announceDeadlines(of: entry.collection, key: entry.key, to: &bytes)
+                guard encoder.appendDeadlines(of: entry.collection, to: &bytes, atMost: count) else {
+                    return false
+                }
             }
-            bytes.append(headOf: entry, options)
+            bytes.append(headOf: entry, options, type: encoder.dialect.typeOfHashWithTTLs)
             bytes.appendRDB(string: entry.key, compressing: false)
             hasHead = true
         }

@@ -20,7 +20,9 @@ extension ByteBuffer {
 
     /// What stands before an entry's key: what is said about it, then its type.
     @inline(__always)
-    mutating func append(headOf entry: borrowing SnapshotEntry, _ options: SnapshotOptions) {
+    mutating func append(
+        headOf entry: borrowing SnapshotEntry, _ options: SnapshotOptions, type: UInt8? = nil
+    ) {
         if !entry.tag.isEmpty {
             let tag = Int64(entry.tag.rawValue)
             append(RDB.Opcode.fact.rawValue)
@@ -42,6 +44,6 @@ extension ByteBuffer {
             append(RDB.Opcode.frequency.rawValue)
             append(UInt8(truncatingIfNeeded: entry.frequency))
         }
-        append(CollectionEncoder.type(of: entry.kind))
+        append(type ?? CollectionEncoder.type(of: entry.kind))
     }
 }

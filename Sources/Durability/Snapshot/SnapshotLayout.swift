@@ -67,9 +67,15 @@ public enum SnapshotLayout {
     public static func header(
         facts: [(name: String, value: String)], databases: [(number: Int, keys: Int, expiring: Int)]
     ) -> [UInt8] {
+        header(facts: facts, databases: databases, dialect: .compatible)
+    }
+
+    package static func header(
+        facts: [(name: String, value: String)], databases: [(number: Int, keys: Int, expiring: Int)],
+        dialect: RDBDialect
+    ) -> [UInt8] {
         var buffer = ByteBuffer()
-        let version = String(RDB.versionWritten)
-        buffer.append("REDIS" + String(repeating: "0", count: 4 - version.utf8.count) + version)
+        buffer.append(dialect.signature)
         for fact in facts { buffer.appendRDB(fact: fact.name, fact.value) }
         for database in databases where database.keys > 0 {
             buffer.append(RDB.Opcode.select.rawValue)

@@ -67,6 +67,7 @@ extension CoreState {
             body: { [byCore] state in
                 var writer = ReplyWriter()
                 var (found, large) = ([Int](), [Int]())
+                var fieldTTLs: [Int: KeyTransfer.FieldTTLs] = [:]
                 for index in byCore[state.id.index] {
                     if state.isLarge(request.arguments[index], in: database) {
                         large.append(index)
@@ -74,14 +75,16 @@ extension CoreState {
                         of: index, request, in: database, replaces: options.replaces, to: &writer)
                     {
                         found.append(index)
+                        fieldTTLs[index] = state.fieldTTLs(of: request.arguments[index], in: database)
                     }
                 }
                 let commands = writer.buffer.bytes.copied()
-                state.tell(origin) { [found, large] state in
+                state.tell(origin) { [found, large, fieldTTLs] state in
                     guard let transfer = state.keyTransfers.active[number] else { return }
                     transfer.commands += commands
                     transfer.unanswered += found.map { .restore($0) }
                     transfer.largeKeys += large
+                    transfer.fieldTTLs.merge(fieldTTLs) { $1 }
                 }
             }, whileHeld: { _ in }, finish: { $0.connectTransfer(number) }, keepsShards: true)
         let parts = byCore.indices.filter { !byCore[$0].isEmpty }.map {
@@ -97,6 +100,16 @@ extension CoreState {
     private mutating func isLarge(_ key: RawSpan, in database: DatabaseIndex) -> Bool {
         guard let id = shard.find(key, shard.hash(key), in: database, at: now, .peek) else { return false }
         return KeyReader.isLarge(id, in: shard)
+    }
+
+    /// Nil if the key has none.
+    private mutating func fieldTTLs(of key: RawSpan, in database: DatabaseIndex) -> KeyTransfer.FieldTTLs? {
+        guard let id = shard.locate(key, shard.hash(key), in: database), shard.kind(of: id) == .hash
+        else { return nil }
+        let view = shard.view(of: id)
+        var found: KeyTransfer.FieldTTLs = []
+        view.forEachDeadline(in: 0..<view.deadlineCount) { found.append(($0.copied(), $1)) }
+        return found.isEmpty ? nil : found
     }
 
     /// Returns false if the key does not exist.
@@ -123,7 +136,7 @@ extension CoreState {
         guard let transfer = keyTransfers.active[number] else { return }
         transfer.hasKeys = !transfer.isAnswered
         guard transfer.hasKeys else { return endTransfer(number) }
-        if let index = transfer.largeKeys.first {
+        if let index = transfer.largeKeys.first ?? transfer.fieldTTLs.keys.min() {
             let request = transfer.call.request
             transfer.add(.probe) { KeySender.writeProbe(key: request.arguments[index].copied(), to: &$0) }
         }
@@ -158,6 +171,7 @@ extension CoreState {
             if replicationClock > transfer.deadline { links.close(link, reason: "timeout") }
             if isStopping { links.close(link, reason: "this node is stopping") }
             transfer.addPieces(at: now, isCluster: cluster.isOn)
+            transfer.addFieldTTLs(isCluster: cluster.isOn)
             if !link.isClosed { startLargeKey(of: transfer, number: number) }
             if transfer.isAnswered {
                 keyTransfers.idleLinks.append(
@@ -195,10 +209,12 @@ extension CoreState {
             var writer = ReplyWriter()
             let exists = state.writeRestore(of: index, request, in: database, replaces: replaces, to: &writer)
             let command = writer.buffer.bytes.copied()
+            let fieldTTLs = state.fieldTTLs(of: request.arguments[index], in: database)
             state.tell(origin) { state in
                 guard let transfer = state.keyTransfers.active[number] else { return }
                 (transfer.commands, transfer.isSerializing) = (command, false)
                 transfer.deadline = state.replicationClock + transfer.timeoutMillis
+                transfer.fieldTTLs[index] = fieldTTLs
                 if exists { transfer.unanswered.append(.restore(index)) }
             }
         }
@@ -230,6 +246,14 @@ extension CoreState {
         guard let transfer = keyTransfers.active.removeValue(forKey: number) else { return }
         let (call, socket, ticket) = (transfer.call, transfer.socket, transfer.ticket)
         transfer.current?.sender.cancel()
+        if let refusal = transfer.fieldTTLRefusal, replicationClock >= keyTransfers.nextWarningAt {
+            keyTransfers.nextWarningAt = replicationClock + 60_000
+            logger.warning(
+                """
+                MIGRATE: \(transfer.destination.host):\(transfer.destination.port) refuses hash-field TTLs; \
+                unless it is Coronet, those fields will not expire there: \(refusal.prefix(28))
+                """)
+        }
         let moved = transfer.options.keepsKeys ? [] : transfer.stored
         var writer = ReplyWriter()
         if let error = transfer.error {

@@ -127,6 +127,7 @@ extension CoreState {
             if !shard.continueSnapshot(atMost: step) {
                 share.isWalkDone = true
                 share.encoder.finish()
+                if share.encoder.hasFieldTTLs { share.job.sync?.hasFieldTTLs.store(true, ordering: .relaxed) }
                 break
             }
             if share.job.delayMicros > 0 {

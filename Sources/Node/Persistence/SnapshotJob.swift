@@ -107,6 +107,7 @@ final class SnapshotJob: Sendable {
         options.sumsRecords = settings.log.hasChecksums
         isDirect = sync == nil && !options.writesRecords && dataBytes >= settings.snapshotDirectBytesMin
         options.fillsPages = isDirect
+        options.dialect = sync?.requests.first?.dialect ?? .compatible
         self.options = options
         isSummed = settings.snapshotSums
         // What goes past the page cache leaves nothing to do there.
@@ -160,7 +161,10 @@ final class SnapshotJob: Sendable {
         let databases = shared.withLock { $0.databases }
         return SnapshotLayout.header(
             facts: facts,
-            databases: databases.sorted { $0.key < $1.key }.map { ($0.key, $0.value.keys, $0.value.expiring) }
+            databases: databases.sorted { $0.key < $1.key }.map {
+                ($0.key, $0.value.keys, $0.value.expiring)
+            },
+            dialect: options.dialect
         ) + FunctionPayload.records(of: libraries)
     }
 

@@ -14,6 +14,14 @@ struct SyncRequest: Sendable {
     let options: ReplicaOptions
     /// What the replica holds; nil for SYNC.
     let position: (id: String, offset: Int64)?
+
+    var dialect: RDBDialect {
+        switch options.server {
+        case .redis8: .redis
+        case .valkey9: .valkey
+        case .coronet, .other: .compatible
+        }
+    }
 }
 
 /// For INFO stats.
@@ -54,6 +62,12 @@ extension CoreState {
         }
         coordinator.lastReplicaAt = replicationClock
         settleHistory()
+        if request.dialect != .compatible {
+            tellAllCores { state in
+                state.effects.repeatsFieldTTLs = true
+                state.journaling.spare.repeatsFieldTTLs = true
+            }
+        }
         tell(request.core) { $0.openFeed(request) }
         guard request.options.wantsKeys else { return sendEmptySnapshot(to: request) }
         if let position = request.position, position.id != "?", request.options.wantsStream {

@@ -14,6 +14,7 @@ final class OutgoingSnapshot: Sendable {
     /// What ends the payload; nil if it goes through a file.
     let endMark: String?
     let auxiliaryFields = Mutex<[(name: String, value: String)]>([])
+    let hasFieldTTLs = Atomic<Bool>(false)
 
     init(_ requests: [SyncRequest]) {
         self.requests = requests
@@ -57,7 +58,7 @@ extension CoreState {
             node.persistence.load.withLock({ $0 == nil })
         else { return }
         let isAlike = { (request: SyncRequest) in
-            request.options.acceptsEndMark == first.options.acceptsEndMark
+            request.options.acceptsEndMark == first.options.acceptsEndMark && request.dialect == first.dialect
         }
         let sync = OutgoingSnapshot(coordinator.syncRequests.filter(isAlike))
         coordinator.syncRequests.removeAll(where: isAlike)
@@ -105,6 +106,16 @@ extension CoreState {
 
     /// The job is over.
     mutating func conclude(_ sync: OutgoingSnapshot, of job: SnapshotJob) {
+        if job.failure == nil, sync.hasFieldTTLs.load(ordering: .relaxed) {
+            for request in sync.requests where request.options.server == .other && request.options.wantsStream
+            {
+                logger.warning(
+                    """
+                    replication: replica \(request.address) has not announced support for hash-field TTLs; \
+                    unless it is Coronet, those fields will not expire there
+                    """)
+            }
+        }
         if let failure = job.failure {
             logger.warning("replication: the snapshot for a full sync failed: \(failure)")
             sync.pipe.end(as: .failed)
