@@ -310,6 +310,21 @@ def test_a_script_that_has_written_ends_only_with_the_node(start, cores, folder)
     assert ask(start(directives), "GET", "a") == b"before"
 
 
+def test_a_busy_script_can_be_killed_after_sigterm(start, cores, folder):
+    directives = {"busy-reply-threshold": 20, "save": ["3600", "1"], "dir": folder}
+    node = start(directives, cores=cores)
+    ask(node, "SET", "a", "before")
+    with node.connect() as caller, node.connect() as other:
+        caller.send(encode("EVAL", "while true do end", 1, "a"))
+        wait_for(lambda: is_busy(other))
+        node.process.terminate()
+        wait_for(lambda: "saving data first" in node.log_end())
+        assert ask(node, "SCRIPT", "KILL") == b"OK"
+    assert node.process.wait(30) == 0
+    kill(node)
+    assert ask(start(directives), "GET", "a") == b"before"
+
+
 def test_scripts_in_a_cluster_and_through_the_proxy(cluster):
     first, second = cluster.start(2, cores=2)
     cluster.form(primaries=2)

@@ -1,5 +1,6 @@
 import Logging
 import Reactor
+import Scripting
 
 // A node that writes its last snapshot takes no new clients: they would be dropped a moment later, and whoever is refused at
 // once turns to another node. The Unix socket cannot be opened again if the snapshot fails: it serves until that is there.
@@ -7,6 +8,8 @@ extension NodeContext {
     /// Whoever connects over TCP from now on is refused by the kernel. The ports stay taken, in case the node goes on.
     func refuseClients() {
         lockForShutdown()
+        // The snapshot waits for a long script, and an operator must be able to connect and end that.
+        guard scripting.running.oldest == nil else { return }
         for listener in listeners {
             Listener.shut(listener)
             Listener.reservePort(listener)
