@@ -37,6 +37,18 @@ def test_changes_during_the_copy_reach_the_target_and_its_replica(cluster):
     eventually(lambda: list(map(stored_keys, replicas)) == [stored_keys(source), stored_keys(target)], "the replicas differ")
 
 
+def test_a_replica_of_the_target_that_fails_is_not_waited_for(cluster):
+    source, target, replica = cluster.start(3, {"cluster-node-timeout": 5000})
+    cluster.form(primaries=2)
+    replica.run("CLUSTER", "REPLICATE", target.id)
+    cluster.settle()
+    data = fill([source, target], 300)
+    with replica.frozen():
+        begin(source, target)
+        assert outcome(source)["state"] == "success"
+        check([source, target], data)
+
+
 def test_a_stopped_migration_leaves_nothing_behind(cluster):
     source, target = cluster.start(2, PATIENT)
     cluster.form(primaries=2)

@@ -26,6 +26,8 @@ final class SlotExport: MigrationJob {
     /// As the target has reported them.
     var targetReplicas = 0
     var targetHasAOF = false
+    /// While flushing: the last WAIT timed out.
+    var awaitsReplicas = false
     /// Commands whose replies are outstanding.
     var questions: [[String]] = []
     /// The config epoch of the target's claim.
@@ -39,6 +41,8 @@ extension SlotMigrations {
     private static let convergeMillis: Int64 = 10_000
     /// The longest that requests wait before the commit, and again for the claim.
     private static let pauseMillis: Int64 = 5000
+    /// The longest that the target's replicas may take for the bulk of the keys.
+    private static let flushMillis: Int64 = 60_000
     private static let openMillis: Int64 = 600_000
 
     /// Whether the node should send keys now.
@@ -68,7 +72,10 @@ extension SlotMigrations {
         let question = job.questions.removeFirst()
         let numbers = reply.split(separator: " ").compactMap { Int($0) }.filter { $0 >= 0 }
         if question[0] != "CLUSTER" {
-            if numbers.first ?? 0 < Int(question[1]) ?? 0 {
+            guard numbers.first ?? 0 < Int(question[1]) ?? 0 else { return }
+            if job.stage == .flushing, question[0] == "WAIT" {
+                job.awaitsReplicas = true
+            } else {
                 exportFailed("the target could not confirm \(question[0])")
             }
             return
@@ -78,6 +85,11 @@ extension SlotMigrations {
         case .opening where numbers.count == 2:
             (job.targetReplicas, job.targetHasAOF) = (numbers[0], numbers[1] != 0)
             enter(.copying, job)
+        case .flushing where job.awaitsReplicas:
+            guard machine.age(job.stageBegan) < Self.flushMillis else {
+                return exportFailed("the target's replicas did not catch up within \(Self.flushMillis) ms")
+            }
+            askToConfirm(job)
         case .flushing: enter(.converging, job)
         case .confirming where numbers.count == 1:
             job.epoch = max(machine.config.currentEpoch, UInt64(numbers[0])) &+ 1
@@ -157,10 +169,7 @@ extension SlotMigrations {
             actions.append(.connect(job: job.name, host: target.address.ip, port: target.address.port))
             askToBegin(job)
         case .copying: actions.append(.copy(job.slots, bytesPerSecond: job.bytesPerSecond))
-        case .flushing, .confirming:
-            if job.targetReplicas > 0 { ask(["WAIT", "\(job.targetReplicas)", "0"], job) }
-            if job.targetHasAOF { ask(["WAITAOF", "1", "0", "0"], job) }
-            ask(["CLUSTER", "SYNCSLOTS", "EPOCH"], job)
+        case .flushing, .confirming: askToConfirm(job)
         case .pausing:
             job.pausedAt = machine.now
             machine.viewVersion += 1
@@ -177,6 +186,20 @@ extension SlotMigrations {
             actions.append(.disconnect)
         case .revoking: machine.takeNewEpoch()
         }
+    }
+
+    /// While flushing, WAIT has a timeout and is repeated, so that a replica which fails meanwhile is left out.
+    private func askToConfirm(_ job: SlotExport) {
+        let replicas = machine.byID[job.target].map { machine.replicas(of: $0) } ?? []
+        if job.awaitsReplicas, replicas.contains(where: { $0.flags.has(.failed) }) {
+            job.targetReplicas = min(job.targetReplicas, replicas.count { !$0.flags.has(.failed) })
+        }
+        job.awaitsReplicas = false
+        if job.targetReplicas > 0 {
+            ask(["WAIT", "\(job.targetReplicas)", job.stage == .flushing ? "500" : "0"], job)
+        }
+        if job.targetHasAOF { ask(["WAITAOF", "1", "0", "0"], job) }
+        ask(["CLUSTER", "SYNCSLOTS", "EPOCH"], job)
     }
 
     private func askToBegin(_ job: SlotExport) {
