@@ -30,6 +30,7 @@ package struct ProxyOptions: Sendable {
     package var timeoutSeconds = 30
     package var clientsMax = 10000
     package var clientBytesMax = 256 << 20
+    package var totalBytesMax = 1024 << 20
     package var version = ""
 
     package init() {}
@@ -55,6 +56,8 @@ final class ProxyContext: Sendable {
     let commandsProcessed = Atomic(0)
     let redirects = Atomic(0)
     let heldRequests = Atomic(0)
+    let clientBufferBytes = Atomic(0)
+    let evictedClients = Atomic(0)
     let hotKeyCount = Atomic(0)
     let hotKeyHits = Atomic(0)
     let writeVersions: WriteVersions?

@@ -22,11 +22,15 @@ extension ProxyContext {
                 "connected_clients:\(clientCount.load(ordering: .relaxed))",
                 "maxclients:\(options.clientsMax)",
             ],
-            "Memory": ["used_memory_rss:\(ProcessReport.residentBytes)"],
+            "Memory": [
+                "used_memory_rss:\(ProcessReport.residentBytes)",
+                "mem_clients_normal:\(clientBufferBytes.load(ordering: .relaxed))",
+            ],
             "Persistence": ["loading:0"],
             "Stats": [
                 "total_connections_received:\(connectionsReceived.load(ordering: .relaxed))",
                 "total_commands_processed:\(commandsProcessed.load(ordering: .relaxed) + uncounted)",
+                "evicted_clients:\(evictedClients.load(ordering: .relaxed))",
             ],
             "Replication": ["role:master"],
             "CPU": ["used_cpu_sys:\(Self.seconds(time.system))", "used_cpu_user:\(Self.seconds(time.user))"],

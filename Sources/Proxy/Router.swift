@@ -25,6 +25,8 @@ final class Router {
     var spareRequests: [Request] = []
     var argumentRanges: [ArgumentRange] = []
     var commandCount = 0
+    /// This thread's part of `ProxyContext.clientBufferBytes`.
+    var reportedBufferBytes = 0
     /// Nil without `--hot-keys`.
     let hotCopies: HotCopies?
 
@@ -70,6 +72,7 @@ final class Router {
             let limit = backend.isReady ? timeoutNanos : min(timeoutNanos, Backend.connectNanosMax)
             if now.nanoseconds(since: backend.lastProgress) > limit { close(backend, because: "timed out") }
         }
+        limitClientMemory()
         retryHeldRequests()
         if let hotCopies { reviewHotKeys(hotCopies) }
         forgetUnusedLogins()

@@ -66,6 +66,9 @@ struct ProxyCommand: ParsableCommand {
     @Option(help: "The limit in MiB on one request, one transaction, and one client's unread replies.")
     var clientBufferMb = ProxyOptions().clientBytesMax >> 20
 
+    @Option(help: "The limit in MiB on the buffers of all clients together. The largest are disconnected.")
+    var totalBufferMb = ProxyOptions().totalBytesMax >> 20
+
     @OptionGroup(title: "TLS for clients") var clientTLS: ProxyTLSFlags
     @OptionGroup(title: "TLS to the nodes") var nodeTLS: TLSFlags
 
@@ -94,6 +97,7 @@ struct ProxyCommand: ParsableCommand {
             ((1...3600).contains(timeout), "--timeout must be from 1 to 3600."),
             ((1...1_000_000).contains(maxclients), "--maxclients must be from 1 to 1000000."),
             ((1...2048).contains(clientBufferMb), "--client-buffer-mb must be from 1 to 2048."),
+            ((1...1_048_576).contains(totalBufferMb), "--total-buffer-mb must be from 1 to 1048576."),
         ]
         if let broken = rules.first(where: { !$0.holds }) { throw ValidationError(broken.message) }
     }
@@ -112,6 +116,7 @@ struct ProxyCommand: ParsableCommand {
         options.copiesHotKeys = hotKeys
         (options.timeoutSeconds, options.clientsMax) = (timeout, maxclients)
         options.clientBytesMax = clientBufferMb << 20
+        options.totalBytesMax = totalBufferMb << 20
         options.version = "\(NodeProgram.version)"
         ClusterCommand.perform {
             options.etcd = try etcd.map {

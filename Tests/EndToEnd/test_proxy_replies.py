@@ -1,5 +1,6 @@
 """The proxy trusts no script's error, and no reply to one client affects another."""
 
+import contextlib
 import itertools
 import select
 import socket
@@ -223,3 +224,16 @@ def test_requests_that_wait_on_a_node_do_not_close_the_shared_connection(cluster
     with Proxy("--cluster", node) as proxy, ThreadPoolExecutor(4) as pool:
         node.run("CLIENT", "PAUSE", 1000, "WRITE")
         assert list(pool.map(write, range(4))) == [{b"+OK\r\n"}] * 4
+
+
+def test_slow_readers_together_stay_within_the_total_limit(cluster):
+    cluster.start(1)
+    [node] = cluster.form(primaries=1).nodes
+    node.run("SETRANGE", "page", 1 << 20, "x")
+    with Proxy("--cluster", node, "--client-buffer-mb", 16, "--total-buffer-mb", 20) as proxy, contextlib.ExitStack() as stack:
+        bystander = stack.enter_context(proxy.connect(timeout=60))
+        for _ in range(8):
+            stack.enter_context(proxy.connect(receive_buffer=4096)).send(encode("GET", "page") * 14)
+        wait_for(lambda: int(proxy.info("stats")["evicted_clients"]) >= 5, seconds=60)
+        wait_for(lambda: 0 < int(proxy.info("memory")["mem_clients_normal"]) <= 20 << 20)
+        assert bystander.ask("INCR", "visits") == 1
