@@ -117,6 +117,8 @@ def test_a_replica_and_a_load_of_the_aof_equal_the_peer(start, folder, version):
     primary = start({**LOGGED, "dir": theirs}, binary=binary(version))
     replica = follow(start({**LOGGED, "dir": ours}, cores=2), primary)
     wait_for(lambda: replica.info("persistence")["aof_rewrite_in_progress"] == "0")
+    # FLUSHALL makes Redis kill a snapshot process that has not exited yet, and drop its replica.
+    wait_for(lambda: primary.info("persistence")["rdb_bgsave_in_progress"] == "0")
     run(primary, table)
     catch_up(replica, primary)
     wanted = state(primary, table, version)
