@@ -51,11 +51,6 @@ package final class LongScripts: Sendable {
         }
     }
 
-    /// Marks the script of one core, unless it has written.
-    package func killUnlessWritten(on core: Int) {
-        entries.withLock { if $0[core]?.hasWritten == false { $0[core]?.isKilled = true } }
-    }
-
     /// SCRIPT KILL, FUNCTION KILL: marks all of that kind that have not written.
     package func kill(functions: Bool) throws(ScriptError) {
         let refusal = entries.withLock { entries -> String? in

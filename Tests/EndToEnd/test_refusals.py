@@ -245,14 +245,3 @@ def test_a_write_pause_holds_a_transaction_only_if_replicas_may_hear_of_it(start
         assert queued(stack, node, readers).ask("EXEC") == [1] * len(readers)
         assert ask(node, "CLIENT", "UNPAUSE") == b"OK"
         assert [parse(connection.read()) for connection in held] == [[0], [0], [1], [1]]
-
-
-def test_sigterm_ends_a_busy_script_that_has_not_written_and_saves(start, cores):
-    server = start({"save": "3600 1", "busy-reply-threshold": 50}, cores=cores)
-    with server.connect() as client:
-        client.ask("SET", "kept", 1)
-        client.send(encode("EVAL", "while true do end", 0))
-        server.wait_for_log("other clients get BUSY")
-        assert server.stop() == 0
-    with server.start().connect() as client:
-        assert client.ask("GET", "kept") == b"1"

@@ -17,10 +17,6 @@ extension CoreState {
                 on: id.index)
             followBusyScripts()
         }
-        // The last snapshot waits for the script, and a node that is stopping accepts no client that could kill it.
-        if run.isOverdue, node.persistence.isAskedToStop.load(ordering: .relaxed) {
-            node.scripting.running.killUnlessWritten(on: id.index)
-        }
         guard !run.isOverdue, tuning.scripts.busyMillis > 0, millis >= tuning.scripts.busyMillis else {
             return
         }
