@@ -325,6 +325,20 @@ def test_a_busy_script_can_be_killed_after_sigterm(start, cores, folder):
     assert ask(start(directives), "GET", "a") == b"before"
 
 
+def test_a_script_that_waits_through_a_forced_failover_is_redirected(cluster):
+    primary, replica = cluster.start(2, {"busy-reply-threshold": 100_000}, cores=2)
+    cluster.form(primaries=1)
+    with primary.connect(timeout=60) as first, primary.connect(timeout=60) as second, primary.connect(timeout=60) as other:
+        first.ask("FUNCTION", "LOAD", "#!lua name=spin\nredis.register_function('spin', function() while true do end end)")
+        first.send(encode("FCALL", "spin", 1, "a"))
+        wait_for(lambda: b"FCALL" in other.command("FUNCTION", "STATS"))
+        second.send(encode("EVAL", "#!lua\nreturn redis.call('INCR', KEYS[1])", 1, "a"))
+        replica.run("CLUSTER", "FAILOVER", "TAKEOVER")
+        primary.wait_for_log("now a replica of node")
+        assert other.ask("FUNCTION", "KILL") == b"OK"
+        assert second.read().startswith(b"-MOVED ")
+
+
 def test_scripts_in_a_cluster_and_through_the_proxy(cluster):
     first, second = cluster.start(2, cores=2)
     cluster.form(primaries=2)

@@ -1,5 +1,6 @@
 import Access
 import Caching
+import Cluster
 import Commands
 import Keyspace
 import Reactor
@@ -43,6 +44,11 @@ extension CoreState {
             let ticket = awaitPlace(slot: index, for: call)
             scripting.suspended?.request.ticket = ticket
         } else {
+            if cluster.isOn, request.keyCount > 0, case let slot = Slot.of(key: arguments[3]),
+                cluster.routes.table.served.contains(Int(slot.rawValue))
+            {
+                request.ownedRoute = self.request(index, slot, isWrite: !request.isReadOnly)
+            }
             request.ticket = awaitPlace(slot: index, for: call)
             send(request, RequestCopy(arguments), to: core)
         }

@@ -1,3 +1,4 @@
+import Cluster
 import Commands
 import Keyspace
 import Reactor
@@ -126,6 +127,13 @@ extension CoreState {
                     run.request.marksError = false
                     throw ScriptError(error)
                 }
+            }
+            // A forced failover does not wait for scripts that are on their way.
+            if let route = request.ownedRoute, !cluster.routes.table.served.contains(route.slot),
+                case .refuse(let error) = cluster.routes.table.verdict(on: route)
+            {
+                run.request.marksError = false
+                throw ScriptError(error)
             }
             run.step = .event(
                 try run.interpreter.run(

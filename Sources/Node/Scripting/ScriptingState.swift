@@ -1,4 +1,5 @@
 import Access
+import Cluster
 import Commands
 import Keyspace
 import Reactor
@@ -80,6 +81,8 @@ struct ScriptRequest: Sendable {
     var marksError = false
     /// Its slot is being moved: it is redirected if its keys are not here.
     var checksKeys: (isOnCorePort: Bool, usesOtherPort: Bool)?
+    /// Set if the node owned the script's slot when it was sent to another core, or had to wait for a lock.
+    var ownedRoute: RoutingTable.Request?
 
     var isReadOnly: Bool {
         script.flags.contains(.noWrites) || command == .evalRO || command == .evalshaRO || command == .fcallRO
