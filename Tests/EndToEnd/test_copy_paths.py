@@ -426,6 +426,7 @@ def rows():
             sizes.append(f"huge:{next(kinds)}")
         names.update(f"{path.name}-{size}-{mode}" for size in sizes)
     names.update(f"{path}-huge:list-written" for path in ("sync", "slot_move", "passive_region"))
+    names.update(f"sync_to_{peer}-small-written" for peer in ("redis8", "valkey"))
     return [pytest.param(name, marks=[] if name in QUICK else [pytest.mark.long]) for name in sorted(names)]
 
 

@@ -51,9 +51,10 @@ def test_a_replica_keeps_them(start, peer):
     wait_for(lambda: position(replica) == position(primary), "the replica does not catch up", seconds=60)
     assert_kept(replica, ":restored")
     assert_kept(replica, ":copied")
-    assert WARNING not in primary.whole_log()
     assert ask(primary, "SAVE") == b"OK"
     assert (primary.directory / "dump.rdb").read_bytes().startswith(b"REDIS0010")
+    primary.stop()
+    assert WARNING not in primary.whole_log()
 
 
 @pytest.mark.parametrize("peer", [lambda: settings.CORONET, *NEWER])
@@ -63,6 +64,7 @@ def test_migrate_keeps_them(start, peer):
     assert migrate(source, target) == b"OK"
     assert_kept(target)
     assert ask(source, "DBSIZE") == 0
+    source.stop()
     assert WARNING not in source.whole_log()
 
 
