@@ -182,7 +182,7 @@ def test_a_refusing_replica_accepts_a_primary_that_lost_no_write(start, files, r
     strict = {"replica-refuse-full-sync": "older", "repl-connection-per-core": per_core}
     primary, replica = pair(start, {**FILES[files], **durable}, {**FILES[replica_files], **durable, **strict})
     with primary.connect() as connection:
-        assert connection.pipeline([("SET", "last", 1), ("WAIT", 1, 0)]) == [b"OK", 1]
+        assert connection.pipeline([("SET", "last", 1), ("WAIT", 1, 0)]) == [b"+OK\r\n", b":1\r\n"]
         if files == "rdb":
             connection.ask("SAVE")
             offset = position(primary)[1]
