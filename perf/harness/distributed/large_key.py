@@ -2,7 +2,7 @@
 
 import random
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from ..servers import Contender
@@ -38,13 +38,13 @@ class Side:
 
 
 def full_sync(binary: str, shape: Shape) -> list[Side]:
-    with node(binary) as primary, node(binary, [REPLICA_CPU]) as replica:
+    with _node(binary) as primary, _node(binary, [REPLICA_CPU]) as replica:
         _fill(primary, shape)
         return _measure(primary, replica, shape, lambda: follow(replica, primary))
 
 
 def slot_move(binary: str, shape: Shape) -> list[Side]:
-    with node(binary, cluster_enabled="yes") as source, node(binary, [REPLICA_CPU], cluster_enabled="yes") as target:
+    with _node(binary, cluster_enabled="yes") as source, _node(binary, [REPLICA_CPU], cluster_enabled="yes") as target:
         form_cluster([source], [target])
         _fill(source, shape)
         slot, target_id = ask(source, "CLUSTER", "KEYSLOT", KEY), ask(target, "CLUSTER", "MYID")
@@ -53,7 +53,7 @@ def slot_move(binary: str, shape: Shape) -> list[Side]:
 
 def region_link(binary: str, shape: Shape) -> list[Side]:
     """The passive region starts when the list is complete, so it gets a copy and not the pushes."""
-    east, west = node(binary, region="east"), node(binary, [REPLICA_CPU], region="west", region_mode="passive")
+    east, west = _node(binary, region="east"), _node(binary, [REPLICA_CPU], region="west", region_mode="passive")
     east.directives.append(("region-peer", ["west", *west.address]))
     west.directives.append(("region-peer", ["east", *east.address]))
     with east:
@@ -64,6 +64,11 @@ def region_link(binary: str, shape: Shape) -> list[Side]:
 
 
 PATHS: dict[str, Callable[[str, Shape], list[Side]]] = {"full-sync": full_sync, "slot-move": slot_move, "region-link": region_link}
+
+
+def _node(binary: str, cpus: Sequence[int] = (0,), **directives: str) -> Contender:
+    """Without huge pages: a growing arena prepares up to 64 MiB of those ahead, whether a key travels or not."""
+    return node(binary, cpus, huge_pages="no", **directives)
 
 
 def _replies(server: Contender, *words: object) -> object:
