@@ -157,7 +157,7 @@ def test_a_reply_to_a_script_stops_at_its_memory_limit(start):
             assert growth() < 12 * MIB, call[:4]
 
 
-@pytest.mark.parametrize("limit", [LIMIT, ("maxmemory-clients", "4mb")], ids=["output", "clients"])
+@pytest.mark.parametrize("limit", [(LIMIT[0], ["normal", "1mb", "256kb", 1]), ("maxmemory-clients", "4mb")], ids=["output", "clients"])
 def test_a_shared_connection_is_closed_only_if_it_is_not_read(start, cores, limit):
     server = start([limit, SMALL_PAGES], cores=cores)
     with server.connect(timeout=60) as client, contextlib.ExitStack() as stack:
@@ -174,10 +174,10 @@ def test_a_shared_connection_is_closed_only_if_it_is_not_read(start, cores, limi
             reply = client.command("EXEC")
             assert TOO_LARGE in reply and len(reply) < 10 * MIB
             assert client.ask("PING") == b"PONG"
-        for _ in range(4):
+        for _ in range(10):
             stalled = stack.enter_context(server.connect(receive_buffer=4096))
             stalled.ask("HELLO", 2, "SHARED")
-            stalled.send(encode("EVAL", "return string.rep('x', 3e7)", 0) + encode("MGET", *["a"] * 4) * 20)
+            stalled.send((encode("GET", "a") + encode("GET", "b")) * 200)
         wait_for(lambda: int((info := server.info())["closed_for_output_limit"]) + int(info["evicted_clients"]) > 0, seconds=60)
         assert client.ask("PING") == b"PONG"
 
