@@ -196,7 +196,9 @@ extension SlotMigrations {
         }
         job.awaitsReplicas = false
         if job.targetReplicas > 0 {
-            ask(["WAIT", "\(job.targetReplicas)", job.stage == .flushing ? "500" : "0"], job)
+            // Each WAIT is for the target's latest offset, so the timeout grows until it covers a replica's lag.
+            let millis = job.stage == .flushing ? max(500, machine.age(job.stageBegan) / 2) : 0
+            ask(["WAIT", "\(job.targetReplicas)", "\(millis)"], job)
         }
         if job.targetHasAOF { ask(["WAITAOF", "1", "0", "0"], job) }
         ask(["CLUSTER", "SYNCSLOTS", "EPOCH"], job)
