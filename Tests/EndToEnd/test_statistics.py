@@ -21,7 +21,8 @@ def count(node, name):
 def test_client_list_shows_a_client_that_does_not_read(node):
     with node.connect(receive_buffer=4096) as slow:
         number = slow.ask("CLIENT", "ID")
-        assert [client_fields(node, number)[name] for name in ("obl", "oll", "omem", "argv-mem")] == ["0"] * 4
+        # A reply can arrive before its core has seen the send complete.
+        wait_for(lambda: [client_fields(node, number)[name] for name in ("obl", "oll", "omem", "argv-mem")] == ["0"] * 4)
         slow.ask("SETRANGE", "large", 16 << 20, "x")
         slow.send(encode("GET", "large"))
         fields = wait_for(lambda: (found := client_fields(node, number))["omem"] != "0" and found)
