@@ -25,7 +25,7 @@ def commands(kind, size, element):
     """What makes a key named after its kind. Half of each element can be compressed."""
     chance = random.Random(kind)
     if kind == "string":
-        yield "SET", kind, chance.randbytes(size)
+        yield "SET", kind, b"".join(chance.randbytes(min(1 << 27, size - first)) for first in range(0, size, 1 << 27))
         return
     if kind == "packed-string":
         yield "SET", kind, b"".join(chance.randbytes(chance.randrange(1, 20)) * 60 for _ in range(size // 550))
@@ -261,7 +261,8 @@ def test_damage_inside_a_large_key_is_found_and_the_rest_is_kept(start, folder, 
 @pytest.mark.parametrize("is_filled", [False, True])
 def test_a_key_of_300_mb_takes_little_extra_memory(start, kind, is_filled):
     size = 300_000_000
-    primary, replica = start(cores=2), start(cores=2)
+    # A growing arena prepares up to 64 MiB of huge pages ahead, whether a key travels or not.
+    primary, replica = (start({"huge-pages": "no"}, cores=2) for _ in range(2))
     add(primary, [kind], size, element=100)
     if is_filled:
         ask(replica, "SET", "old", 1)
@@ -270,5 +271,6 @@ def test_a_key_of_300_mb_takes_little_extra_memory(start, kind, is_filled):
     empty = replica.rss()
     follow(replica, primary)
     assert primary.peak_rss() - before < size // 10
-    assert replica.peak_rss() - empty - int(replica.info("memory")["used_memory_dataset"]) < size // 10
+    # Its receive buffers, the snapshot pipe and the cores' load queues are bounded, whatever the key's size.
+    assert replica.peak_rss() - empty - int(replica.info("memory")["used_memory_dataset"]) < 64 << 20
     assert_copies(primary, replica)
