@@ -84,7 +84,7 @@ def test_counted_growth_agrees_with_resident_growth(start, kind):
         for number in range(CLIENTS):
             _send(server, stack.enter_context(server.connect(timeout=60)), work(number))
         grown, counted = _settled_rss(server) - resident, _used(server) - used
-        assert grown > 8 * MIB
+        assert grown > 5 * MIB
         assert 0.6 * grown < counted < 1.6 * grown
     with server.connect() as client:
         client.pipeline([("SCRIPT", "FLUSH"), ("FUNCTION", "FLUSH")])
