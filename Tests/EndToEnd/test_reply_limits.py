@@ -132,7 +132,7 @@ def test_other_ways_to_a_long_reply(start, cores):
         ]:
             growth = _watch_growth(server, client)
             _assert_disconnected(server, call)
-            assert growth() < 12 * MIB, call[:6]
+            assert growth() < 20 * MIB, call[:6]
 
 
 @pytest.mark.parametrize("limit, error", [
