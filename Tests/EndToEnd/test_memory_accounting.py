@@ -243,3 +243,18 @@ def test_a_refused_memcached_write_removes_the_old_value_as_memcached_does(start
         server.stop()
         server.start()
         assert say(server, "get " + " ".join(keys)) == say(reference, "get " + " ".join(keys))
+
+
+@pytest.mark.parametrize("commands", [
+    [("CLIENT", "SETNAME", "n" * 100_000)],
+    [("CLIENT", "SETNAME", "n" * 100_000), ("RESET",)],
+    [("CLIENT", "SETINFO", "LIB-NAME", "n" * 100_000)],
+    [("CLIENT", "SETINFO", "LIB-VER", "n" * 100_000)],
+], ids=["name", "reset", "library", "version"])
+def test_a_replaced_name_is_freed(start, commands):
+    server = start({"huge-pages": "no", "receive-buffers": 16, "slowlog-log-slower-than": -1})
+    with server.connect(timeout=60) as client:
+        before = _settled_rss(server)
+        for _ in range(200):
+            client.pipeline(commands)
+        assert _settled_rss(server) - before < 10 * MIB

@@ -25,7 +25,16 @@ extension CoreState {
 
     mutating func setName(_ slot: Int, _ name: RawSpan) {
         identify(slot)
-        connections[slot].identity?.name = name.copied()
+        setIdentity(\.name, to: name.copied(), of: slot)
+    }
+
+    /// Replaces the whole identity: Swift 6.3 leaks the old value of `connections[slot].identity?.name = new`.
+    mutating func setIdentity(
+        _ field: WritableKeyPath<ConnectionIdentity, [UInt8]>, to value: [UInt8], of slot: Int
+    ) {
+        guard var identity = connections[slot].identity else { return }
+        identity[keyPath: field] = value
+        connections[slot].identity = identity
     }
 
     /// CLIENT GETNAME
@@ -52,9 +61,9 @@ extension CoreState {
         }
         identify(slot)
         if isName {
-            connections[slot].identity?.libraryName = value.copied()
+            setIdentity(\.libraryName, to: value.copied(), of: slot)
         } else {
-            connections[slot].identity?.libraryVersion = value.copied()
+            setIdentity(\.libraryVersion, to: value.copied(), of: slot)
         }
         connections[slot].reply.ok()
     }

@@ -56,7 +56,7 @@ extension CoreState {
         logOut(slot)
         connections[slot].database = DatabaseIndex(rawValue: 0)
         connections[slot].reply.version = .v2
-        connections[slot].identity?.name = []
+        setIdentity(\.name, to: [], of: slot)
         connections[slot].reply.simple("RESET")
     }
 }
