@@ -92,7 +92,6 @@ def test_a_primary_and_its_replica_agree_after_a_mixed_load(start, borrowing):
         assert b"pmessage" in subscriber.read()
         assert b"invalidate" in tracker.read()
     wait_for(lambda: ask(primary, "WAIT", 1, 100) == 1, seconds=60)
-    wait_for(lambda: not ask(primary, "KEYS", "lease*"))
     assert_copies(primary, replica)
     assert_clean_exit(replica, primary)
 

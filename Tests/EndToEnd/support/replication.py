@@ -6,6 +6,7 @@ import select
 import signal
 import socket
 import threading
+from functools import partial
 from pathlib import Path
 
 from .resp import Incomplete, parse, reply_end
@@ -40,10 +41,19 @@ def position(server):
     return info["master_replid"], info["master_repl_offset"]
 
 
+def digests_at_one_position(primary, replica):
+    """None if the replica is behind, or if the primary wrote meanwhile, as it does when it reclaims an expired key."""
+    reached = position(replica)
+    if position(primary) != reached:
+        return None
+    digests = ask(primary, "DEBUG", "DIGEST"), ask(replica, "DEBUG", "DIGEST")
+    return digests if position(primary) == reached else None
+
+
 def assert_copies(primary, *replicas):
     for replica in replicas:
-        wait_for(lambda replica=replica: position(replica) == position(primary), "the replica does not catch up", seconds=60)
-        assert ask(replica, "DEBUG", "DIGEST") == ask(primary, "DEBUG", "DIGEST")
+        original, copy = wait_for(partial(digests_at_one_position, primary, replica), "the replica does not catch up", seconds=60)
+        assert copy == original
 
 
 def syncs(server):
