@@ -14,13 +14,43 @@ let house: [SwiftSetting] = [
 let orderedFunctions: LinkerSetting = .unsafeFlags(
     [
         "-use-ld=lld", "-Xlinker", "--no-warn-symbol-ordering",
-        "-Xlinker", "--symbol-ordering-file=\(Context.packageDirectory)/Sources/coronet/functions.order",
+        "-Xlinker",
+        "--symbol-ordering-file=\(Context.packageDirectory)/Sources/Tools/coronet/functions.order",
     ], .when(configuration: .release))
 
 let clientDependencies: [Target.Dependency] = [
     .product(name: "NIOCore", package: "swift-nio"), .product(name: "Logging", package: "swift-log"),
     .product(name: "CoreMetrics", package: "swift-metrics"),
 ]
+
+let containers = Target.Dependency.product(name: "BasicContainers", package: "swift-collections")
+let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
+
+/// What a feature may use: the layers below it, and so neither Node nor another feature.
+let belowFeatures: [Target.Dependency] = [
+    "CShims", "Wire", "Reactor", "CacheTables", "Keyspace", "Durability", "Commands", "Memcached",
+    "ReplicationProtocol", "ClusterProtocol", "Journal", "TLS", "Access", "Configuration", "Service", "Hooks",
+    containers, logging,
+]
+let features: [Target.Dependency] = [
+    "Admin", "Caching", "Cluster", "MemoryBudget", "Migration", "Persistence", "PubSub", "Regions",
+    "Replication",
+    "Scripting",
+]
+
+/// The library in a folder such as `Engine/Wire` of Sources.
+func module(_ folder: String, _ dependencies: [Target.Dependency] = [], exclude: [String] = []) -> Target {
+    .target(
+        name: String(folder.drop { $0 != "/" }.dropFirst()), dependencies: dependencies,
+        path: "Sources/\(folder)",
+        exclude: exclude, swiftSettings: house)
+}
+
+/// The tests of a module, in Tests.
+func tests(_ name: String, also: [Target.Dependency] = []) -> Target {
+    .testTarget(
+        name: "\(name)Tests", dependencies: [.target(name: name), "TestSupport"] + also, swiftSettings: house)
+}
 
 let package = Package(
     name: "coronet",
@@ -53,6 +83,7 @@ let package = Package(
         .systemLibrary(name: "COpenSSL", path: "CShims/openssl", providers: [.apt(["libssl-dev"])]),
         .systemLibrary(
             name: "CMicroHTTP", path: "CShims/microhttpd", providers: [.apt(["libmicrohttpd-dev"])]),
+        .systemLibrary(name: "CCurl", path: "CShims/curl", providers: [.apt(["libcurl4-openssl-dev"])]),
         .target(
             name: "CLua", path: "CShims/lua",
             linkerSettings: [
@@ -60,120 +91,66 @@ let package = Package(
                 .linkedLibrary("crypto"),
             ]),
 
-        // The engine, bottom to top. Arrows point down only.
-        .target(name: "Memory", dependencies: ["CShims"], swiftSettings: house),
-        .target(name: "Wire", swiftSettings: house),
-        .target(
-            name: "Reactor",
-            dependencies: [
-                "CShims", .product(name: "BasicContainers", package: "swift-collections"),
-            ],
-            swiftSettings: house),
-        .target(name: "Keyspace", dependencies: ["Caching", "Memory"], swiftSettings: house),
-        .target(
-            name: "Durability", dependencies: ["CShims", "Keyspace", "Wire"],
-            exclude: ["Recovery/Recovery.md"],
-            swiftSettings: house),
-        .target(name: "Memcached", dependencies: ["Wire"], swiftSettings: house),
-        .target(
-            name: "Commands", dependencies: ["Caching", "Durability", "Keyspace", "Memcached", "Wire"],
-            swiftSettings: house),
-        .target(
-            name: "Configuration", dependencies: ["Access", "Commands", "Durability", "Keyspace", "Wire"],
-            swiftSettings: house),
-        .target(
-            name: "Service",
-            dependencies: [
-                "CShims", "Configuration", "Reactor", .product(name: "Logging", package: "swift-log"),
-            ], swiftSettings: house),
-        .target(
-            name: "Statistics",
-            dependencies: [
-                "Commands", "Reactor", .product(name: "BasicContainers", package: "swift-collections"),
-            ], swiftSettings: house),
-        .target(
-            name: "PersistenceFiles",
-            dependencies: [
-                "Commands", "Configuration", "Durability", "Reactor", "Service", "Statistics", "Wire",
-                .product(name: "Logging", package: "swift-log"),
-            ], swiftSettings: house),
-        .target(
-            name: "Journal",
-            dependencies: ["Wire", .product(name: "BasicContainers", package: "swift-collections")],
-            swiftSettings: house),
-        .target(name: "Replication", dependencies: ["Wire"], swiftSettings: house),
-        .target(name: "Cluster", dependencies: ["Replication", "Wire"], swiftSettings: house),
-        .target(
-            name: "Regions", dependencies: ["Cluster", "Commands", "Keyspace", "Wire"], swiftSettings: house),
-        .target(name: "PubSub", dependencies: ["Wire"], swiftSettings: house),
-        .target(name: "Access", dependencies: ["COpenSSL", "Commands", "Wire"], swiftSettings: house),
-        .target(name: "TLS", dependencies: ["COpenSSL", "Reactor", "Wire"], swiftSettings: house),
-        .target(
-            name: "Scripting", dependencies: ["CLua", "Commands", "Wire"], swiftSettings: house),
-        .target(name: "Caching", dependencies: ["Wire"], swiftSettings: house),
-        .target(
-            name: "Monitoring",
-            dependencies: ["CMicroHTTP", "Access", "ClusterAdmin", "Reactor", "Service", "Wire"],
-            swiftSettings: house),
-        .target(
-            name: "Node",
-            dependencies: [
-                "Access", "TLS", "Scripting", "Caching", "Monitoring",
-                "PubSub", "Regions",
-                "Cluster",
-                "Replication",
-                "Journal",
-                "Memcached",
-                "Configuration", "PersistenceFiles", "Service", "Statistics",
-                "Durability", "Commands", "Keyspace", "Wire", "Reactor", "CShims",
-                .product(name: "Logging", package: "swift-log"),
-                .product(name: "BasicContainers", package: "swift-collections"),
-            ],
-            swiftSettings: house),
+        // The layers, bottom to top. Arrows point down only.
+        module("Engine/Memory", ["CShims"]),
+        module("Engine/Wire"),
+        module("Engine/Reactor", ["CShims", containers]),
+        module("Engine/CacheTables", ["Wire"]),
+        module("Engine/Keyspace", ["CacheTables", "Memory"]),
+        module("Engine/Durability", ["CShims", "Keyspace", "Wire"], exclude: ["Recovery/Recovery.md"]),
+        module("Engine/Commands", ["CacheTables", "Durability", "Keyspace", "Memcached", "Wire"]),
 
-        // What a machine needs to have.
-        .target(
-            name: "Doctor", dependencies: ["Configuration", "Service", "Node", "Reactor"],
-            swiftSettings: house),
+        module("Protocols/Memcached", ["Wire"]),
+        module("Protocols/ReplicationProtocol", ["Wire"]),
+        module("Protocols/ClusterProtocol", ["ReplicationProtocol", "Wire"]),
 
-        // `coronet cluster`.
-        .target(
-            name: "ClusterAdmin",
-            dependencies: ["TLS", "Etcd", "Topology", "Configuration", "Reactor", "Service", "Wire"],
-            swiftSettings: house),
+        module("Platform/Journal", ["Wire", containers]),
+        module("Platform/TLS", ["COpenSSL", "Reactor", "Wire"]),
+        module("Platform/Access", ["COpenSSL", "Commands", "Wire"]),
+        module("Platform/Configuration", ["Access", "Commands", "Durability", "Keyspace", "Wire"]),
+        module("Platform/Service", ["CShims", "Commands", "Configuration", "Reactor", containers, logging]),
+        module("Platform/Hooks", ["ClusterProtocol", "Commands", "Keyspace", "Reactor", "Wire"]),
 
-        // The topology outside the nodes, its copy in etcd, and `coronet proxy`.
-        .target(name: "Topology", dependencies: ["Wire"], swiftSettings: house),
-        .systemLibrary(name: "CCurl", path: "CShims/curl", providers: [.apt(["libcurl4-openssl-dev"])]),
-        .target(name: "Etcd", dependencies: ["CCurl", "Topology"], swiftSettings: house),
-        .target(
-            name: "Proxy",
-            dependencies: [
-                "Access", "Caching", "Monitoring", "TLS",
-                "CShims", "ClusterAdmin", "Commands", "Etcd", "Memcached", "Reactor", "Service", "Topology",
-                "Wire",
-                .product(name: "Logging", package: "swift-log"),
-            ], swiftSettings: house),
+        module("Features/Admin", belowFeatures),
+        module("Features/Caching", belowFeatures),
+        module("Features/Cluster", belowFeatures),
+        module("Features/MemoryBudget", belowFeatures),
+        module("Features/Migration", belowFeatures),
+        module("Features/Persistence", belowFeatures),
+        module("Features/PubSub", belowFeatures),
+        module("Features/Regions", belowFeatures),
+        module("Features/Replication", belowFeatures),
+        module("Features/Scripting", belowFeatures + ["CLua"]),
 
-        // The load generator.
-        .target(
-            name: "Bench",
-            dependencies: [
-                "TLS", "Wire", "Reactor",
-                .product(name: "BasicContainers", package: "swift-collections"),
+        module("Server/Node", belowFeatures + features + ["Monitoring"]),
+        module("Server/NodeProgram", belowFeatures + features + ["Monitoring", "Node"]),
+
+        module("Tools/Etcd", ["CCurl", "Wire"]),
+        module("Tools/ClusterAdmin", ["TLS", "Etcd", "Configuration", "Reactor", "Service", "Wire"]),
+        module("Tools/Monitoring", ["CMicroHTTP", "Access", "ClusterAdmin", "Reactor", "Service", "Wire"]),
+        module("Tools/Doctor", ["Configuration", "Service", "Node", "NodeProgram", "Reactor"]),
+        module(
+            "Tools/Proxy",
+            [
+                "Access", "CacheTables", "CShims", "ClusterAdmin", "Commands", "Etcd", "Memcached",
+                "Monitoring",
+                "Reactor", "Service", "TLS", "Wire", logging,
+            ]),
+        module(
+            "Tools/Bench",
+            [
+                "TLS", "Wire", "Reactor", containers,
                 .product(name: "Histogram", package: "hdrhistogram-swift"),
-            ],
-            swiftSettings: house),
+            ]),
 
         // The client libraries. They share no code with the server.
-        .target(
-            name: "CoronetClient",
-            dependencies: clientDependencies + [
+        module(
+            "Client/CoronetClient",
+            clientDependencies + [
                 .product(name: "NIOPosix", package: "swift-nio"),
                 .product(name: "NIOSSL", package: "swift-nio-ssl", condition: .when(traits: ["ClientTLS"])),
-            ], swiftSettings: house),
-        .target(
-            name: "CoronetCache", dependencies: clientDependencies + ["CoronetClient"], swiftSettings: house),
+            ]),
+        module("Client/CoronetCache", clientDependencies + ["CoronetClient"]),
         .testTarget(name: "CoronetClientTests", dependencies: ["CoronetClient"], swiftSettings: house),
         .testTarget(name: "CoronetCacheTests", dependencies: ["CoronetCache"], swiftSettings: house),
         .executableTarget(
@@ -184,12 +161,13 @@ let package = Package(
         .executableTarget(
             name: "coronet",
             dependencies: [
-                "Node", "Doctor", "Bench", "ClusterAdmin", "Configuration", "PersistenceFiles", "Service",
+                "Node", "NodeProgram", "Doctor", "Bench", "ClusterAdmin", "Configuration", "Persistence",
+                "Service",
                 "Etcd", "Proxy", "Monitoring", "TLS",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "Logging", package: "swift-log"),
             ],
-            exclude: ["functions.order"],
+            path: "Sources/Tools/coronet", exclude: ["functions.order"],
             swiftSettings: house,
             linkerSettings: [orderedFunctions]),
         .executableTarget(
@@ -203,51 +181,19 @@ let package = Package(
             exclude: ["README.md", "run"],
             swiftSettings: house),
         .executableTarget(
-            name: "many-cores", dependencies: ["Node", "PerfSupport", "Reactor", "Statistics", "Wire"],
+            name: "many-cores", dependencies: ["Node", "PerfSupport", "Reactor", "Service", "Wire"],
             path: "perf/many-cores", exclude: ["README.md", "count"], swiftSettings: house),
 
         // Tests mirror Sources/ by name.
         .target(name: "TestSupport", dependencies: ["Keyspace"], path: "Tests/Support", swiftSettings: house),
-        .testTarget(name: "MemoryTests", dependencies: ["Memory", "TestSupport"], swiftSettings: house),
-        .testTarget(name: "ReplicationTests", dependencies: ["Replication"], swiftSettings: house),
-        .testTarget(name: "PubSubTests", dependencies: ["PubSub"], swiftSettings: house),
-        .testTarget(name: "MemcachedTests", dependencies: ["Memcached", "Wire"], swiftSettings: house),
-        .testTarget(name: "WireTests", dependencies: ["Wire"], swiftSettings: house),
-        .testTarget(name: "ReactorTests", dependencies: ["Reactor", "CShims"], swiftSettings: house),
-        .testTarget(name: "KeyspaceTests", dependencies: ["Keyspace", "TestSupport"], swiftSettings: house),
-        .testTarget(name: "CommandsTests", dependencies: ["Commands", "TestSupport"], swiftSettings: house),
-        .testTarget(
-            name: "DurabilityTests", dependencies: ["Durability", "Keyspace", "TestSupport", "Wire"],
-            swiftSettings: house),
-        .testTarget(
-            name: "NodeTests",
-            dependencies: [
-                "Node", "Reactor", "Wire", "Keyspace", "Durability",
-                .product(name: "BasicContainers", package: "swift-collections"),
-            ],
-            swiftSettings: house),
-        .testTarget(
-            name: "ClusterTests",
-            dependencies: ["Cluster", "ClusterAdmin", "Reactor", "Replication", "Wire"],
-            swiftSettings: house),
-        .testTarget(name: "ConfigurationTests", dependencies: ["Configuration"], swiftSettings: house),
-        .testTarget(
-            name: "JournalTests", dependencies: ["Journal", "TestSupport", "Wire"], swiftSettings: house),
-        .testTarget(name: "ServiceTests", dependencies: ["Service"], swiftSettings: house),
-        .testTarget(name: "StatisticsTests", dependencies: ["Statistics"], swiftSettings: house),
-        .testTarget(name: "PersistenceFilesTests", dependencies: ["PersistenceFiles"], swiftSettings: house),
-        .testTarget(name: "DoctorTests", dependencies: ["Doctor", "Node"], swiftSettings: house),
-        .testTarget(name: "BenchTests", dependencies: ["Bench", "Reactor", "Wire"], swiftSettings: house),
-        .testTarget(
-            name: "ClusterAdminTests", dependencies: ["ClusterAdmin", "Reactor", "TestSupport"],
-            swiftSettings: house),
-        .testTarget(name: "ProxyTests", dependencies: ["Proxy"], swiftSettings: house),
-        .testTarget(name: "TopologyTests", dependencies: ["Topology"], swiftSettings: house),
-        .testTarget(name: "AccessTests", dependencies: ["Access"], swiftSettings: house),
-        .testTarget(name: "ScriptingTests", dependencies: ["Scripting"], swiftSettings: house),
-        .testTarget(name: "CachingTests", dependencies: ["Caching"], swiftSettings: house),
-        .testTarget(name: "MonitoringTests", dependencies: ["Monitoring"], swiftSettings: house),
-        .testTarget(name: "RegionsTests", dependencies: ["Reactor", "Regions"], swiftSettings: house),
+        tests("Access"), tests("Admin"), tests("Bench"), tests("CacheTables"), tests("Caching"),
+        tests("Cluster"),
+        tests("ClusterAdmin"), tests("ClusterProtocol", also: ["ClusterAdmin"]), tests("Commands"),
+        tests("Configuration"), tests("Doctor"), tests("Durability"), tests("Etcd"), tests("Hooks"),
+        tests("Journal"), tests("Keyspace"), tests("Memcached"), tests("Memory"), tests("MemoryBudget"),
+        tests("Migration"), tests("Monitoring"), tests("Node"), tests("NodeProgram"), tests("Persistence"),
+        tests("Proxy"), tests("PubSub"), tests("Reactor"), tests("Regions"), tests("Replication"),
+        tests("ReplicationProtocol"), tests("Scripting"), tests("Service"), tests("Wire"),
         .testTarget(name: "TidyTests", swiftSettings: house),
     ]
 )

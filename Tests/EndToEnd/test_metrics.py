@@ -144,7 +144,7 @@ def test_every_listed_metric_is_exported(cluster, start):
     shared = {"appendonly": "yes", **identity().directives}
     primary, _ = [cluster.add({"metrics-port": port.number, "tls-port": free_port(), **shared}) for port in ports[:2]]
     cluster.form(primaries=1)
-    source = (settings.ROOT / "Sources/Monitoring/Metrics/MetricList.swift").read_text()
+    source = (settings.ROOT / "Sources/Tools/Monitoring/Metrics/MetricList.swift").read_text()
     listed = set(re.findall(r'\.(?:counter|gauge|flag|text)\(\s*"(\w+)"', source))
     assert len(listed) > 80
     with Proxy("--cluster", primary.endpoint, "--metrics-port", ports[2].number) as proxy:

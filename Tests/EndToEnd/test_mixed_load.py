@@ -77,9 +77,8 @@ def assert_clean_exit(*servers):
         assert status == 0
 
 
-@pytest.mark.parametrize("borrowing", ["yes", "no"])
-def test_a_primary_and_its_replica_agree_after_a_mixed_load(start, borrowing):
-    directives = with_cores(4, **{"appendonly": "yes", "core-borrowing": borrowing, "shard-reserve": "1gb"})
+def test_a_primary_and_its_replica_agree_after_a_mixed_load(start):
+    directives = with_cores(4, **{"appendonly": "yes", "shard-reserve": "1gb"})
     primary, replica = start({**directives, "notify-keyspace-events": "KEA"}), start(directives)
     Awkward(large_bytes=200_000, string_bytes=100_000, alone=True).fill(primary)
     with contextlib.ExitStack() as stack, ThreadPoolExecutor(1) as pool:

@@ -2,7 +2,7 @@ import Logging
 import Reactor
 import Synchronization
 import Testing
-import Topology
+import Etcd
 import Wire
 
 @testable import Proxy

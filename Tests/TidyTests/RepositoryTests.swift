@@ -10,7 +10,7 @@ import Testing
 
     @Test func theSourcesAreFound() {
         #expect(tree.sources.count > 20)
-        #expect(tree.sources.contains { $0.path == "Sources/Node/Node.swift" })
+        #expect(tree.sources.contains { $0.path == "Sources/Server/Node/Node.swift" })
     }
 
     @Test func importsStayInBorders() { expectNone(Rules.importsStayInBorders(tree.sources)) }

@@ -9,31 +9,39 @@ import Testing
             let a = "x // \" y" // try!
             /* one /* two */ try! */ let b = #"try! "quoted" "# + c
             """#
-        #expect(SourceFile(path: "Sources/Wire/A.swift", text: text).places(of: /try!|quoted|two/).isEmpty)
-        #expect(SourceFile(path: "Sources/Wire/A.swift", text: text).places(of: /let b =.*\+ c/).count == 1)
+        #expect(
+            SourceFile(path: "Sources/Engine/Wire/A.swift", text: text).places(of: /try!|quoted|two/).isEmpty)
+        #expect(
+            SourceFile(path: "Sources/Engine/Wire/A.swift", text: text).places(of: /let b =.*\+ c/).count == 1
+        )
     }
 
     @Test func anUpwardImport() {
         #expect(
-            Rules.importsStayInBorders([file("Sources/Wire/A.swift", "import Glibc\nimport Keyspace\n")])
-                == ["Sources/Wire/A.swift:2: Wire may not import Keyspace"])
+            Rules.importsStayInBorders([
+                file("Sources/Engine/Wire/A.swift", "import Glibc\nimport Keyspace\n")
+            ])
+                == ["Sources/Engine/Wire/A.swift:2: Wire may not import Keyspace"])
         #expect(
-            !Rules.importsStayInBorders([file("Sources/Commands/A.swift", "@testable import Node")]).isEmpty)
+            !Rules.importsStayInBorders([file("Sources/Engine/Commands/A.swift", "@testable import Node")])
+                .isEmpty)
         #expect(
-            !Rules.importsStayInBorders([file("Sources/Keyspace/A.swift", "import struct Wire.Slot")]).isEmpty
+            !Rules.importsStayInBorders([file("Sources/Engine/Keyspace/A.swift", "import struct Wire.Slot")])
+                .isEmpty
         )
-        #expect(!Rules.importsStayInBorders([file("Sources/Attic/A.swift", "")]).isEmpty)
-        #expect(Rules.importsStayInBorders([file("Sources/Wire/A.swift", "// import Node")]).isEmpty)
+        #expect(!Rules.importsStayInBorders([file("Sources/Tools/Attic/A.swift", "")]).isEmpty)
+        #expect(Rules.importsStayInBorders([file("Sources/Engine/Wire/A.swift", "// import Node")]).isEmpty)
     }
 
     @Test func unsafeInTheWrongRoom() {
         let line = "let x = unsafe base.load()"
-        #expect(Rules.unsafeStaysInItsRooms([file("Sources/Commands/A.swift", line)]).count == 1)
-        #expect(Rules.unsafeStaysInItsRooms([file("Sources/Wire/Slot.swift", line)]).count == 1)
-        #expect(Rules.unsafeStaysInItsRooms([file("Sources/Wire/ByteBuffer.swift", line)]).isEmpty)
-        #expect(Rules.unsafeStaysInItsRooms([file("Sources/Memory/A.swift", line)]).isEmpty)
-        #expect(Rules.unsafeStaysInItsRooms([file("Sources/Commands/A.swift", "// unsafe")]).isEmpty)
-        #expect(Rules.unsafeListIsNeeded([file("Sources/Wire/ByteBuffer.swift", "let x = 1")]).count == 1)
+        #expect(Rules.unsafeStaysInItsRooms([file("Sources/Engine/Commands/A.swift", line)]).count == 1)
+        #expect(Rules.unsafeStaysInItsRooms([file("Sources/Engine/Wire/Slot.swift", line)]).count == 1)
+        #expect(Rules.unsafeStaysInItsRooms([file("Sources/Engine/Wire/ByteBuffer.swift", line)]).isEmpty)
+        #expect(Rules.unsafeStaysInItsRooms([file("Sources/Engine/Memory/A.swift", line)]).isEmpty)
+        #expect(Rules.unsafeStaysInItsRooms([file("Sources/Engine/Commands/A.swift", "// unsafe")]).isEmpty)
+        #expect(
+            Rules.unsafeListIsNeeded([file("Sources/Engine/Wire/ByteBuffer.swift", "let x = 1")]).count == 1)
     }
 
     @Test(arguments: [
@@ -43,7 +51,7 @@ import Testing
         "sprintf(buffer)",
     ])
     func aBannedCall(line: String) {
-        #expect(Rules.bannedCallsAreNotMade([file("Sources/Node/A.swift", line)]).count >= 1)
+        #expect(Rules.bannedCallsAreNotMade([file("Sources/Server/Node/A.swift", line)]).count >= 1)
     }
 
     @Test(arguments: [
@@ -52,37 +60,45 @@ import Testing
         "func await(reply: Int)", "x ? !a : !b",
     ])
     func notABannedCall(line: String) {
-        #expect(Rules.bannedCallsAreNotMade([file("Sources/Node/A.swift", line)]) == [])
+        #expect(Rules.bannedCallsAreNotMade([file("Sources/Server/Node/A.swift", line)]) == [])
     }
 
     @Test func aNoteToOneself() {
         for word in Rules.leftovers {
-            #expect(Rules.nothingIsLeftOver([file("Sources/Node/A.swift", "// \(word): later")]).count == 1)
+            #expect(
+                Rules.nothingIsLeftOver([file("Sources/Server/Node/A.swift", "// \(word): later")]).count == 1
+            )
         }
-        #expect(Rules.nothingIsLeftOver([file("Sources/Node/A.swift", "// HACKS aside, MAXXXL")]).isEmpty)
+        #expect(
+            Rules.nothingIsLeftOver([file("Sources/Server/Node/A.swift", "// HACKS aside, MAXXXL")]).isEmpty)
     }
 
     @Test func aLongFile() {
         let long = String(repeating: "let x = 1\n", count: Rules.linesMax + 1)
-        #expect(Rules.filesAreShort([file("Sources/Node/A.swift", long)]).count == 1)
-        #expect(Rules.filesAreShort([file("Sources/Node/A.swift", "let x = 1\n")]).isEmpty)
+        #expect(Rules.filesAreShort([file("Sources/Server/Node/A.swift", long)]).count == 1)
+        #expect(Rules.filesAreShort([file("Sources/Server/Node/A.swift", "let x = 1\n")]).isEmpty)
     }
 
     @Test func aModuleWithoutAWord() {
         #expect(
-            Rules.modulesIntroduceThemselves([file("Sources/Wire/Slot.swift", "// a\n// b\n")]).count == 1)
-        #expect(Rules.modulesIntroduceThemselves([file("Sources/Wire/Wire.swift", "import X\n")]).count == 1)
-        #expect(Rules.modulesIntroduceThemselves([file("Sources/Wire/Wire.swift", "// a\n// b\n")]).isEmpty)
+            Rules.modulesIntroduceThemselves([file("Sources/Engine/Wire/Slot.swift", "// a\n// b\n")]).count
+                == 1)
+        #expect(
+            Rules.modulesIntroduceThemselves([file("Sources/Engine/Wire/Wire.swift", "import X\n")]).count
+                == 1)
+        #expect(
+            Rules.modulesIntroduceThemselves([file("Sources/Engine/Wire/Wire.swift", "// a\n// b\n")]).isEmpty
+        )
     }
 
     @Test func aFileThatNothingUses() {
-        let user = file("Sources/Node/A.swift", "struct User { let slot: Slot }")
-        let used = file("Sources/Node/B.swift", "struct Slot {}\nfunc alone(_ user: User) {}")
-        let unused = file("Sources/Node/C.swift", "extension Slot { func nobodyCallsThis() {} }")
+        let user = file("Sources/Server/Node/A.swift", "struct User { let slot: Slot }")
+        let used = file("Sources/Server/Node/B.swift", "struct Slot {}\nfunc alone(_ user: User) {}")
+        let unused = file("Sources/Server/Node/C.swift", "extension Slot { func nobodyCallsThis() {} }")
         #expect(
             Rules.filesAreUsed([user, used, unused])
                 == [
-                    "Sources/Node/A.swift", "Sources/Node/C.swift",
+                    "Sources/Server/Node/A.swift", "Sources/Server/Node/C.swift",
                 ].map { "\($0): nothing that it declares is named elsewhere" }.filter {
                     !$0.contains("A.swift")
                 })
@@ -91,7 +107,7 @@ import Testing
 
     @Test func aCommandWithoutTest() {
         let specs = file(
-            "Sources/Commands/Table/Families/X.swift",
+            "Sources/Engine/Commands/Table/Families/X.swift",
             """
             CommandSpec(.get, "get", 2)
                 .summary("Reads.", "O(1)")
@@ -100,8 +116,8 @@ import Testing
             """)
         #expect(
             Rules.commandsAreDocumentedAndTested([specs], replies: ["# x\nGET k\n"]) == [
-                "Sources/Commands/Table/Families/X.swift: nosuch has no summary",
-                "Sources/Commands/Table/Families/X.swift: nosuch is in no table of replies and in no end-to-end test",
+                "Sources/Engine/Commands/Table/Families/X.swift: nosuch has no summary",
+                "Sources/Engine/Commands/Table/Families/X.swift: nosuch is in no table of replies and in no end-to-end test",
             ])
     }
 }

@@ -2,7 +2,7 @@ import Foundation
 
 /// One source file, read once.
 struct SourceFile {
-    /// From the repository's root: `Sources/Wire/Slot.swift`.
+    /// From the repository's root: `Sources/Engine/Wire/Slot.swift`.
     let path: String
     let text: String
     /// The text with comments and string contents blanked out, line by line: what the compiler acts on.
@@ -14,12 +14,14 @@ struct SourceFile {
         code = CodeStripper.lines(text)
     }
 
-    /// The module it belongs to: the folder under Sources.
-    var module: String { path.split(separator: "/").dropFirst().first.map(String.init) ?? "" }
+    /// The folder under Sources.
+    var layer: String { path.split(separator: "/").dropFirst().first.map(String.init) ?? "" }
+    /// The module it belongs to: the folder under its layer's.
+    var module: String { path.split(separator: "/").dropFirst(2).first.map(String.init) ?? "" }
     /// Its path inside its module.
-    var pathInModule: String { path.split(separator: "/").dropFirst(2).joined(separator: "/") }
+    var pathInModule: String { path.split(separator: "/").dropFirst(3).joined(separator: "/") }
 
-    /// Where a pattern occurs in code: `Sources/Wire/Slot.swift:12`.
+    /// Where a pattern occurs in code: `Sources/Engine/Wire/Slot.swift:12`.
     func places(of pattern: Regex<Substring>) -> [String] {
         // A simple word ends before a full stop; a Unicode word need not.
         let pattern = pattern.wordBoundaryKind(.simple)

@@ -5,7 +5,7 @@ import subprocess
 from . import servers
 
 # The node's hot functions, most often met first: the linker lays them in this order. perf/order writes it.
-ORDER = servers.ROOT / "Sources" / "coronet" / "functions.order"
+ORDER = servers.ROOT / "Sources" / "Tools" / "coronet" / "functions.order"
 
 
 def functions(binary) -> dict:

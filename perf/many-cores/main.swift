@@ -5,7 +5,7 @@
 import Glibc
 import Node
 import PerfSupport
-import Statistics
+import Service
 
 func fail(_ reason: String) -> Never {
     let line = "many-cores: \(reason)\n"

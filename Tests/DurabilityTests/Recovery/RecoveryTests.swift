@@ -7,7 +7,7 @@ import Testing
     /// The rows of the table in Recovery.md, cells without blanks around them.
     private func table() throws -> [[String]] {
         let here = #filePath.split(separator: "/").dropLast(4).joined(separator: "/")
-        let path = "/\(here)/Sources/Durability/Recovery/Recovery.md"
+        let path = "/\(here)/Sources/Engine/Durability/Recovery/Recovery.md"
         let file = try unsafe #require(unsafe fopen(path, "r"))
         defer { unsafe fclose(file) }
         var text: [UInt8] = []

@@ -1,5 +1,5 @@
 import Testing
-@testable import PersistenceFiles
+@testable import Persistence
 
 @testable import Node
 

@@ -1,7 +1,7 @@
 import Durability
 @testable import Service
 @testable import Configuration
-@testable import PersistenceFiles
+@testable import Persistence
 import Glibc
 import Logging
 import Reactor

@@ -1,4 +1,5 @@
 import Durability
+import Hooks
 import Journal
 import Reactor
 import Testing

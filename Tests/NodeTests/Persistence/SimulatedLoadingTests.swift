@@ -2,7 +2,7 @@ import Reactor
 import Testing
 
 @testable import Node
-@testable import PersistenceFiles
+@testable import Persistence
 
 /// A node reads its files once, and gets the same data, however many cores it has.
 @Suite struct SimulatedLoadingTests {

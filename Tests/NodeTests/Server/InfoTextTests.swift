@@ -1,5 +1,5 @@
 import Keyspace
-@testable import Statistics
+@testable import Service
 @testable import Configuration
 import Testing
 

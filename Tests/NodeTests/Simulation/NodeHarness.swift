@@ -1,7 +1,8 @@
 import BasicContainers
-@testable import PersistenceFiles
+@testable import Persistence
 @testable import Service
 @testable import Configuration
+import Hooks
 import Keyspace
 @testable import Reactor
 import Testing
@@ -20,9 +21,6 @@ final class NodeHarness {
     /// The cores that may have work, in order, and the time at which that was found; nil if any may. A step of a large
     /// node asks only these.
     private var candidates: (cores: [Int], at: Instant)?
-    /// Whether a core that `step` has put to sleep may be borrowed; at first with odd seeds.
-    var borrows: Bool
-    private var offered: Set<Int> = []
     private var tags: [Int: String] = [:]
     private var tagsTried = 0
 
@@ -42,7 +40,6 @@ final class NodeHarness {
         configuration.cutsStreams = cutsStreams
         world = SimulatedWorld(seed: seed, configuration, disk: disk)
         deadlines = Array(repeating: .past, count: count)
-        borrows = seed % 2 == 1
         let settings = store.map { Settings($0) }
         let cluster = try settings.flatMap {
             $0.cluster.isOn ? try ClusterContext($0, disk: disk, seed: seed) : nil
@@ -55,7 +52,7 @@ final class NodeHarness {
         var tuning = settings.map { CoreTuning($0) } ?? CoreTuning()
         (tuning.sliceCycles, tuning.milliCycles, tuning.evictionCycles) = (.max, .max, .max)
         (tuning.noteworthyCycles, tuning.realtime) = (.max, .no)
-        (tuning.isProtected, tuning.borrowCycles) = (false, .max)
+        tuning.isProtected = false
         tune(&tuning)
         for index in 0..<count { cores.append(try core(CoreID(index), tuning, arenaBytes)) }
     }
@@ -146,26 +143,13 @@ final class NodeHarness {
         if let known = candidates?.cores, !world.cores[index].wakes.isEmpty {
             candidates?.cores = Set(known + world.cores[index].wakes.map(Int.init)).sorted()
         }
-        reclaim(index)
-        if let stalled { reclaim(stalled) }
         cores[index].turn()
         // It goes to sleep at once, as it would in its next turn: so a wake-up that is lost stays lost.
         deadlines[index] = cores[index].state.deadlineOfSleep()
         if deadlines[index] > world.now, case let work = cores[index].state.workLeftUndone, !work.isEmpty {
             Issue.record("core \(index) sleeps although \(work.joined(separator: ", "))")
         }
-        if borrows, cores[index].state.prepareOffer(until: deadlines[index]) {
-            // The array never grows again, so the address stays valid.
-            unsafe withUnsafeMutablePointer(to: &cores[index].state) {
-                unsafe node.mail.locks[index].offer($0)
-            }
-            offered.insert(index)
-        }
         return true
-    }
-
-    private func reclaim(_ core: Int) {
-        if offered.remove(core) != nil { node.mail.locks[core].reclaim() }
     }
 
     private func runnableCores() -> [Int] {
@@ -219,7 +203,6 @@ final class NodeHarness {
 
     /// One turn of this core, while the others stand still.
     func turn(core: Int) {
-        for other in offered { reclaim(other) }
         cores[core].turn()
         (deadlines[core], candidates) = (.past, nil)
     }

@@ -1,8 +1,9 @@
+import Hooks
 import Reactor
 import Testing
 import Wire
 
-@testable import Cluster
+@testable import ClusterProtocol
 @testable import Node
 
 /// A cluster of whole simulated nodes under a write load. After every step it checks that no slot has had two primaries in one

@@ -1,7 +1,7 @@
 import Reactor
 import Testing
 
-@testable import Cluster
+@testable import ClusterProtocol
 @testable import Node
 
 /// Three simulated primaries under a ledger of increments, while slots 3000 to 3999 move from node 0 to node 1.

@@ -173,7 +173,6 @@ private struct ClientModel {
     @Test(arguments: [(10, 1), (30_000, 2)]) func aPipelineIsAnsweredInOneSend(length: Int, sends: Int) throws
     {
         let harness = try NodeHarness(seed: 3, cores: 2, bufferSize: 4096, cutsStreams: false)
-        harness.borrows = false
         let peer = harness.connect(core: 0)
         let value = String(repeating: "v", count: length)
         let keys = (0..<16).map { "key:\($0)" }

@@ -1,0 +1,181 @@
+import CacheTables
+import Keyspace
+import Wire
+
+/// The arguments of `LEASE.GET key lease-ms [WAIT ms] [BETA b]`.
+package struct LeaseRequest {
+    let leaseMillis: Int64
+    package private(set) var waitMillis: Int64 = 0
+    private(set) var beta = 1.0
+
+    /// Nil if the command is malformed.
+    package init?(_ arguments: Arguments) {
+        guard arguments.count >= 3, let request = try? Self(parsing: arguments) else { return nil }
+        self = request
+    }
+
+    init(parsing arguments: Arguments) throws(CommandError) {
+        guard let millis = Decimal.parse(arguments[2]) else { throw .notInteger }
+        guard 1...LeaseTable.millisMax ~= millis else {
+            throw .message("ERR lease-ms must be from 1 to 3600000")
+        }
+        leaseMillis = millis
+        guard arguments.count % 2 == 1 else { throw .syntax }
+        for index in stride(from: 3, to: arguments.count, by: 2) {
+            if arguments[index].spells("wait") {
+                guard let wait = Decimal.parse(arguments[index + 1]) else { throw .notInteger }
+                guard 0...LeaseTable.millisMax ~= wait else {
+                    throw .message("ERR WAIT must be from 0 to 3600000")
+                }
+                waitMillis = wait
+            } else if arguments[index].spells("beta") {
+                guard let value = FloatText.parse(arguments[index + 1]) else { throw .notFloat }
+                guard value >= 0, value.isFinite else {
+                    throw .message("ERR BETA must be finite and not negative")
+                }
+                beta = value
+            } else {
+                throw .syntax
+            }
+        }
+    }
+}
+
+/// Stampede control: of all clients that miss a key, one gets a lease to load it. Waiting is the node's business.
+package enum Leases {
+    /// What a `LEASE.GET` would find.
+    package enum Prospect: Equatable {
+        case value
+        /// The key is missing and nobody is loading it.
+        case lease
+        case busy(until: UnixMillis)
+    }
+
+    /// Looks without running the command. If the key is busy, the end of its lease will be reported.
+    package static func prospect(of call: borrowing Call, on shard: inout Shard) -> Prospect {
+        let id = shard.find(call.key, call.hash, in: call.database, at: call.now, .peek)
+        if let id, !shard.isPlaceholder(id) { return .value }
+        guard !shard.isReplica,
+            let deadline = shard.lease(for: call)?.deadline ?? placeholderEnd(id, call, shard)
+        else { return .lease }
+        shard.observation.leases.expectEnd(
+            of: call.leaseName, slot: call.slot, by: deadline, at: call.now.rawValue)
+        shard.updateObservation()
+        return .busy(until: UnixMillis(rawValue: deadline))
+    }
+
+    private static func placeholderEnd(_ id: EntryID?, _ call: borrowing Call, _ shard: borrowing Shard)
+        -> Int64?
+    {
+        guard let id else { return nil }
+        // A key is still there in the millisecond of its expiry.
+        return min(shard.expiry(of: id)?.rawValue ?? .max, call.now.rawValue + LeaseTable.millisMax) + 1
+    }
+
+    package static func writeBusy(to reply: inout ReplyWriter) { writeMiss("busy", token: nil, to: &reply) }
+
+    /// LEASE.GET key lease-ms [WAIT ms] [BETA b]
+    static func get(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter)
+        throws(CommandError)
+    {
+        let request = try LeaseRequest(parsing: call.arguments)
+        let found = try shard.readString(call)
+        guard let id = found, !shard.isPlaceholder(id) else {
+            guard !shard.isReplica else { throw .message("READONLY A replica cannot grant a lease.") }
+            guard found == nil, shard.lease(for: call) == nil else {
+                shard.observation.leases.counts.busyReplies += 1
+                return writeBusy(to: &reply)
+            }
+            guard let token = grant(request, call, &shard) else {
+                throw .message("ERR too many leases: see 'lease-table-max-keys'")
+            }
+            return writeMiss("load", token: token, to: &reply)
+        }
+        let tag = shard.tag(of: id)
+        let isStale = shard.isStale(id, at: call.now)
+        let isEarly = tag.freshness?.refreshesEarly(
+            at: call.now.rawValue, hardExpiry: shard.expiry(of: id)?.rawValue, beta: request.beta,
+            random: call.random)
+        var token: Int64?
+        if isStale || isEarly == true, !shard.isReplica, !shard.isLeased(id, for: call) {
+            token = grant(request, call, &shard)
+        }
+        if isStale, token == nil { shard.observation.leases.counts.staleReplies += 1 }
+        reply.array(3)
+        reply.bulk((token != nil ? "refresh" : isStale ? "stale" : "hit") as StaticString)
+        reply.bulk(shard.value(of: id))
+        if let token { reply.integer(token) } else { reply.null() }
+    }
+
+    /// LEASE.SET key token value PX hard-ms [SOFT ms]
+    static func set(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter)
+        throws(CommandError)
+    {
+        let token = try call.integer(at: 2)
+        let (hard, soft) = try expiries(call)
+        let now = call.now.rawValue
+        guard let lease = shard.observation.leases.lease(on: call.leaseName, token: token, at: now) else {
+            shard.observation.leases.counts.setsRefused += 1
+            return reply.null()
+        }
+        let value = call.arguments[3]
+        let tag = ItemTag(Freshness(softExpiry: soft, loadMillis: now - lease.grantedAt))
+        try shard.store(value, .natural(for: value), .at(UnixMillis(rawValue: hard)), tag: tag, for: call)
+        shard.observation.leases.fulfil(call.leaseName)
+        shard.notify("set", .string, key: call.key, in: call.database.number)
+        shard.notify("expire", .generic, key: call.key, in: call.database.number)
+        reply.ok()
+    }
+
+    /// LEASE.RELEASE key token
+    static func release(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter)
+        throws(CommandError)
+    {
+        let token = try call.integer(at: 2)
+        guard shard.observation.leases.lease(on: call.leaseName, token: token, at: call.now.rawValue) != nil
+        else {
+            return reply.integer(0)
+        }
+        shard.observation.leases.release(call.leaseName)
+        if let id = shard.find(call.key, call.hash, in: call.database, at: call.now, .peek),
+            shard.isPlaceholder(id)
+        {
+            shard.remove(id, in: call.database)
+            shard.notify("del", .generic, key: call.key, in: call.database.number)
+        }
+        reply.integer(1)
+    }
+
+    private static func expiries(_ call: borrowing Call) throws(CommandError) -> (hard: Int64, soft: Int64?) {
+        var (hard, soft): (Int64?, Int64?) = (nil, nil)
+        guard call.arguments.count % 2 == 0 else { throw .syntax }
+        for index in stride(from: 4, to: call.arguments.count, by: 2) {
+            let isHard = call.arguments[index].spells("px")
+            guard isHard ? hard == nil : soft == nil && call.arguments[index].spells("soft") else {
+                throw .syntax
+            }
+            let millis = try call.integer(at: index + 1)
+            let (time, overflows) = millis.addingReportingOverflow(call.now.rawValue)
+            guard millis > 0, !overflows else { throw .expireTime }
+            if isHard { hard = time } else { soft = time }
+        }
+        guard let hard else { throw .syntax }
+        guard soft ?? hard <= hard else { throw .message("ERR SOFT must not be longer than PX") }
+        return (hard, soft)
+    }
+
+    private static func grant(_ request: LeaseRequest, _ call: borrowing Call, _ shard: inout Shard) -> Int64?
+    {
+        defer { shard.updateObservation() }
+        return shard.observation.leases.grant(
+            call.leaseName, slot: call.slot, millis: request.leaseMillis, at: call.now.rawValue,
+            random: call.random)
+    }
+
+    private static func writeMiss(_ state: StaticString, token: Int64?, to reply: inout ReplyWriter) {
+        reply.array(3)
+        reply.bulk(state)
+        reply.null()
+        if let token { reply.integer(token) } else { reply.null() }
+    }
+}

@@ -1,0 +1,133 @@
+import ClusterProtocol
+import Wire
+
+package struct PeerAddress: Hashable, Comparable, Sendable, CustomStringConvertible {
+    package var host: String
+    package var port: UInt16
+
+    package init(host: String, port: UInt16) {
+        self.host = host
+        self.port = port
+    }
+
+    package var description: String { "\(host):\(port)" }
+
+    package static func < (left: PeerAddress, right: PeerAddress) -> Bool {
+        (left.host, left.port) < (right.host, right.port)
+    }
+}
+
+package struct RegionKey: Hashable, Sendable {
+    package var database: Int
+    package var name: [UInt8]
+
+    package init(database: Int, name: [UInt8]) {
+        self.database = database
+        self.name = name
+    }
+
+    package var slot: Int {
+        let name = name
+        return Int(Slot.of(key: name.span.raw).rawValue)
+    }
+}
+
+/// One connection to a node of another region. The link fills `output`; its driver opens the socket, sends the bytes, reports
+/// replies and failures, and closes the socket once `isClosed` is set.
+package final class RegionChannel {
+    /// What a reply will be the answer to.
+    enum Request {
+        case setup, hello, slots, databases, scan
+        /// A DEL whose outcome does not matter.
+        case cleanup
+        case write(RegionKey, bytes: Int, since: Int64, WriteKind)
+    }
+
+    enum WriteKind {
+        case plain
+        /// RESTORE.PIECE; without a partial key it repeats a write.
+        case piece(partialKey: [UInt8]?)
+        case rename(to: RegionKey)
+    }
+
+    /// A peer that owes a reply for so long is given up. A large write gets another second per megabyte.
+    static let silenceMillisMax: Int64 = 10_000
+
+    package let address: PeerAddress
+    package var output = ReplyWriter()
+    package internal(set) var isClosed = false
+    var heardAt: Int64
+    var nextHello: Int64 = 0
+    var isWelcome = false
+    private(set) var writeCount = 0
+    private(set) var writeBytes = 0
+    private(set) var pieceCount = 0
+    /// How many of the unanswered requests were sent before a write was known to have failed.
+    var doubtfulCount = 0
+    private var database = 0
+    private var requests: [Request] = []
+    private var answered = 0
+
+    init(to address: PeerAddress, login: [String], now: Int64) {
+        self.address = address
+        heardAt = now
+        if !login.isEmpty { send(login, as: .setup) }
+    }
+
+    var unanswered: ArraySlice<Request> { requests[answered...] }
+
+    func isSilent(at now: Int64) -> Bool {
+        guard let request = unanswered.first else { return false }
+        if case .write(_, let bytes, _, _) = request {
+            return now - heardAt > Self.silenceMillisMax + Int64(bytes / 1000)
+        }
+        return now - heardAt > Self.silenceMillisMax
+    }
+
+    func send(_ words: [String], as request: Request) {
+        output.array(words.count)
+        for word in words { output.bulk(word) }
+        requests.append(request)
+    }
+
+    func select(_ number: Int) {
+        guard number != database else { return }
+        database = number
+        send(["SELECT", "\(number)"], as: .setup)
+    }
+
+    func delete(_ key: RegionKey) {
+        select(key.database)
+        let name = key.name
+        output.array(2)
+        output.bulk("DEL" as StaticString)
+        output.bulk(name.span.raw)
+        requests.append(.cleanup)
+    }
+
+    func write(
+        _ key: RegionKey, since: Int64, as kind: WriteKind = .plain, _ command: (inout ReplyWriter) -> Void
+    ) {
+        select(key.database)
+        let start = output.buffer.count
+        command(&output)
+        requests.append(.write(key, bytes: output.buffer.count - start, since: since, kind))
+        if case .piece(.some) = kind { pieceCount += 1 }
+        writeCount += 1
+        writeBytes += output.buffer.count - start
+    }
+
+    func takeRequest() -> Request? {
+        guard let request = unanswered.first else { return nil }
+        answered += 1
+        if 2 * answered >= requests.count {
+            requests.removeFirst(answered)
+            answered = 0
+        }
+        if case .write(_, let bytes, _, let kind) = request {
+            if case .piece(.some) = kind { pieceCount -= 1 }
+            (writeCount, writeBytes) = (writeCount - 1, writeBytes - bytes)
+        }
+        return request
+    }
+}

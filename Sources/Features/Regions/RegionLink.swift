@@ -1,0 +1,268 @@
+import ClusterProtocol
+import Commands
+import Wire
+
+/// One node's link to one other region. It keeps a control connection, over which it learns the region's role and slot map, and a
+/// connection to each primary there that serves slots of this node. Lives on the node's first core.
+package final class RegionLink {
+    /// What the node tells its links before each step.
+    package struct Context {
+        package var role: RegionRole
+        /// The slots whose writes this node sends: none on a replica, or while it loads.
+        package var slots = SlotSet.empty
+        /// An AUTH command, or nothing.
+        package var login: [String] = []
+        /// A monotonic clock, and the time of day.
+        package var now: Int64 = 0
+        package var clockMillis: Int64 = 0
+
+        package init(role: RegionRole) { self.role = role }
+    }
+
+    static let helloMillis: Int64 = 1000
+    static let retryMillis: Int64 = 250
+    private static let mapMillis: Int64 = 10_000
+    /// After so long without a region, what it had sent to some peers only is spread by a full sync.
+    private static let lostMillis: Int64 = 30_000
+
+    package let peer: String
+    let identity: RegionIdentity
+    let node: String
+    package var context: Context
+    /// Connections for the driver to open.
+    package var opened: [RegionChannel] = []
+    /// The latest role that the peer has reported, for the driver to take.
+    package var heardRole: RegionRole?
+    /// Set when the peer may have lost writes that it had sent to this region alone; the driver resets it.
+    package var isPeerDoubtful = false
+    /// Whether the first attempt to reach the peer has ended, in either way.
+    package private(set) var hasTried = false
+
+    let seeds: [PeerAddress]
+    private var learned: [PeerAddress] = []
+    private var attempts = 0
+    private(set) var control: RegionChannel?
+    private var controlRetryAt: Int64 = 0
+    private(set) var problem: String?
+    private(set) var isRefused = false
+    private(set) var heardAt: Int64?
+    private var isLost = false
+    private(set) var peerSlots: [PeerAddress: SlotSet] = [:]
+    private var mapDueAt: Int64 = 0
+    private var sentSlots = SlotSet.empty
+    private(set) var targets: [RegionTarget] = []
+    /// By slot; empty while nothing is sent.
+    private(set) var targetOfSlot: [RegionTarget?] = []
+    private var targetCount = 0
+    let mergedPrefixes: MergedPrefixes
+    /// The previous journal record, if that was a SET of a merged key.
+    var lastSet: (key: [UInt8], value: [UInt8])?
+    var conflicts = 0
+    var writesSent = 0
+    private(set) var pastFullSyncs = 0
+
+    package init(peer: String, seeds: [PeerAddress], identity: RegionIdentity, node: String, context: Context)
+    {
+        precondition(!seeds.isEmpty, "a peer has an address")
+        self.peer = peer
+        self.seeds = seeds
+        self.identity = identity
+        mergedPrefixes = MergedPrefixes(identity.prefixes)
+        self.node = node
+        self.context = context
+    }
+
+    /// The slots whose writes go to the peer now.
+    var slotsToSend: SlotSet {
+        identity.merges || context.role.active == identity.name ? context.slots : .empty
+    }
+
+    /// Follows the context, reconnects, sends heartbeats and moves full syncs on.
+    package func advance() {
+        let now = context.now
+        if slotsToSend != sentSlots { assignSlots() }
+        if let control, control.isSilent(at: now) { failed(control, reason: "no reply for 10 s") }
+        if control == nil, now >= controlRetryAt {
+            let addresses = seeds + learned
+            control = open(addresses[attempts % addresses.count])
+        }
+        if let control { greet(control, lagMillis: nil) }
+        if let heardAt, now - heardAt > Self.lostMillis, !isLost { (isLost, isPeerDoubtful) = (true, true) }
+        for target in targets {
+            if let channel = target.channel, channel.isSilent(at: now) {
+                failed(channel, reason: "no reply for 10 s")
+            }
+            if target.channel == nil, now >= target.retryAt, !isRefused {
+                target.channel = open(target.address)
+            }
+            guard let channel = target.channel else { continue }
+            greet(
+                channel, lagMillis: target.isSyncing ? -1 : target.lagMillis(at: now),
+                slots: target.slots)
+            continueListing(target)
+        }
+    }
+
+    package func resync() {
+        for target in targets { target.resync(target.slots, now: context.now) }
+    }
+
+    /// A connection could not be opened, has closed, or has sent something malformed.
+    package func failed(_ channel: RegionChannel, reason: String, isRefusal: Bool = false) {
+        guard !channel.isClosed else { return }
+        let reason = isRefusal ? reason : "\(channel.address): \(reason)"
+        let retryAt = context.now + (isRefusal ? Self.helloMillis : Self.retryMillis)
+        if channel === control {
+            channel.isClosed = true
+            (control, controlRetryAt, problem, isRefused) = (nil, retryAt, reason, isRefusal)
+            attempts += 1
+            hasTried = hasTried || attempts >= seeds.count
+            if isRefusal { for target in targets { target.disconnect(now: context.now) } }
+        } else if let target = target(of: channel) {
+            target.disconnect(now: context.now)
+            (target.retryAt, target.problem, target.isRefused) = (retryAt, reason, isRefusal)
+            control?.nextHello = min(control?.nextHello ?? 0, retryAt)
+        }
+        mapDueAt = 0
+    }
+
+    package func received(_ reply: Reply, on channel: RegionChannel) {
+        guard !channel.isClosed else { return }
+        guard let request = channel.takeRequest() else {
+            return failed(channel, reason: "a reply to no request")
+        }
+        channel.heardAt = context.now
+        let isDoubtful = channel.doubtfulCount > 0
+        if isDoubtful { channel.doubtfulCount -= 1 }
+        if case .write(let key, _, let since, let kind) = request, let target = target(of: channel) {
+            return acknowledged(key, since: since, kind, reply, isDoubtful: isDoubtful, by: target)
+        }
+        if case .cleanup = request { return }
+        if let failure = reply.failure { return refused(channel, request, failure) }
+        switch request {
+        case .setup, .write, .cleanup: break
+        case .hello:
+            guard let welcome = RegionWelcome(reply) else {
+                return failed(channel, reason: "malformed greeting")
+            }
+            welcomed(welcome, on: channel)
+        case .slots: takeMap(reply, from: channel)
+        case .databases, .scan:
+            if let target = target(of: channel) { listed(reply, request, by: target, on: channel) }
+        }
+    }
+
+    private func refused(_ channel: RegionChannel, _ request: RegionChannel.Request, _ failure: String) {
+        // An error may quote its request, so only its first words count.
+        if case .hello = request, failure.hasPrefix("REGION ") {
+            return failed(channel, reason: String(failure.dropFirst(7)), isRefusal: true)
+        }
+        if failure.hasPrefix("ERR SELECT is not allowed") || failure.hasPrefix("ERR DB index") {
+            return failed(
+                channel, reason: "region \(peer) lacks a database that has keys here", isRefusal: true)
+        }
+        let isLogin = ["NOAUTH", "WRONGPASS", "NOPERM"].contains { failure.hasPrefix($0) }
+        failed(
+            channel, reason: failure + (isLogin ? " (check masteruser and masterauth)" : ""),
+            isRefusal: isLogin)
+    }
+
+    private func target(of channel: RegionChannel) -> RegionTarget? {
+        targets.first { $0.channel === channel }
+    }
+
+    private func open(_ address: PeerAddress) -> RegionChannel {
+        opened.append(RegionChannel(to: address, login: context.login, now: context.now))
+        return opened[opened.count - 1]
+    }
+
+    private func greet(_ channel: RegionChannel, lagMillis: Int64?, slots: SlotSet = .empty) {
+        guard context.now >= channel.nextHello else { return }
+        let hello = RegionHello(
+            from: identity.name, to: peer, role: context.role, clockMillis: context.clockMillis,
+            prefixes: identity.prefixes.joined(separator: " "), node: node, lagMillis: lagMillis,
+            slots: channel.nextHello == 0 ? slots : .empty)
+        channel.send(hello.words, as: .hello)
+        channel.nextHello = context.now + Self.helloMillis
+    }
+
+    private func welcomed(_ welcome: RegionWelcome, on channel: RegionChannel) {
+        (heardRole, heardAt, isLost, hasTried) = (welcome.role, context.now, false, true)
+        if welcome.kind == .replica { return failed(channel, reason: "it is a replica") }
+        if let target = target(of: channel) {
+            guard identity.merges || welcome.role.active == identity.name else {
+                return failed(channel, reason: "it does not know this region as the active one")
+            }
+            if let history = target.history, history != welcome.history {
+                target.resync(target.slots, now: context.now)
+                isPeerDoubtful = true
+            }
+            if !channel.isWelcome { (target.problem, target.isRefused) = (nil, false) }
+            target.history = welcome.history
+            target.isCluster = welcome.kind == .cluster
+        } else {
+            (problem, isRefused) = (nil, false)
+            if welcome.kind == .primary {
+                setMap([channel.address: .all])
+            } else if context.now >= mapDueAt {
+                channel.send(["CLUSTER", "SLOTS"], as: .slots)
+                mapDueAt = context.now + Self.mapMillis
+            }
+        }
+        channel.isWelcome = true
+    }
+
+    func askForMap() {
+        mapDueAt = 0
+        control?.nextHello = min(control?.nextHello ?? 0, context.now + Self.retryMillis)
+    }
+
+    private func takeMap(_ reply: Reply, from channel: RegionChannel) {
+        func address(_ node: Reply) -> PeerAddress? {
+            guard let fields = node.items, fields.count >= 2,
+                let port = fields[1].number.flatMap({ UInt16(exactly: $0) })
+            else { return nil }
+            let host = fields[0].string ?? ""
+            return PeerAddress(host: host.isEmpty ? channel.address.host : host, port: port)
+        }
+        var (map, nodes, covered): ([PeerAddress: SlotSet], Set<PeerAddress>, SlotSet) = ([:], [], .empty)
+        for range in reply.items ?? [.null] {
+            guard let fields = range.items, fields.count >= 3, let first = fields[0].number,
+                let last = fields[1].number,
+                0 <= first, first <= last, last < Slot.count, covered.insert(first...last) == nil,
+                let primary = address(fields[2])
+            else { return failed(channel, reason: "malformed slot map") }
+            _ = map[primary, default: .empty].insert(first...last)
+            nodes.formUnion(fields[2...].prefix(16).compactMap(address))
+        }
+        if covered != .all { mapDueAt = 0 }
+        learned = nodes.subtracting(seeds).sorted()
+        setMap(map)
+    }
+
+    private func setMap(_ map: [PeerAddress: SlotSet]) {
+        guard map != peerSlots else { return }
+        isPeerDoubtful = isPeerDoubtful || !peerSlots.isEmpty
+        peerSlots = map
+        assignSlots()
+    }
+
+    private func assignSlots() {
+        sentSlots = slotsToSend
+        for address in peerSlots.keys.sorted() where !targets.contains(where: { $0.address == address }) {
+            targetCount += 1
+            targets.append(RegionTarget(id: targetCount, address: address))
+        }
+        for target in targets {
+            target.setSlots(peerSlots[target.address]?.intersection(sentSlots) ?? .empty, now: context.now)
+            guard target.slots.isEmpty else { continue }
+            target.disconnect(now: context.now)
+            pastFullSyncs += target.fullSyncs
+        }
+        targets.removeAll { $0.slots.isEmpty }
+        targetOfSlot = Array(repeating: nil, count: targets.isEmpty ? 0 : Slot.count)
+        for target in targets {
+            for slot in target.slots.ranges.joined() { targetOfSlot[slot] = target }
+        }
+    }
+}

@@ -1,0 +1,48 @@
+import Commands
+import Wire
+
+/// A request's own copy of its bytes.
+package struct RequestCopy: Sendable {
+    package let bytes: [UInt8]
+    package let ranges: [ArgumentRange]
+
+    /// No request.
+    package init() {
+        bytes = []
+        ranges = []
+    }
+
+    package init(bytes: [UInt8], ranges: [ArgumentRange]) {
+        self.bytes = bytes
+        self.ranges = ranges
+    }
+
+    package init(_ arguments: borrowing Arguments) {
+        // As it came, frame and all: the ranges hold as they are.
+        bytes = arguments.bytes.copied()
+        var ranges: [ArgumentRange] = []
+        ranges.reserveCapacity(arguments.count)
+        for index in 0..<arguments.count { ranges.append(arguments.ranges[index]) }
+        self.ranges = ranges
+    }
+
+    /// The request in RESP, with another command name.
+    package init(_ arguments: Arguments, named name: String) {
+        var writer = ReplyWriter()
+        var ranges: [ArgumentRange] = []
+        writer.array(arguments.count)
+        for index in 0..<arguments.count {
+            if index == 0 { writer.bulk(name) } else { writer.bulk(arguments[index]) }
+            let length = index == 0 ? name.utf8.count : arguments[index].byteCount
+            let offset = writer.buffer.count - length - 2
+            ranges.append(ArgumentRange(offset: UInt32(clamping: offset), length: UInt32(length)))
+        }
+        self.init(bytes: writer.buffer.bytes.copied(), ranges: ranges)
+    }
+
+    /// Its arguments.
+    package var arguments: Arguments {
+        @_lifetime(borrow self)
+        get { Arguments(bytes: bytes.span.raw, ranges: ranges.span) }
+    }
+}

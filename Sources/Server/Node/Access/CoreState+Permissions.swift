@@ -1,0 +1,170 @@
+import Access
+import BasicContainers
+import Commands
+import PubSub
+import Reactor
+import Service
+import Wire
+
+// Which user a connection has, and the check of its requests. On the connection's core.
+//
+// `restricted` is one of the flags that the dispatcher tests anyway, so an unrestricted user pays nothing.
+extension CoreState {
+    /// The user whose permissions hold for a connection.
+    func user(of index: Int) -> User {
+        isPrimaryLink(index) ? .unrestricted : connections[index].user ?? tuning.access.users.defaultUser
+    }
+
+    /// Protected mode is on, and the default user has no password.
+    var admitsLoopbackOnly: Bool { tuning.isProtected && tuning.access.users.defaultUser.needsNoPassword }
+
+    // MARK: Logging in
+
+    /// For a new or reset connection: the default user, logged in if that needs no password.
+    mutating func logOut(_ index: Int) {
+        assign(tuning.access.users.defaultUser, to: index)
+        connections[index].flags.remove(.authenticated)
+        if tuning.access.users.anonymousUser != nil { connections[index].flags.insert(.authenticated) }
+    }
+
+    /// AUTH, and HELLO's option. Returns false if the login failed; that has been answered and logged.
+    mutating func logIn(_ index: Int, name: [UInt8], password: RawSpan) -> Bool {
+        guard let user = tuning.access.users.authenticate(name: name, password: password.copied()) else {
+            node.access.record(
+                .failedLogin, user: String(decoding: name, as: UTF8.self), context: logContext(index),
+                client: clientDescription(index))
+            connections[index].reply.error(Denial.failedLogin.error)
+            return false
+        }
+        assign(user, to: index)
+        connections[index].flags.insert(.authenticated)
+        return true
+    }
+
+    private mutating func assign(_ user: User, to index: Int) {
+        // The default user is not retained: all cores would count references on one cache line.
+        connections[index].user = user.isDefault ? nil : user
+        connections[index].flags.subtract([.restricted, .staleUser])
+        if !user.isUnrestricted { connections[index].flags.insert(.restricted) }
+    }
+
+    // MARK: Checking
+
+    /// Answers a request that the connection's user may not make; nil if it may.
+    mutating func refuseIfDenied(_ index: Int, _ command: CommandID?, _ arguments: Arguments) -> Progress? {
+        let flags = connections[index].flags
+        // The Memcached port turns what it answers itself into PING, and ignores the reply.
+        guard flags.contains(.authenticated), let command, command != .ping || !flags.contains(.memcached)
+        else { return nil }
+        let user = user(of: index)
+        guard let denial = user.check(command, arguments) else { return nil }
+        let subcommand = command.isContainer ? CommandTable.namedSubcommand(of: command, arguments) : nil
+        let statIndex = subcommand.map { StatIndex($0) } ?? StatIndex(command)
+        connections[index].lastCommand = statIndex
+        node.access.record(
+            denial, user: user.name, context: logContext(index), client: clientDescription(index))
+        if flags.contains(.replicaLink) {
+            // A reply would land in the replication stream.
+            requestClose(connections[index].socket)
+            return .stopAfter
+        }
+        var error = denial.error
+        if flags.contains(.executing) {
+            error = denial.transactionError
+        } else if command == .exec {
+            forgetTransaction(index)
+            error = Refusal.discarded(error)
+        } else if flags.contains(.inTransaction) {
+            connections[index].transaction?.hasErrors = true
+        }
+        return reject(index, statIndex) { $0.error(error) }
+    }
+
+    /// Whether a queued command has been forbidden since. EXEC then takes the path that checks each command again.
+    func hasLostPermissions(_ index: Int, for transaction: Transaction) -> Bool {
+        connections[index].flags.contains(.restricted)
+            && Self.denies(user(of: index), transaction.commands.body)
+    }
+
+    private static func denies(_ user: User, _ queued: borrowing HopBatch.Body) -> Bool {
+        for request in queued.requests where user.check(request.command, queued.arguments(of: request)) != nil
+        {
+            return true
+        }
+        return false
+    }
+
+    private func logContext(_ index: Int) -> AccessLog.Context {
+        connections[index].flags.contains(anyOf: [.inTransaction, .executing]) ? .multi : .toplevel
+    }
+
+    // MARK: Changes
+
+    /// Takes the node's current users, and applies them to this core's connections.
+    /// - Parameter asker: the connection that made the change, if it is one of this core's.
+    mutating func adoptUsers(asker: SocketID = .none) {
+        let old = tuning.access.users
+        tuning.access.users = node.access.users
+        applyUsers(after: old, asker: asker)
+    }
+
+    /// Applies the core's users to its connections, if they are newer than `old`.
+    mutating func applyUsers(after old: UserTable, asker: SocketID = .none) {
+        guard tuning.access.users.version != old.version else { return }
+        for index in 0..<connections.count
+        where connections[index].flags.contains(.open) && !isPrimaryLink(index) {
+            let isAsker = connections[index].socket == asker
+            if connections[index].flags.contains(.executing), !isAsker {
+                // A transaction runs as a whole, with the permissions that it began with.
+                connections[index].user = connections[index].user ?? old.defaultUser
+                connections[index].flags.insert(.staleUser)
+            } else {
+                refreshUser(index, awaitsReply: isAsker)
+            }
+        }
+    }
+
+    /// Gives a connection its user's current permissions. Closes it if the user is gone or may not keep a subscription.
+    mutating func refreshUser(_ index: Int, awaitsReply: Bool) {
+        let users = tuning.access.users
+        guard let user = users.current(connections[index].user ?? users.defaultUser) else {
+            return closeForAccess(index, afterReply: awaitsReply)
+        }
+        assign(user, to: index)
+        if users.anonymousUser != nil { connections[index].flags.insert(.authenticated) }
+        let socket = connections[index].socket
+        if let waiter = blocking.waiters[socket], let error = revocation(of: waiter) {
+            endWait(of: socket, .error(error))
+        }
+        if connections[index].flags.contains(.subscribed), !maySubscribe(user, index) {
+            endSubscriptions(of: index)
+            closeForAccess(index, afterReply: awaitsReply)
+        }
+    }
+
+    /// The error that ends a blocking command which its user may no longer run.
+    func revocation(of waiter: Waiter) -> String? {
+        let index = Int(waiter.socket.slot)
+        guard connections[index].flags.contains(.restricted) else { return nil }
+        let request = waiter.request
+        return user(of: index).check(waiter.command, request.arguments)?.error
+    }
+
+    private mutating func closeForAccess(_ index: Int, afterReply: Bool) {
+        if afterReply {
+            closeAfterReply(slot: index)
+        } else {
+            requestClose(connections[index].socket)
+        }
+    }
+
+    private func maySubscribe(_ user: User, _ index: Int) -> Bool {
+        for kind in SubscriptionKind.allCases {
+            for name in pubsub.subscriptions.names(kind, of: index)
+            where !user.mayAccess(channel: name.span.raw, isPattern: kind == .pattern) {
+                return false
+            }
+        }
+        return true
+    }
+}

@@ -1,0 +1,164 @@
+import Durability
+import Hooks
+import Journal
+import Reactor
+import Synchronization
+
+/// How far the AOF has got. Written by the first core, which writes the file; read by all.
+final class AOFStatus: Sendable {
+    enum Health: UInt8, AtomicRepresentable {
+        case good
+        /// The disk takes nothing at present. Replies to reads do not wait for it.
+        case failing
+        /// A commit was lost: the node stops without another reply.
+        case gaveUp
+    }
+
+    // Read in every turn of every core, and rarely written.
+    let health = Atomic<Health>(.good)
+    /// The errno value because of which the file cannot be written; 0 if it can.
+    let refusal = Atomic<Int32>(0)
+    /// A bit for each core that sleeps with held replies, 64 cores to a word.
+    let sleepers: [PaddedCounter]
+
+    // Written with every batch.
+    private let paddingBefore = SIMD8<UInt64>()
+    /// The journal position up to which writes are as safe as `appendfsync` promises.
+    let acknowledged = Atomic<Int64>(0)
+    /// The journal position up to which the writer has read.
+    let taken = Atomic<Int64>(0)
+    private let paddingBetween = SIMD8<UInt64>()
+    /// Preallocated bytes after the last record.
+    let preallocatedBytes = Atomic<Int>(0)
+    private let paddingAfter = SIMD8<UInt64>()
+
+    init(coreCount: Int) { sleepers = (0..<(coreCount + 63) / 64).map { _ in PaddedCounter() } }
+}
+
+/// One core's connections whose replies wait for the AOF, and that core's view of the AOF as of its last flush.
+struct HeldReplies {
+    /// Indices of connections, each once.
+    var connections: [UInt32] = []
+    var acknowledged: Int64 = 0
+    var health = AOFStatus.Health.good
+    /// Covers every write that a reply on this core reports or shows.
+    var journalEnd: Int64 = 0
+}
+
+extension CoreState {
+    /// Under `appendfsync always` replies to reads wait too: nobody is shown what a power cut could take back.
+    var holdsReadsForAOF: Bool { feedsAOF && tuning.log.policy == .always && heldReplies.health == .good }
+
+    /// A write of this connection is being answered.
+    @inline(__always)
+    mutating func noteWrite(slot: Int) {
+        if feedsAOF { connections[slot].writtenEnd = .max }
+    }
+
+    /// The same for a client that may have gone.
+    mutating func noteWrite(of client: SocketID) {
+        if feedsAOF, isCurrent(client) { noteWrite(slot: Int(client.slot)) }
+    }
+
+    /// The turn's writes are in the journal, so their position is known.
+    mutating func settleWrittenEnd(slot: Int) {
+        if connections[slot].writtenEnd == .max { connections[slot].writtenEnd = heldReplies.journalEnd }
+    }
+
+    /// Once per flush, after publishing: if the AOF has got further, held connections are looked at again.
+    mutating func followAOF() {
+        heldReplies.journalEnd = node.journal.endForAOF
+        guard hasAOFStatusChanged else { return }
+        heldReplies.acknowledged = node.aofStatus.acknowledged.load(ordering: .acquiring)
+        heldReplies.health = node.aofStatus.health.load(ordering: .acquiring)
+        flushHeldConnections()
+    }
+
+    private var hasAOFStatusChanged: Bool {
+        node.aofStatus.acknowledged.load(ordering: .acquiring) != heldReplies.acknowledged
+            || node.aofStatus.health.load(ordering: .acquiring) != heldReplies.health
+    }
+
+    /// False if the core has AOF work. Otherwise the writer will wake it if it holds replies. Called after the core has
+    /// announced its sleep (`Doorbell`).
+    func maySleepOverAOF() -> Bool {
+        if hasUnreadJournal { return false }
+        if heldReplies.connections.isEmpty { return true }
+        if hasAOFStatusChanged { return false }
+        if id == Self.director { return true }
+        node.aofStatus.sleepers[id.index / 64].value.bitwiseOr(1 << (id.index % 64), ordering: .releasing)
+        // Pairs with the fence in `wakeCoresAwaitingAOF`: we see the new status, or the writer sees our bit.
+        atomicMemoryFence(ordering: .sequentiallyConsistent)
+        return !hasAOFStatusChanged
+    }
+
+    private mutating func flushHeldConnections() {
+        guard !heldReplies.connections.isEmpty else { return }
+        for index in heldReplies.connections.indices {
+            let slot = Int(heldReplies.connections[index])
+            connections[slot].flags.remove(.held)
+            addToFlushList(slot: slot)
+        }
+        heldReplies.connections.removeAll(keepingCapacity: true)
+    }
+
+    /// The AOF has ended: no reply waits for it any more.
+    mutating func stopFeedingAOF() {
+        setJournals(false, for: .aof)
+        flushHeldConnections()
+        for slot in 0..<connections.count {
+            connections[slot].heldCount = 0
+            connections[slot].writtenEnd = 0
+        }
+    }
+
+    /// How many bytes of a connection's replies may be sent now. The rest waits for a fixed position, so a client that
+    /// never stops writing still gets its replies.
+    mutating func releasable(slot: Int) -> Int {
+        guard heldReplies.health != .gaveUp else { return 0 }
+        let count = connections[slot].reply.buffer.count
+        let needed = holdsReadsForAOF ? heldReplies.journalEnd : connections[slot].writtenEnd
+        var released = 0
+        if needed <= heldReplies.acknowledged {
+            released = count
+        } else if connections[slot].heldCount > 0 {
+            guard connections[slot].heldEnd <= heldReplies.acknowledged else {
+                hold(slot)
+                return 0
+            }
+            released = connections[slot].heldCount
+        }
+        connections[slot].heldCount = count - released
+        connections[slot].heldEnd = needed
+        if released < count { hold(slot) }
+        return released
+    }
+
+    private mutating func hold(_ slot: Int) {
+        guard !connections[slot].flags.contains(.held) else { return }
+        connections[slot].flags.insert(.held)
+        heldReplies.connections.append(UInt32(truncatingIfNeeded: slot))
+    }
+}
+
+extension Core where Ring: ~Copyable {
+    /// This core has appended to the journal.
+    mutating func wakeAOFWriter() {
+        state.journaling.mustWakeAOF = false
+        wakeIfAsleep(CoreState.director)
+    }
+
+    /// The AOF's status has changed.
+    mutating func wakeCoresAwaitingAOF() {
+        // Pairs with the fence of a core that goes to sleep: it sees the status, or we see that it waits.
+        atomicMemoryFence(ordering: .sequentiallyConsistent)
+        for word in state.node.aofStatus.sleepers.indices
+        where state.node.aofStatus.sleepers[word].value.load(ordering: .relaxed) != 0 {
+            var bits = state.node.aofStatus.sleepers[word].value.exchange(0, ordering: .acquiring)
+            while bits != 0 {
+                wakeIfAsleep(CoreID(word * 64 + bits.trailingZeroBitCount))
+                bits &= bits - 1
+            }
+        }
+    }
+}

@@ -1,0 +1,129 @@
+import Commands
+import Durability
+import Hooks
+import Reactor
+import Synchronization
+
+/// The replay of an AOF: its files are read once, and every core executes what concerns its own keys. Shared.
+///
+/// Each core gets its records in the order of the files, so cores need to talk only where data flows between their keys
+/// (RENAME, COPY, BITOP ... in a file that redis-server wrote, or another number of cores). At such a record each of its cores
+/// puts what it has of the keys on the table, waits until the others have, and applies its own part of what follows from
+/// it. That cannot deadlock: a record is queued for all its cores at once, and the earliest one waits for no other.
+final class LogReplayJob: Sendable {
+    /// A file, and where its records end.
+    struct File: Sendable {
+        let path: String
+        /// Behind the snapshot that it begins with, if it does.
+        var start = 0
+        let end: Int
+        /// Of an increment that one core wrote: which, and the number of its generation's first file.
+        var writer: (core: Int, generation: Int64)?
+    }
+
+    let files: [File]
+    let bytes: Int
+    /// Bytes of the snapshot that has been loaded before.
+    let baseBytes: Int
+    let startedAt: Instant
+    /// Calls when it is over, on the core that ends last.
+    let finish: @Sendable (inout CoreState, String?) -> Void
+    let queues: LoadQueues<ReplayBatch>
+    /// Used by the core that `queues` lets read.
+    let splitter = Mutex(LogSplitter())
+    private let shared: Mutex<Shared>
+    /// Bytes that each core has worked off.
+    private let bytesDone: [LoadProgress]
+
+    /// Whether a record is there in another core's file of the generation that `file` belongs to.
+    func holds(_ place: LogPlace, besides file: File) -> Bool {
+        guard let writer = file.writer else { return true }
+        let other = files.first { $0.writer.map { $0 == (place.core, writer.generation) } ?? false }
+        return other.map { place.end <= $0.end } ?? false
+    }
+
+    /// Records that change nothing, because they answer an error.
+    private let passedOver = Atomic<Int>(0)
+    /// So many of them the log names.
+    static let passedOverNamed = 20
+
+    /// One more. Returns how many there are.
+    func countPassedOver() -> Int { passedOver.add(1, ordering: .relaxed).newValue }
+
+    /// How many records have been passed over.
+    var recordsPassedOver: Int { passedOver.load(ordering: .relaxed) }
+
+    /// Bytes of the files that have been worked off.
+    var bytesLoaded: Int { bytesDone.reduce(0) { $0 + $1.bytes.load(ordering: .relaxed) } }
+
+    /// Core `core` has worked off so many bytes more.
+    func note(_ count: Int, by core: CoreID) { bytesDone[core.index].bytes.add(count, ordering: .relaxed) }
+
+    private struct Shared {
+        var coresAwaited: Int
+        var failure: String?
+        /// Why the splitter has stopped. The records before that are still executed, and may fail first.
+        var readFailure: String?
+        /// The images that the cores have put there.
+        var tables: [Exchange: Table] = [:]
+    }
+
+    /// One round of a record that several cores execute together.
+    struct Exchange: Hashable {
+        let block: ObjectIdentifier
+        let offset: Int
+        let round: Int
+    }
+
+    private struct Table {
+        var images: [(index: Int, image: KeyImage)] = []
+        var given = 0
+        var taken = 0
+    }
+
+    init(
+        files: [File], baseBytes: Int = 0, coreCount: Int, startedAt: Instant,
+        finish: @escaping @Sendable (inout CoreState, String?) -> Void
+    ) {
+        self.files = files
+        self.baseBytes = baseBytes
+        queues = LoadQueues(coreCount: coreCount)
+        self.finish = finish
+        self.startedAt = startedAt
+        bytes = files.reduce(0) { $0 + $1.end - $1.start }
+        bytesDone = (0..<coreCount).map { _ in LoadProgress() }
+        shared = Mutex(Shared(coresAwaited: coreCount))
+    }
+
+    var hasFailed: Bool { shared.withLock { $0.failure != nil } }
+
+    func failReading(_ failure: String) { shared.withLock { $0.readFailure = failure } }
+
+    /// A core is through, or cannot go on. True for the last, which tells what came of it.
+    func end(failure: String?) -> (isLast: Bool, failure: String?) {
+        shared.withLock { shared in
+            shared.coresAwaited -= 1
+            if shared.failure == nil { shared.failure = failure }
+            return (shared.coresAwaited == 0, shared.failure ?? shared.readFailure)
+        }
+    }
+
+    /// A core's part of what is known about the keys of a record.
+    func give(_ images: [(index: Int, image: KeyImage)], to exchange: Exchange) {
+        shared.withLock { shared in
+            shared.tables[exchange, default: Table()].images += images
+            shared.tables[exchange, default: Table()].given += 1
+        }
+    }
+
+    /// All of it, in the order of the keys, once so many cores have given their parts; nil before. The last that takes it
+    /// clears the table.
+    func take(_ exchange: Exchange, cores: Int) -> [KeyImage]? {
+        shared.withLock { shared in
+            guard var table = shared.tables[exchange], table.given == cores else { return nil }
+            table.taken += 1
+            shared.tables[exchange] = table.taken == cores ? nil : table
+            return table.images.sorted { $0.index < $1.index }.map(\.image)
+        }
+    }
+}

@@ -1,0 +1,256 @@
+import ClusterProtocol
+import Commands
+import Hooks
+import Keyspace
+import Reactor
+import Service
+import Synchronization
+import Wire
+
+extension CallFlags {
+    /// The slot is moving: the core that executes the call redirects it if its keys are not there.
+    static var checksKeys: CallFlags { CallFlags(rawValue: 1 << 6) }
+    /// Such a redirect names a core port.
+    static var redirectsToCore: CallFlags { CallFlags(rawValue: 1 << 7) }
+}
+
+/// What cluster mode adds to a transaction.
+struct TransactionRouting {
+    /// ASKING came before MULTI.
+    var isAsking = false
+    /// Set by EXEC if the slot is moving: the keys are looked up once they are locked.
+    var check: (request: RoutingTable.Request, keys: Set<[UInt8]>)?
+}
+
+// Decides on the connection's core whether a request is served here: MOVED, ASK, TRYAGAIN, CROSSSLOT, CLUSTERDOWN.
+extension CoreState {
+    mutating func refreshRoutes() {
+        guard let routes = node.cluster?.routes.withLock({ $0 }) else { return }
+        if routes.version != cluster.routes.version {
+            (pubsub.routesHaveChanged, pubsub.hasWork) = (true, true)
+            applyMigration(routes)
+            followSlots(from: cluster.routes.table, to: routes.table)
+            cluster.servedWords = routes.table.served.subtracting(routes.waiting).words
+            cluster.readableWords = routes.table.readable.subtracting(routes.waiting).words
+        }
+        cluster.routes = routes
+    }
+
+    /// Refuses or postpones a request; or returns nil and sets `cluster.target`.
+    @inline(__always)
+    mutating func checkSlot(
+        _ connection: Int, _ command: CommandID, _ profile: CommandProfile, _ arguments: Arguments
+    ) -> Progress? {
+        guard profile.keys.first == 1, profile.keys.last == 1, !profile.flags.contains(.movableKeys) else {
+            return checkKeys(connection, command, profile, arguments)
+        }
+        let slot = Slot.of(key: arguments[1])
+        guard isServed(slot, connection, profile) else {
+            return checkRoute(connection, slot, command, profile)
+        }
+        cluster.target = .core(coreCount == 1 ? id : owner(of: slot))
+        return nil
+    }
+
+    @inline(__always)
+    private func isServed(_ slot: Slot, _ connection: Int, _ profile: CommandProfile) -> Bool {
+        let (word, bit) = (Int(slot.rawValue >> 6), UInt64(1) &<< UInt64(slot.rawValue & 63))
+        if cluster.servedWords[word] & bit != 0 {
+            return instant.nanoseconds < cluster.routes.leaseEnd.nanoseconds
+        }
+        return cluster.readableWords[word] & bit != 0 && connections[connection].flags.contains(.readOnly)
+            && !profile.flags.contains(.write)
+    }
+
+    /// Other refusals come first, and what has been admitted as a whole, or comes from the primary, is not checked again.
+    private func isExempt(_ connection: Int) -> Bool {
+        connections[connection].flags.intersection([.authenticated, .executing]) != .authenticated
+            || isPrimaryLink(connection) || connections[connection].id == cluster.routes.importClient
+    }
+
+    /// WATCH, MEMORY USAGE and shard channels have slots, although they begin on the connection's core.
+    private func routedKeys(_ command: CommandID, _ arguments: Arguments) -> KeyIndices {
+        let isUsage = command == .memory && arguments.count > 2 && arguments[1].spells("usage")
+        let model: CommandID =
+            switch command {
+            case .watch, .ssubscribe, .sunsubscribe: .mget
+            case .spublish: .get
+            default: isUsage ? .object : command
+            }
+        return model.keyIndices(in: arguments)
+    }
+
+    /// For any number of keys but exactly one.
+    @inline(never)
+    private mutating func checkKeys(
+        _ connection: Int, _ command: CommandID, _ profile: CommandProfile, _ arguments: Arguments
+    ) -> Progress? {
+        cluster.target = .ordinary
+        if isExempt(connection) { return nil }
+        if command == .swapdb || command == .select && Decimal.parse(arguments[1]) ?? 0 != 0 {
+            return redirect(
+                connection, command, "ERR \(arguments[0].text.uppercased()) is not allowed in cluster mode")
+        }
+        if command.readsUndeclaredKeys(arguments) {
+            return redirect(connection, command, "ERR BY and GET patterns of SORT are denied in cluster mode")
+        }
+        let keys = routedKeys(command, arguments)
+        guard let first = keys.first else { return nil }
+        let slot = Slot.of(key: arguments[first])
+        for index in keys.dropFirst() where Slot.of(key: arguments[index]) != slot {
+            return redirect(connection, command, RoutingTable.crossSlot)
+        }
+        return isServed(slot, connection, profile) ? nil : checkRoute(connection, slot, command, profile)
+    }
+
+    @inline(never)
+    private mutating func checkRoute(
+        _ connection: Int, _ slot: Slot, _ command: CommandID, _ profile: CommandProfile
+    ) -> Progress? {
+        cluster.target = .ordinary
+        if isExempt(connection) { return nil }
+        // Until the node has joined the bus it knows no routes.
+        if conditions.contains(.loading), !node.isServing.load(ordering: .relaxed) { return nil }
+        var request = request(connection, slot, isWrite: profile.flags.contains(.write))
+        if profile.flags.contains(.asking) { request.isAsking = true }
+        if profile.flags.contains(.pubsub) { request.acceptsReplica = true }
+        switch verdict(on: request) {
+        case nil: return postpone(connection)
+        case .refuse(let error): return redirect(connection, command, error)
+        case .checkKeys where command != .watch && !profile.flags.contains(.pubsub):
+            cluster.target = .checkedCore(owner(of: slot))
+        case .serve, .checkKeys: break
+        }
+        return nil
+    }
+
+    func request(_ connection: Int, _ slot: Slot, isWrite: Bool) -> RoutingTable.Request {
+        let flags = connections[connection].flags
+        var request = RoutingTable.Request(slot: Int(slot.rawValue))
+        request.isWrite = isWrite
+        request.acceptsReplica = flags.contains(.readOnly)
+        request.isAsking =
+            flags.contains(.asking) || connections[connection].transaction?.routing.isAsking == true
+        request.isOnCorePort = flags.contains(.corePort)
+        request.usesOtherPort = usesOtherPort(connection)
+        return request
+    }
+
+    /// Nil if the request has to wait. An expired lease ends with core 0's next turn, which decides whether the node still serves.
+    mutating func verdict(on request: RoutingTable.Request) -> RoutingTable.Verdict? {
+        if instant >= cluster.routes.leaseEnd { refreshRoutes() }
+        let verdict = cluster.routes.table.verdict(on: request)
+        if case .refuse = verdict { return verdict }
+        return instant >= cluster.routes.leaseEnd || cluster.routes.waiting.contains(request.slot)
+            ? nil : verdict
+    }
+
+    private mutating func redirect(_ connection: Int, _ command: CommandID, _ error: String) -> Progress {
+        connections[connection].flags.remove(.asking)
+        return reject(connection, StatIndex(command)) { $0.error(error) }
+    }
+
+    // MARK: Execution
+
+    /// Sends an admitted call to the core that `checkSlot` has found; nil leaves it to ordinary dispatch.
+    @inline(__always)
+    mutating func routeInCluster(_ connection: Int, _ call: borrowing Call, _ profile: CommandProfile)
+        -> Progress?
+    {
+        guard case .core(let owner) = cluster.target, case .firstKey = profile.route,
+            !connections[connection].flags.contains(.asking)
+        else { return routeSpecially(connection, call) }
+        return owner == id ? executeInTurn(connection, call) : hop(connection, call, to: owner)
+    }
+
+    @inline(never)
+    private mutating func routeSpecially(_ connection: Int, _ call: borrowing Call) -> Progress? {
+        if call.command.runsScript { return nil }
+        guard case .checkedCore(let owner) = cluster.target else {
+            if connections[connection].flags.remove(.asking) != nil, call.command == .multi {
+                transaction(of: connection).routing.isAsking = true
+            }
+            return nil
+        }
+        // It travels as mail even to this core, so nothing else of the connection may be under way.
+        guard connections[connection].order.isEmpty else { return stopUntilAnswered(connection) }
+        connections[connection].flags.remove(.asking)
+        if call.command.isContainer, refusesSubcommand(connection, call) { return .goOn }
+        var flags = call.flags.union(.checksKeys)
+        if connections[connection].flags.contains(.corePort) { flags.insert(.redirectsToCore) }
+        let hash = shard.hash(call.arguments[routedKeys(call.command, call.arguments)[0]])
+        let checked = Call(
+            call.command, call.arguments, hash: hash, database: call.database, now: call.now, flags: flags)
+        let profile = commands.profile(of: call.command)
+        if mayBlock(call, profile) { return attempt(connection, checked, profile, checkedOwner: owner) }
+        _ = hop(connection, checked, to: owner)
+        if usesOtherPort(connection) { outbox.markLastForOtherPort(from: owner) }
+        _ = stopUntilAnswered(connection)
+        return .stopAfter
+    }
+
+    /// On the slot's core, right before a call with `checksKeys` would execute: the error to give instead.
+    @inline(never)
+    mutating func redirection(of call: borrowing Call, usesOtherPort: Bool) -> String? {
+        let indices = routedKeys(call.command, call.arguments)
+        var keys: Set<[UInt8]> = []
+        for index in indices { keys.insert(call.arguments[index].copied()) }
+        var request = RoutingTable.Request(slot: Int(Slot.of(key: call.arguments[indices[0]]).rawValue))
+        request.isWrite = commands.profile(of: call.command).flags.contains(.write)
+        request.isAsking = true
+        request.isOnCorePort = call.flags.contains(.redirectsToCore)
+        request.usesOtherPort = usesOtherPort
+        return redirection(of: request, keys: keys)
+    }
+
+    private mutating func redirection(of request: RoutingTable.Request, keys: Set<[UInt8]>) -> String? {
+        refreshRoutes()
+        var present = 0
+        for key in keys {
+            let hash = shard.hash(key.span.raw)
+            if shard.find(key.span.raw, hash, in: DatabaseIndex(rawValue: 0), at: now, .peek) != nil {
+                present += 1
+            }
+        }
+        return cluster.routes.table.redirection(of: request, present: present, missing: keys.count - present)
+    }
+
+    // MARK: Transactions
+
+    /// EXEC is routed like one command with the keys of all that are queued. A refusal discards the transaction.
+    mutating func checkSlot(_ connection: Int, of transaction: Transaction) -> Progress? {
+        if isExempt(connection) { return nil }
+        var slots: Set<Slot> = []
+        forEachKey(of: transaction.commands.body) { slots.insert(Slot.of(key: $0)) }
+        guard let slot = slots.first else { return nil }
+        let request = request(connection, slot, isWrite: transaction.writes)
+        switch slots.count > 1 ? .refuse(RoutingTable.crossSlot) : verdict(on: request) {
+        case nil: return postpone(connection)
+        case .serve: transaction.routing.check = nil
+        case .checkKeys:
+            var keys: Set<[UInt8]> = []
+            forEachKey(of: transaction.commands.body) { keys.insert($0.copied()) }
+            transaction.routing.check = (request, keys)
+        case .refuse(let error):
+            forgetTransaction(connection)
+            return redirect(connection, .exec, error)
+        }
+        return nil
+    }
+
+    private func forEachKey(of queued: borrowing HopBatch.Body, _ body: (RawSpan) -> Void) {
+        for request in queued.requests {
+            let arguments = queued.arguments(of: request)
+            for index in routedKeys(request.command, arguments) { body(arguments[index]) }
+        }
+    }
+
+    /// On each core that holds keys of a transaction: whether it is redirected instead of executed.
+    mutating func isRedirected(_ transaction: Transaction) -> Bool {
+        guard let check = transaction.routing.check, owner(of: Slot(UInt16(check.request.slot))) == id else {
+            return false
+        }
+        transaction.redirect = redirection(of: check.request, keys: check.keys)
+        return transaction.redirect != nil
+    }
+}

@@ -1,0 +1,87 @@
+import Keyspace
+import Reactor
+import Wire
+
+extension Core where Ring: ~Copyable {
+    /// One turn of the loop. The order has its reasons:
+    ///
+    /// 1. **Wait** first: one enter submits what the last turn queued (sends, wake-ups) and waits for news.
+    /// 2. **Older mail** before new requests: who has an answer from us and then asks another core must find there what we
+    ///    had asked of it before. (Else an MGET could show the later of two writes without the earlier one.)
+    /// 3. **Receive**: parse everything that came in before executing anything, so that the memory latency of
+    ///    many keys overlaps and one batch serves all connections.
+    /// 4. **Execute** the batch; what other cores own goes into their outgoing batch.
+    /// 5. **Mail** again, after our own requests: replies of other cores have had the longest time to arrive, and
+    ///    requests of others profit from the same flush.
+    /// 6. **Resume** connections that waited for what has just been answered.
+    /// 7. **Background** before the flush, so that what it produces leaves with the same enter.
+    /// 8. **Flush** last: at most one send per connection per turn, with all its replies in it.
+    mutating func turn() {
+        ring.turn(until: state.deadlineOfSleep(), into: &events)
+        if state.coreCount > 1 { state.office.wokeUp() }
+        state.instant = ring.now()
+        state.diagnostics.ring = ring.counters
+        state.now = clock.read(at: state.instant) { ring.wallClockNanos() }
+        let cyclesAtBegin = Cycles.now()
+        state.nowCycles = cyclesAtBegin
+        if state.pacing.isOver(at: state.instant) { pace() }
+        if state.awaitsStart { state.beginStartIfPrepared() }
+        if state.tuning.maxMemory > 0 { state.followMemory() }
+
+        state.takeUpPostponed()
+        if state.coreCount > 1 {
+            state.drainOlderMail()
+            state.drainMail()
+        }
+        receive()
+        executeBatch()
+        state.drainMail()
+        if state.replication.isReplica { state.advancePrimarySession() }
+        if state.scripting.suspended != nil { state.continueScript() }
+        resume()
+        let round = state.background.nextRound
+        state.runBackground()
+        if state.background.nextRound != round {
+            ring.trim()
+            state.reclaimZeroCopyBuffers()
+        }
+        flush()
+        state.statistics.counters.noteTurn(cycles: Cycles.now() &- cyclesAtBegin)
+    }
+
+    /// Chooses for how many requests the next turns wait, and whether they come before all else on this CPU.
+    private mutating func pace() {
+        let usedNanos = ring.processorNanos()
+        // Replies that wait for the disk leave as soon as it has answered.
+        let waitsForDisk = state.holdsReadsForAOF
+        state.pacing.choose(
+            at: state.instant, usedNanos: usedNanos,
+            wakeUps: state.statistics.counters.wakeUps,
+            microsMax: waitsForDisk ? 0 : state.tuning.coalesceMicros)
+        ring.coalescing = state.pacing.chosen
+        state.choosePriority(usedNanos: usedNanos)
+    }
+}
+
+extension CoreState {
+    /// Runs before all else on its CPU, or ceases to, as `core-realtime` says.
+    /// - Parameter usedNanos: the processor time of this thread so far.
+    mutating func choosePriority(usedNanos: UInt64) {
+        if tuning.realtime == .no { return }
+        let isSaving = snapshots.savingSpan.contains(
+            instant, isUnderWay: node.persistence.isUnderWay.load(ordering: .relaxed))
+        let hasChanged = priority.choose(
+            at: instant, isWanted: tuning.realtime == .yes || isSaving,
+            busyNanos: usedNanos &+ Affinity.waitedNanosOfThisThread)
+        guard hasChanged else { return }
+        guard priority.runsFirst else { return Affinity.shareProcessorOfThisThread() }
+        let refusal = Affinity.runThisThreadFirst()
+        guard refusal != 0 else { return }
+        priority.giveUp()
+        if id == Self.director {
+            node.logger.info(
+                "core-realtime \(tuning.realtime.rawValue): \(errorName(refusal)): snapshots may delay clients; grant CAP_SYS_NICE to avoid that"
+            )
+        }
+    }
+}

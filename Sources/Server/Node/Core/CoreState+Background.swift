@@ -1,0 +1,182 @@
+import Hooks
+import Keyspace
+import Reactor
+
+/// When the periodic work of a core is due. Lives on one core.
+struct BackgroundState {
+    /// Nanoseconds between two rounds of bookkeeping.
+    static let roundNanos: UInt64 = 1_000_000_000
+    var nextRound = Instant(nanoseconds: 0)
+    /// Keys reclaimed in one slice: some ten microseconds.
+    static let expiriesPerSlice = 128
+    /// Table segments merged in one slice.
+    static let mergesPerSlice = 8
+    /// What this core used when the node's peak was looked at last, and by how much more it is looked at again before a round
+    /// is over: large values come and go within a second.
+    var usedBytesNoted = 0
+    static let growthWorthNoting = 1 << 20
+    /// What `CorePanel.usedBytes` says.
+    var usedBytesOnPanel = 0
+    /// Work is left over: the next turn must not sleep.
+    var isBehind = false
+    /// The millisecond in which the shard was looked after last: a busy core has many turns in one.
+    var looked = UnixMillis(rawValue: 0)
+    /// The same for `lookAround`.
+    var lookedAround = UnixMillis(rawValue: 0)
+}
+
+extension CoreState {
+    /// A bounded slice of what nobody asked for: expired keys, and once a second the bookkeeping.
+    mutating func runBackground() {
+        // First: it looks for silent clients, and whoever goes on below has not been heard again yet.
+        if instant >= background.nextRound { runRound() }
+        if now != background.lookedAround { lookAround() }
+        if now != background.looked || background.isBehind || shard.isDue(at: timeToExpire) {
+            lookAfterShard()
+        }
+        if links.isResolving { links.finishLookups() }
+        if !active.isEmpty { runFeatures() }
+    }
+
+    /// Once a millisecond: what others may have said about snapshots.
+    private mutating func lookAround() {
+        background.lookedAround = now
+        if id == Self.director {
+            stopIfAsked()
+            reportIfAsked()
+        }
+        followCongestion()
+    }
+
+    /// A slice of expiry, and how much free memory to keep: once a millisecond, and in every turn while there is a backlog.
+    private mutating func lookAfterShard() {
+        background.looked = now
+        limitSpareMemory()
+        // While data is loaded a table is sparse on purpose.
+        background.isBehind =
+            !conditions.contains(.loading) && shard.shrinkTables(steps: BackgroundState.mergesPerSlice)
+        if shard.freeRemovedCollections() { background.isBehind = true }
+        if replication.isReplica {
+            if shard.maintain(at: now) { background.isBehind = true }
+            return
+        }
+        guard expiresActively, !isExpirySuspended else { return }
+        let began = Cycles.now()
+        let reclaimed =
+            effects.isOn && !ordering.locks.isIdle
+            ? expireBesideLocks(at: timeToExpire, atMost: BackgroundState.expiriesPerSlice)
+            : shard.expire(at: timeToExpire, atMost: BackgroundState.expiriesPerSlice)
+        if reclaimed > 0 { noteExpiry(cycles: Cycles.now() &- began) }
+        guard reclaimed >= BackgroundState.expiriesPerSlice else { return }
+        background.isBehind = true
+        statistics.expirySlicesCutShort += 1
+    }
+
+    /// While a call holds the whole shard, a DEL has no certain place in the journal: before a SWAPDB, or after it.
+    private var isExpirySuspended: Bool { effects.isOn && ordering.locks.isWholeShardHeld }
+
+    /// A slice of expiry at the moment such a call releases the shard.
+    mutating func expireBetweenCalls() {
+        guard expiresActively, shard.isDue(at: timeToExpire) else { return }
+        _ = shard.expire(at: timeToExpire, atMost: BackgroundState.expiriesPerSlice)
+    }
+
+    /// What a transaction has found must be there for all of it.
+    private var timeToExpire: UnixMillis { ordering.heldSince.reduce(now, min) }
+
+    /// What has expired is removed by itself. A log that is being replayed may still prolong what seems to be over.
+    private var expiresActively: Bool {
+        tuning.expiresActively && !shard.isReplaying && !shard.keepsExpired
+    }
+
+    /// Once a second.
+    private mutating func runRound() {
+        background.nextRound = instant.advanced(byNanoseconds: BackgroundState.roundNanos)
+        statistics.rates.sample(
+            at: now.rawValue, commands: statistics.counters.commands,
+            input: statistics.counters.bytesReceived,
+            output: statistics.counters.bytesSent)
+        panel.keys.store(shard.keyCount, ordering: .relaxed)
+        panel.changes.store(shard.changes, ordering: .relaxed)
+        saveIfDue()
+        rewriteIfDue()
+        if id == Self.director {
+            if !reportLogProgress() { reportLoading() }
+            reportSaving()
+            flushIfDue()
+        }
+        panel.rounds.add(1, ordering: .relaxed)
+        notePeak()
+        reportWarnings()
+        reportUse()
+        visitConnections()
+        evictClients()
+        bufferPool.trim()
+        trimConnections()
+        shard.giveBackUnused()
+        freeFlushedScripts()
+        countClientBytes()
+    }
+
+    /// Looks at each connection: idle for too long, or too much unread output.
+    private mutating func visitConnections() {
+        for slot in 0..<connections.count where connections[slot].flags.contains(.open) {
+            limitOutput(slot: slot)
+            if connections[slot].outputBytes < CoreTuning.outputThrottled { connections[slot].patience = 0 }
+            if tuning.timeoutSeconds > 0, isIdle(slot: slot) { closeForTimeout(slot) }
+        }
+    }
+
+    /// Whether a client has been silent for longer than `timeout`: not while it waits for us, nor while it reads a long reply at
+    /// any reasonable speed.
+    private func isIdle(slot: Int) -> Bool {
+        guard
+            connections[slot].flags.isDisjoint(with: [
+                .monitor, .blocked, .paused, .replicationLink, .awaitsReplicas, .subscribed,
+            ]),
+            connections[slot].order.isEmpty
+        else { return false }
+        let awaited = min(connections[slot].inFlight.count, Self.sentPartBytes)
+        let readingSeconds = Int64(awaited / Self.readerBytesPerSecondMin)
+        let silence = now.rawValue - connections[slot].lastActiveAt
+        return silence > (tuning.timeoutSeconds + readingSeconds) * 1000
+    }
+
+    /// Who reads more slowly has gone.
+    private static var readerBytesPerSecondMin: Int { 64 << 10 }
+    /// After so much of a long reply at the latest the ring says that it has left.
+    private static var sentPartBytes: Int { 1 << 20 }
+
+    /// Whether the next turn has work without any new event. Read from the state itself wherever possible, so that no code has to
+    /// remember to announce its work.
+    private var hasWorkLeft: Bool {
+        if background.isBehind || !outbox.isEmpty || slice.hasLeftWork { return true }
+        if !resumeList.isEmpty { return true }
+        if !flushList.isEmpty || !closeList.isEmpty || !receiveList.isEmpty || !links.queued.isEmpty {
+            return true
+        }
+        if scripting.suspended != nil, connections[scriptClient].order.isEmpty { return true }
+        for socket in resumeWhenAnswered
+        where isCurrent(socket) && connections[Int(socket.slot)].order.isEmpty {
+            return true
+        }
+        return false
+    }
+
+    /// Until when this core may sleep.
+    mutating func deadlineOfSleep() -> Instant {
+        if hasWorkLeft { return .past }
+        if coreCount > 1, !office.mayFallAsleep() { return .past }
+        var deadline = featuresDeadline(before: background.nextRound)
+        // Whoever holds keys here wakes this core when he lets them go.
+        if expiresActively, !isExpirySuspended, ordering.heldSince.isEmpty, let due = shard.nextExpiryDue {
+            let millis = UInt64(max(0, due.rawValue - now.rawValue))
+            deadline = min(deadline, instant.advanced(byMillis: millis))
+        }
+        if links.isResolving { deadline = min(deadline, instant.advanced(byMillis: 1)) }
+        // Other cores make room for them.
+        if !postponed.isEmpty { deadline = min(deadline, instant.advanced(byNanoseconds: 100_000)) }
+        if isStopping { deadline = min(deadline, instant.advanced(byMillis: 10)) }
+        return deadline
+    }
+}

@@ -1,0 +1,168 @@
+import BasicContainers
+import Hooks
+import Service
+import Commands
+import Keyspace
+import Reactor
+import Wire
+
+/// All that one core owns besides its ring: its shard, its clients, its mail. Only its own thread touches it.
+///
+/// It does not know the ring, so commands and machines are written against it without a type parameter, and run
+/// unchanged over the simulated ring. What needs the ring (sends, closes, wake-ups) is left in a list that `Core`
+/// works off at the end of the turn.
+struct CoreState: ~Copyable {
+    let id: CoreID
+    /// How many cores the node has.
+    let coreCount: Int
+    /// What all cores share: read-only values, atomics, inboxes.
+    let node: NodeContext
+    /// What this core shows the others.
+    let panel: CorePanel
+
+    let commands: CommandIndex
+    var shard: Shard
+    /// Indexed by the socket's slot.
+    var connections = UniqueArray<Connection>()
+    var connectionCount = 0
+    /// Connections to other servers.
+    var links: Links
+    /// The features that the loop runs and asks for deadlines.
+    var active = FeatureSet.all
+    var replication = ReplicationState()
+    var pubsub = PubSubState()
+    var scripting = ScriptingState()
+    var caching = CachingState()
+    var monitoring = MonitoringState()
+    var blocking = BlockingState()
+    var regions = RegionState()
+    var cluster: ClusterState
+    var keyTransfers = KeyTransfers()
+
+    /// Set once per turn, right after the wait, and followed where something took milliseconds (`followTime`).
+    var now = UnixMillis(rawValue: 0)
+    /// The processor's counter at that time.
+    var nowCycles: UInt64 = 0
+    /// What is executed belongs together: `now` stays as it is.
+    var timeStands = false
+    var instant = Instant(nanoseconds: 0)
+
+    /// The core's copy of the settings that the loop reads; replaced by CONFIG SET.
+    var tuning: CoreTuning
+    var statistics: CoreStatistics
+
+    /// Connections with replies to send.
+    var flushList = UniqueArray<UInt32>()
+    /// Connections that the ring has to close.
+    var closeList: [SocketID] = []
+    /// Connections whose receiving the ring has to stop or start.
+    var receiveList: [ReceiveChange] = []
+    /// Connections whose carried requests may run again.
+    var resumeList: [SocketID] = []
+    /// Those whose next request may run in the next turn at the earliest.
+    var postponed: [SocketID] = []
+    var slice: TurnSlice
+    var pacing = TurnPacing()
+    var priority = PriorityPacing()
+    /// Bytes that a reply of another core has taken lately.
+    var hopReplyBytes = 0
+    /// Bytes of replies made for the core whose mail is being worked off.
+    var servedBytes = 0
+    /// Connections that are blocked until all they asked has been answered.
+    var resumeWhenAnswered: [SocketID] = []
+    /// Steps of SCAN that have gone on to another shard.
+    var scans: [SocketID: ScanFound] = [:]
+    /// Ranges of the inline request that was parsed last, in its parser's canonical form.
+    var inlineRanges: [ArgumentRange] = []
+    /// Empty reply buffers, warm ones last.
+    var bufferPool = BufferPool()
+    /// Replies of so many bytes are offered to `zeroCopy`, which is nil while that feature is off.
+    var zeroCopyBytesMin = Int.max
+    var zeroCopy: ZeroCopyReplies?
+
+    var outbox: Outbox
+    var office: PostOffice
+    /// What to stop listening on in the end.
+    var listenerNumbers: [Int] = []
+    /// How to wake each core.
+    var peers: [WakeHandle] = []
+    var ordering = OrderingState()
+    var gatherings = GatheringState()
+    var control = ControlState()
+    var pause = PauseState()
+    var snapshots = SnapshotsOfCore()
+    /// The file that is being loaded.
+    var loading: LoadShare?
+    /// It is not decided yet what the node starts from.
+    var awaitsStart = false
+    /// What keeps ordinary commands from running.
+    var conditions: Conditions = []
+    /// The node's monitors.
+    var monitors: [Monitor] = []
+    var monitorFeeds: MonitorFeeds
+    var background = BackgroundState()
+    var eviction = EvictionWork()
+    var clientBudget = ClientBudget()
+    var compaction = CompactionWork()
+    /// This core's writes that are not in the journal yet.
+    var effects = EffectLog.batch(isOn: false)
+    var journaling = JournalingState()
+    var heldReplies = HeldReplies()
+    /// Its place in the log that is being replayed.
+    var replay = ReplayState()
+    /// The writer of the append-only file; off on all cores but the first.
+    var log = CoreLog()
+    /// Those who wait for it to be on the disk, and how many there were.
+    var logWaits: [UInt64: LogWait] = [:]
+    var logWaitsBegun: UInt64 = 0
+    /// What goes on when the disk thread is done.
+    var diskWaits: [DiskWait] = []
+    /// An errno value while the log cannot be written: writes are refused. 0: they are not.
+    var logRefusal: Int32 = 0
+    var diagnostics = Diagnostics()
+    /// What `panel` says of this core's memory.
+    var memoryShown = MemoryFigures()
+    /// Bytes used by the other cores' shards, as of the start of the turn.
+    var usedBytesOfOthers = 0
+    /// The node is stopping: connections go as soon as they are answered.
+    var isStopping = false
+
+    init(id: CoreID, node: NodeContext, shard: consuming Shard, tuning: CoreTuning) {
+        self.id = id
+        self.node = node
+        panel = node.panel(of: id)
+        commands = CommandIndex(hiding: node.renames.hidden)
+        coreCount = node.coreCount
+        self.shard = shard
+        self.tuning = tuning
+        cluster = ClusterState(core: id, node: node)
+        slice = TurnSlice(length: tuning.sliceCycles)
+        statistics = CoreStatistics()
+        outbox = Outbox(id: id, coreCount: node.coreCount)
+        monitorFeeds = MonitorFeeds(coreCount: node.coreCount)
+        office = PostOffice(id: id, grid: node.mail)
+        links = Links(resolver: node.resolver) { node.tls.source(for: .links) }
+        flushList.reserveCapacity(1024)
+        self.shard.setEvictionRules(tuning.eviction)
+        self.shard.sharesNumbers = tuning.sharesNumbers
+        self.shard.packingLimits = tuning.values.packing
+        self.shard.eventClasses = tuning.keyEvents
+        takeConfiguredRole()
+        if cluster.isOn { prepareCluster() }
+        if let region = node.region { prepareRegion(region) }
+    }
+
+    /// The core that owns `slot`.
+    @inline(__always)
+    func owner(of slot: Slot) -> CoreID {
+        CoreID(
+            rawValue: UInt16(
+                truncatingIfNeeded: slot.owner(amongCores: coreCount, stripeWidth: cluster.stripeWidth)))
+    }
+
+    /// The core that owns `key`. A node of one core does not compute the slot.
+    @inline(__always)
+    func owner(of key: RawSpan) -> CoreID {
+        coreCount == 1 ? id : owner(of: Slot.of(key: key))
+    }
+}

@@ -1,0 +1,115 @@
+import Commands
+import Configuration
+import Keyspace
+import Wire
+
+/// The settings that a core reads while it works: a copy of its own, replaced as a whole by CONFIG SET. Lives on
+/// one core.
+struct CoreTuning: Sendable {
+    var parserLimits = RequestParser.Limits.default
+    var queryBufferLimit = 1 << 30
+    var maxClients = 10_000
+    /// Bytes that the buffers of all of them may take together; 0 for no limit.
+    var clientBytesMax = 0
+    /// Bytes that all shards may use together; 0 for no limit.
+    var maxMemory = 0
+    /// What goes when that is reached, and for how many cycles a turn.
+    var eviction = EvictionRules()
+    var evictionCycles = UInt64.max
+    /// How long a request may wait for others; 0: not at all.
+    var coalesceMicros: UInt32 = 0
+    /// When it runs before all else on its CPU, if it leaves others some time there.
+    var realtime = Settings.Realtime.no
+    /// How long a turn works for some before others have their turn.
+    var sliceCycles = UInt64.max
+    var compaction = CompactionPlan()
+    /// False where there is a limit of memory, and what has to go is chosen by its use (`Shard.sharesNumbers`).
+    var sharesNumbers = true
+    /// The circumstances that every call has.
+    var callFlags: CallFlags = []
+    var isProtected = true
+    /// Cycles that a millisecond has; the largest number where time goes by turns only.
+    var milliCycles = UInt64.max
+    /// Cycles from which on a command is worth a second look: a small part of a millisecond, or less if one of the next two is.
+    var noteworthyCycles = UInt64.max
+    /// Cycles from which on a command enters the slow log; the largest number: never.
+    var slowLogCycles = UInt64.max
+    /// Cycles from which on a delay enters LATENCY HISTORY; the largest number: never.
+    var latencyCycles = UInt64.max
+    /// Entries that the slow log keeps.
+    var slowLogEntriesMax = 128
+    var tracksLatency = true
+    var databases = 16
+    /// How long a stopping node waits for replies in flight.
+    var shutdownSeconds = 10
+    /// Idle clients are closed after so many seconds; 0: never.
+    var timeoutSeconds: Int64 = 0
+    var outputLimits = BufferLimits.none
+    /// `pipeline-order strict`.
+    var hasStrictOrder = false
+    var expiresActively = true
+    var savePoints: [Settings.SavePoint] = []
+    var stopsWritesAfterFailedSave = true
+    var allowsDebug = Settings.Admission.no
+    var admitsToProtectedConfigs = Settings.Admission.no
+    var log = LogTuning()
+    var replication = ReplicationSettings()
+    var access = AccessSettings()
+    var tls = TLSSettings()
+    var scripts = ScriptSettings()
+    var caching = CachingSettings()
+    var values = ValueSettings()
+    var region = RegionSettings()
+    var keyEvents: KeyEventClasses = []
+    /// False only in debug builds, for the test that shows what the ordering is for.
+    var ordersMultiShardCalls = true
+
+    /// Whether replies are measured while they are built.
+    var limitsClients: Bool { clientBytesMax > 0 || outputLimits.normal.hardBytes > 0 }
+
+    /// Redis's bound for clients that have not authenticated.
+    static let unauthenticatedQueryBufferLimit = 1 << 20
+    /// So many bytes of replies wait for those of other cores behind them: beyond that a send of their own is worth it.
+    static let heldBackMax = 16 << 10
+    /// Less output than this is looked at once a second only.
+    static let outputWorthChecking = 64 << 10
+    /// A client with so much unread output is not worked for until it reads, unless its class has a limit in
+    /// `client-output-buffer-limit`: then that decides, as in Redis. Enough to keep a fast network busy.
+    static let outputThrottled = 512 << 10
+    /// A carry that begins with so much is lent a buffer of the pool.
+    static let carryWorthPooling = 4 << 10
+    /// A connection that has to wait stops receiving above this; its peer's window fills. What waits counts toward `maxmemory`: it
+    /// must not take the place of the data.
+    var blockedCarryLimit: Int {
+        maxMemory > 0 ? min(max(maxMemory >> 10, 64 << 10), Self.blockedCarryMax) : Self.blockedCarryMax
+    }
+    private static let blockedCarryMax = 1 << 20
+    /// Bytes of buffers that a core keeps for reuse: they count toward `maxmemory`.
+    var pooledBytesMax: Int { maxMemory > 0 ? min(BufferPool.bytesMax, maxMemory >> 6) : BufferPool.bytesMax }
+}
+
+extension CoreTuning {
+    /// The limit of a connection's class. Those who have not authenticated get next to nothing.
+    func outputLimit(of flags: Connection.Flags) -> BufferLimits.Limit {
+        if !flags.contains(.authenticated) {
+            return BufferLimits.Limit(
+                hardBytes: Self.unauthenticatedOutputLimit, softBytes: 0, softSeconds: 0)
+        }
+        if flags.contains(.subscribed) { return outputLimits.pubsub }
+        return flags.contains(.monitor) ? monitorLimit : outputLimits.normal
+    }
+
+    /// Monitors are ordinary clients whose output cannot be throttled: without a limit in the configuration they
+    /// get one all the same.
+    private var monitorLimit: BufferLimits.Limit {
+        var limit = outputLimits.normal
+        if limit.hardBytes == 0 { limit.hardBytes = Self.monitorOutputLimit }
+        return limit
+    }
+
+    /// Unread lines of a monitor.
+    static let monitorOutputLimit: UInt64 = 8 << 20
+
+    /// Unread output of somebody who has not authenticated.
+    static let unauthenticatedOutputLimit: UInt64 = 64 << 10
+}

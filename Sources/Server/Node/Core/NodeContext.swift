@@ -1,0 +1,170 @@
+import Access
+import Commands
+import Hooks
+import PubSub
+import Durability
+import Journal
+import Persistence
+import Service
+import Configuration
+import Glibc
+import Keyspace
+import Logging
+import Reactor
+import Synchronization
+
+/// What all cores share. Shared: everything in it is constant after the start, atomic, or an inbox.
+final class NodeContext: Sendable {
+    static let coresMax = CPUList.coresMax
+    let coreCount: Int
+    let identity: NodeIdentity
+    let mail: MailGrid
+    let renames: CommandRenames
+    let multiWrites: MultiWrites
+    let memory = MemoryTotals()
+    let clientMemory = ClientMemory()
+    let journal = Journal()
+    let replication = SharedReplication()
+    let subscriptions = SubscriptionDirectory()
+    let accessLog = Mutex(AccessLog())
+    /// Held while ACL SAVE writes.
+    let aclFileLock = Mutex(())
+    let tls = SharedTLS()
+    let scripting = SharedScripting()
+    let caching = SharedCaching()
+    let monitoring = SharedMonitoring()
+    let disk: any Disk
+    let logFolder: LogFolder
+    let logFigures = LogFigures()
+    let aofStatus: AOFStatus
+    let diskThread = DiskThread()
+    /// Saves nodes.conf and nothing else: a vote leaves only after that, so no other work may queue before it.
+    let nodesFileThread = DiskThread()
+    let resolver = NameResolver()
+    let shutdownLock = ShutdownLock()
+    /// It is not decided yet what the node starts from: `logStart`, and what `persistence` is to load.
+    let isPreparing = Atomic<Bool>(false)
+    /// What is to be done about the log at the start.
+    let logStart = Mutex(LogStart.off)
+    /// The replay of the log that is under way.
+    let logReplay = Mutex<LogReplayJob?>(nil)
+    let persistence: SnapshotStatus
+    let sink: LogSink
+    let logger: Logger
+    /// The directives in force; touched by CONFIG and at start.
+    let configuration: Mutex<SettingsStore>
+    /// The port of each core; empty without `core-ports`.
+    let corePorts: [UInt16]
+    /// Nil outside cluster mode.
+    let cluster: ClusterContext?
+    let region: RegionContext?
+    /// The listening TCP sockets of all cores.
+    let listeners: [Int32]
+    /// What each core shows the others.
+    let cores: [CorePanel]
+    /// Asked to stop: cores finish what is in flight and end.
+    let isStopping = Atomic<Bool>(false)
+    /// The data has been loaded.
+    let isServing = Atomic<Bool>(false)
+    /// The exit code of the process, once it is stopping.
+    let exitCode = Atomic<Int32>(0)
+    // Written by all cores, and so kept apart from what every turn reads.
+    let clientCount = PaddedCounter()
+    private let clientIDs = PaddedCounter()
+    private let slowLogIDs = PaddedCounter()
+    /// Bytes that the shards used when they were new, and the most they ever used.
+    let usedBytesAtStart = Atomic<Int>(0)
+    let usedBytesPeak = Atomic<Int>(0)
+    /// Bytes of values on their way between two cores (RENAME), which both have for a moment.
+    let usedBytesTwice = Atomic<Int>(0)
+    /// The Unix time at which a delayed `flush_all` is due; 0 if there is none.
+    let flushDueMillis = Atomic<Int64>(0)
+
+    init(
+        coreCount: Int, identity: NodeIdentity, store: SettingsStore, sink: LogSink, corePorts: [UInt16],
+        listeners: [Int32] = [], disk: any Disk = SystemDisk(), cluster: ClusterContext? = nil,
+        region: RegionContext? = nil
+    ) {
+        precondition(coreCount > 0 && coreCount <= Self.coresMax, "a node has 1 to 1024 cores")
+        self.coreCount = coreCount
+        self.identity = identity
+        persistence = SnapshotStatus(startedSeconds: identity.startedAt.rawValue / 1000)
+        self.sink = sink
+        self.corePorts = corePorts
+        self.cluster = cluster
+        self.region = region
+        self.listeners = listeners
+        self.disk = disk
+        let log = Settings(store).log
+        logFolder = LogFolder(name: log.folderName, names: LogNames(stem: log.fileName), disk: disk)
+        logger = sink.logger()
+        configuration = Mutex(store)
+        renames = store.renames
+        mail = MailGrid(coreCount: coreCount)
+        multiWrites = MultiWrites(coreCount: coreCount)
+        aofStatus = AOFStatus(coreCount: coreCount)
+        cores = (0..<coreCount).map { _ in CorePanel() }
+    }
+
+    /// A client id that was never given before.
+    func takeClientID() -> UInt64 { clientIDs.value.add(1, ordering: .relaxed).newValue }
+
+    /// An id for an entry of the slow log; the first is 0.
+    func takeSlowLogID() -> UInt64 { slowLogIDs.value.add(1, ordering: .relaxed).oldValue }
+
+    /// The directives in force, typed. Takes a lock and reads texts: not for the data path.
+    var settings: Settings { Settings(configuration.withLock { $0 }) }
+
+    /// The first base of a log that is to be is not whole yet: a node that stopped now would lose what it has acknowledged.
+    /// Takes a lock: not for the data path.
+    var isBeginningLog: Bool {
+        (logFigures.isBeginning.load(ordering: .relaxed)
+            || logFigures.awaitsBeginning.load(ordering: .relaxed))
+            && settings.log.isOn
+    }
+
+    /// Bytes used by the shards of all cores, as of their last turns. Reads every core's panel: not for the data path.
+    var usedBytes: Int { cores.reduce(0) { $0 + $1.usedBytes.load(ordering: .relaxed) } }
+
+    /// Writes of all shards, as of their last rounds.
+    var changes: UInt64 { cores.reduce(0) { $0 &+ $1.changes.load(ordering: .relaxed) } }
+
+    /// Raises the peak to what is used now. Returns it.
+    @discardableResult
+    func noteUsedBytes() -> Int {
+        let used = usedBytes
+        return max(used, usedBytesPeak.max(used, ordering: .relaxed).newValue)
+    }
+
+    /// What core `core` shows.
+    func panel(of core: CoreID) -> CorePanel { cores[core.index] }
+
+    /// Clients of all cores.
+    var connections: Int { Int(truncatingIfNeeded: clientCount.value.load(ordering: .relaxed)) }
+
+    /// Whether no core of a node that stops has a client left.
+    var isDrained: Bool { cores.allSatisfy { $0.isDrained.load(ordering: .acquiring) } }
+}
+
+/// Who this node is; made once at start.
+struct NodeIdentity: Sendable {
+    /// 40 hexadecimal digits, new at each start.
+    let runID: String
+    /// 40 hexadecimal digits per core: the names of the endpoints in cluster replies.
+    let endpointIDs: [String]
+    let startedAt: UnixMillis
+
+    /// A new identity for a node of so many cores.
+    static func new(coreCount: Int) -> NodeIdentity {
+        NodeIdentity(
+            runID: hexadecimal(),
+            endpointIDs: (0..<coreCount).map { _ in hexadecimal() },
+            startedAt: UnixMillis(rawValue: SystemClock.wallNanos / 1_000_000))
+    }
+
+    /// 40 random hexadecimal digits.
+    private static func hexadecimal() -> String {
+        var generator = SystemRandomNumberGenerator()
+        return (0..<40).map { _ in String(Int.random(in: 0..<16, using: &generator), radix: 16) }.joined()
+    }
+}

@@ -1,0 +1,217 @@
+import CacheTables
+import Commands
+import Hooks
+import Service
+import Keyspace
+import Reactor
+import Wire
+
+extension CoreState {
+    /// Executes one request of a connection, or sends it where it belongs.
+    mutating func execute(_ request: PendingRequest, _ arguments: Arguments) -> Progress {
+        let slot = Int(request.slot)
+        if request.command == nil, let progress = executeRenamed(request, arguments) { return progress }
+        if tuning.hasStrictOrder || !connections[slot].order.isEmpty, !keepsOrder(slot, request, arguments) {
+            return stopUntilAnswered(slot)
+        }
+        if connections[slot].flags.contains(anyOf: .hindering),
+            let progress = hinder(slot, request, arguments)
+        {
+            return progress
+        }
+        guard let command = request.command else {
+            return arguments.count > 0 ? rejectUnknown(slot, arguments) : passEmpty(slot)
+        }
+        let profile = commands.profile(of: command)
+        guard profile.accepts(argumentCount: arguments.count) else {
+            return rejectCount(slot, command)
+        }
+        if cluster.isOn, let progress = checkSlot(slot, command, profile, arguments) { return progress }
+        if mustRefuse(slot, command, profile, arguments) {
+            return refuse(slot, command, profile, arguments)
+        }
+        if profile.flags.contains(.denyOOM), isOverMemory(with: arguments),
+            let progress = lacksRoom(slot, command, profile, arguments)
+        {
+            return progress
+        }
+        if snapshots.isWalking, profile.flags.contains(.write) { weighHeld() }
+        if pause.isActive, mustPause(slot, command, flags(of: command, profile, arguments)) {
+            return .stopBefore
+        }
+
+        if conditions.contains(.synchronous), profile.flags.contains(.write),
+            let progress = holdReplyForReplicas(slot, for: command)
+        {
+            return progress
+        }
+        let call = Call(
+            command, arguments, hash: request.hash, database: connections[slot].database, now: now,
+            flags: connections[slot].flags.isDisjoint(with: [.noTouch, .executing, .primaryLink])
+                ? tuning.callFlags : callFlags(slot),
+            stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
+            random: statistics.chance, maxMemory: tuning.maxMemory)
+        let progress =
+            if command == .leaseGet || connections[slot].flags.contains(.tracking) {
+                routeCaching(slot, call, profile)
+            } else if let account = replyAccount(slot) {
+                routeLimited(slot, call, profile, account)
+            } else {
+                route(slot, call, profile)
+            }
+        // Afterwards, as Redis: SELECT shows the database it has selected; and what has to wait is not shown twice.
+        if !monitors.isEmpty, progress != .stopBefore { showMonitors(slot, command, arguments) }
+        return progress
+    }
+
+    /// Executes an admitted command, or sends it to the cores that own its keys.
+    @inline(__always)
+    mutating func route(_ slot: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Progress {
+        if cluster.isOn, let routed = routeInCluster(slot, call, profile) { return routed }
+        return switch profile.route {
+        case .connection: performHere(slot, call, profile)
+        case .firstKey: routeByKey(slot, call, profile)
+        default: routeSpread(slot, call, profile)
+        }
+    }
+
+    @inline(__always)
+    private mutating func routeSpread(_ slot: Int, _ call: borrowing Call, _ profile: CommandProfile)
+        -> Progress
+    {
+        if !caching.copies.table.isEmpty { prepareCopies(slot, forSpread: call) }
+        return routeMany(slot, call, profile)
+    }
+
+    /// The common case: one key, one shard.
+    @inline(__always)
+    private mutating func routeByKey(_ slot: Int, _ call: borrowing Call, _ profile: CommandProfile)
+        -> Progress
+    {
+        // Behind a subcommand (OBJECT), whose number of arguments the profile does not know.
+        if profile.keys.first > 1, refusesSubcommand(slot, call) { return .goOn }
+        if coreCount > 1, Int(profile.keys.first) < call.arguments.count {
+            let owner = owner(of: call.arguments[Int(profile.keys.first)])
+            if owner != id { return hop(slot, call, to: owner) }
+        }
+        return executeInTurn(slot, call)
+    }
+
+    /// Runs a data command on this core's shard, after the multi-shard calls that hold its keys.
+    @inline(__always)
+    mutating func executeInTurn(_ slot: Int, _ call: borrowing Call) -> Progress {
+        if !ordering.locks.isIdle, let progress = waitForLock(slot, call) { return progress }
+        executeHere(slot, call)
+        return .goOn
+    }
+
+    /// Runs a data command on this core's shard and answers.
+    @inline(__always)
+    mutating func executeHere(_ slot: Int, _ call: borrowing Call) {
+        chooseExpiryView(for: call.flags)
+        let start = beginReply(slot: slot)
+        if effects.isOn {
+            executeLogged(slot, call)
+        } else {
+            Executor.execute(call, on: &shard, reply: &connections[slot].reply)
+        }
+        let index = StatIndex(call)
+        connections[slot].lastCommand = index
+        noteExecution(slot, of: index, replySince: start, call)
+        endReply(slot: slot, since: start)
+        if shard.awaited.hasWritten, !call.flags.contains(.holdsKeys) { serveWaiters() }
+    }
+
+    /// The same with a log: the connection's replies wait for what this one changes.
+    private mutating func executeLogged(_ slot: Int, _ call: borrowing Call) {
+        let holder = call.flags.contains(.holdsKeys) ? beginCollecting(forTransactionOf: call) : nil
+        let before = effects.count
+        Executor.execute(call, on: &shard, reply: &connections[slot].reply, effects: &effects)
+        if effects.count != before { noteWrite(slot: slot) }
+        if let holder { endCollecting(for: holder) }
+    }
+
+    /// Asks the owner of the key; the reply takes its place among the connection's replies when it comes.
+    mutating func hop(_ slot: Int, _ call: borrowing Call, to owner: CoreID) -> Progress {
+        guard mayAwaitMore(slot) else { return stopUntilAnswered(slot) }
+        if !caching.copies.table.isEmpty, let done = consultCopies(slot, call, owner: owner) { return done }
+        statistics.counters.hops &+= 1
+        connections[slot].lastCommand = StatIndex(call)
+        let account = replyAccount(slot)
+        let asker = Asker.connection(connections[slot].socket, ticket: awaitPlace(slot: slot, for: call))
+        outbox.request(call, of: asker, version: connections[slot].reply.version, from: owner)
+        outbox.chargeLast(from: owner, to: account)
+        return .goOn
+    }
+
+    /// Sets a request aside if a multi-shard call holds a key of it at the moment; nil if none does.
+    private mutating func waitForLock(_ slot: Int, _ call: borrowing Call) -> Progress? {
+        let keys = lockKeys(of: call)
+        guard !call.flags.contains(.holdsKeys), ordering.locks.areLocked(keys) else {
+            return nil
+        }
+        guard mayAwaitMore(slot) else { return stopUntilAnswered(slot) }
+        let account = replyAccount(slot)
+        let asker = Asker.connection(connections[slot].socket, ticket: awaitPlace(slot: slot, for: call))
+        setAside(call, keys, from: asker, version: connections[slot].reply.version, of: id, account: account)
+        return .goOn
+    }
+
+    /// Whether another request of the connection may wait for its reply.
+    func mayAwaitMore(_ slot: Int) -> Bool { !connections[slot].order.isFull(repliesTaking: hopReplyBytes) }
+
+    /// Something is in the way of a connection's next request. Returns nil if it is not in the way of this one.
+    @inline(never)
+    private mutating func hinder(
+        _ slot: Int, _ request: PendingRequest, _ arguments: Arguments
+    ) -> Progress? {
+        let flags = connections[slot].flags
+        guard flags.isDisjoint(with: .refusing) else { return .stopBefore }
+        if flags.contains(.awaitsReplicas), waitsBehindHeldWrites(slot, request.command) {
+            return .stopBefore
+        }
+        if flags.contains(.restricted), let progress = refuseIfDenied(slot, request.command, arguments) {
+            return progress
+        }
+        if flags.contains(.subscribed), let progress = refuseWhileSubscribed(slot, request.command, arguments)
+        {
+            return progress
+        }
+        if flags.contains(.inTransaction) {
+            if request.command == .exec, !caching.copies.table.isEmpty { prepareCopiesForExec(slot) }
+            return queue(slot, request, arguments)
+        }
+        if flags.contains(.executing), Transaction.isEnd(arguments) { return endExecuting(slot) }
+        guard flags.contains(anyOf: .spread) else { return nil }
+        guard let command = request.command, !mayFollow(commands.profile(of: command), slot) else {
+            return nil
+        }
+        return stopUntilAnswered(slot)
+    }
+
+    func callFlags(_ slot: Int) -> CallFlags {
+        var flags = tuning.callFlags
+        if connections[slot].flags.contains(.noTouch) { flags.insert(.noTouch) }
+        if connections[slot].flags.contains(.executing) { flags.insert(.holdsKeys) }
+        if isPrimaryLink(slot) { flags.insert(.replays) }
+        return flags
+    }
+
+    /// Whether a command goes the way of those that the connection has sent to several shards.
+    private func mayFollow(_ profile: CommandProfile, _ slot: Int) -> Bool {
+        // Inside a transaction no locks keep them in order.
+        if connections[slot].flags.contains(.executing) { return false }
+        return switch profile.route {
+        case .connection, .firstKey: false
+        default:
+            connections[slot].flags.contains(.ordering) ? isOrdered(slot) : !profile.isMultiShardCall
+        }
+    }
+
+    /// Whether all that the connection has under way is multi-shard calls. Not while a read may yet have to be done again: it
+    /// would come behind what was asked after it.
+    func isOrdered(_ slot: Int) -> Bool {
+        connections[slot].flags.contains(.ordering)
+            && gatherings.underWay[connections[slot].lastGathering] == nil
+    }
+}

@@ -1,0 +1,95 @@
+import Commands
+import Hooks
+import Service
+import Keyspace
+import Reactor
+import Wire
+
+extension CoreState {
+    /// A command with several keys, or for every shard. If all its keys belong to one core it goes there as if it had one;
+    /// otherwise it becomes a gathering (reads) or a multi-shard call (writes).
+    mutating func routeMany(_ slot: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Progress {
+        if mayBlock(call, profile) { return attempt(slot, call, profile) }
+        if coreCount == 1, connections[slot].flags.isDisjoint(with: .spread),
+            ordering.locks.isIdle || call.flags.contains(.holdsKeys) || profile.keys.first > 0
+        {
+            return executeInTurn(slot, call)
+        }
+        // Clients of a cluster ask all of its endpoints, each for its own keys.
+        if case .everyShard = profile.route, !profile.flags.contains(.write),
+            connections[slot].flags.contains(.corePort)
+        {
+            guard connections[slot].flags.isDisjoint(with: .spread) else { return stopUntilAnswered(slot) }
+            return executeInTurn(slot, call)
+        }
+        connections[slot].lastCommand = StatIndex(call.command)
+        // MSET with a key and no value cannot be split by key, nor a call with a bad number of keys; any core refuses them.
+        if !profile.pairsUp(argumentCount: call.arguments.count)
+            || profile.route == .multiKey && call.keyIndices.isEmpty
+        {
+            executeHere(slot, call)
+            return .goOn
+        }
+        if connections[slot].flags.isDisjoint(with: .spread), let owner = soleOwner(of: call, profile) {
+            return owner == id ? executeInTurn(slot, call) : hop(slot, call, to: owner)
+        }
+        if call.flags.contains(.holdsKeys), maySplit(slot, call, profile) {
+            return split(slot, call, profile)
+        }
+        guard mayGoNow(slot, profile) else { return stopUntilAnswered(slot) }
+        switch profile.route {
+        case .everyShard(.cursor): return scan(slot, call)
+        case .everyShard(.draw): return draw(slot, call)
+        default: break
+        }
+        splitKeys(of: call, profile)
+        defer { ordering.split.trim() }
+        let locksReads = tuning.hasStrictOrder && !call.flags.contains(.holdsKeys)
+        if profile.isMultiShardCall || locksReads || connections[slot].flags.contains(.ordering) {
+            return beginMultiCall(slot: slot, call, profile)
+        }
+        beginGathering(slot: slot, call, profile)
+        return .goOn
+    }
+
+    /// Whether a command for several shards may be sent while earlier ones of the connection are on their way. A gathering
+    /// travels behind them; a multi-shard call takes several steps, and stays in order only with its like.
+    private func mayGoNow(_ slot: Int, _ profile: CommandProfile) -> Bool {
+        let isGathering = !profile.isMultiShardCall && !profile.isShardByShard
+        guard isGathering || connections[slot].flags.contains(.ordering) && !profile.isShardByShard else {
+            return connections[slot].order.isEmpty
+        }
+        return mayAwaitMore(slot)
+    }
+
+    /// The core that can execute a command by itself, as one of a transaction; nil if there is none.
+    func executor(of call: borrowing Call, _ profile: CommandProfile) -> CoreID? {
+        switch profile.route {
+        case .connection: return nil
+        case .everyShard: return coreCount == 1 ? id : nil
+        case .firstKey, .eachKey, .multiKey:
+            let hasKeys = !call.keyIndices.isEmpty && profile.pairsUp(argumentCount: call.arguments.count)
+            return hasKeys ? soleOwner(of: call, profile) : id
+        }
+    }
+
+    /// The core that owns all keys of a command; nil if there are several.
+    private func soleOwner(of call: borrowing Call, _ profile: CommandProfile) -> CoreID? {
+        if case .everyShard = profile.route { return nil }
+        if coreCount > 1, call.command.readsUndeclaredKeys(call.arguments) { return nil }
+        let indices = call.keyIndices
+        let sole = owner(of: call.arguments[indices[0]])
+        for index in indices.dropFirst() where owner(of: call.arguments[index]) != sole { return nil }
+        return sole
+    }
+}
+
+extension CommandProfile {
+    /// Over several shards it runs as a multi-shard call, not as a gathering.
+    var isMultiShardCall: Bool { flags.contains(.write) || route == .multiKey }
+
+    var isForEveryShard: Bool { if case .everyShard = route { true } else { false } }
+
+    /// Looks into one shard after the other.
+    var isShardByShard: Bool { route == .everyShard(.cursor) || route == .everyShard(.draw) }
+}

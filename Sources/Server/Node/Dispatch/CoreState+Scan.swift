@@ -1,0 +1,160 @@
+import Commands
+import Hooks
+import Service
+import Keyspace
+import Reactor
+import Synchronization
+import Wire
+
+// Commands that look into one shard after the other.
+extension CoreState {
+    /// SCAN. The cursor a client sees is the shard's own times the number of cores, plus the number of the core, so
+    /// that 0 begins with the first shard and the last shard ends with 0.
+    mutating func scan(_ slot: Int, _ call: borrowing Call) -> Progress {
+        let start = beginReply(slot: slot)
+        guard let request = ScanRequest(call, reply: &connections[slot].reply) else {
+            noteExecution(slot, of: StatIndex(call.command), replySince: start, call)
+            endReply(slot: slot, since: start)
+            return .goOn
+        }
+        let shardIndex = UInt16(request.cursor % UInt64(coreCount))
+        let account = replyAccount(slot)
+        var cursor = ByteBuffer()
+        Decimal.append(request.cursor / UInt64(coreCount), to: &cursor)
+        outbox.request(
+            call, replacingFirst: cursor.bytes, of: scanner(slot: slot, shardIndex),
+            version: connections[slot].reply.version, from: CoreID(rawValue: shardIndex))
+        outbox.chargeLast(from: CoreID(rawValue: shardIndex), to: account)
+        return waitForAnswer(slot)
+    }
+
+    /// The connection goes on when the shard has answered: what it asks next must not be done before.
+    private mutating func waitForAnswer(_ slot: Int) -> Progress {
+        block(slot: slot)
+        resumeWhenAnswered.append(connections[slot].socket)
+        return .stopAfter
+    }
+
+    private mutating func scanner(slot: Int, _ shard: UInt16) -> Asker {
+        .scanning(
+            connections[slot].socket, ticket: awaitPlace(slot: slot), shard: shard, goesOn: false,
+            isInSlowLog: false)
+    }
+
+    /// A shard has answered a step: its cursor becomes the node's. Where it ends and not enough has been found, the next shard is
+    /// asked in the same step: who has a few keys gets them all at once.
+    mutating func scanned(
+        _ socket: SocketID, ticket: UInt32, shard: UInt16, _ index: Int, of body: borrowing HopBatch.Body
+    ) {
+        let reply = body.reply(index)
+        var found = scans.removeValue(forKey: socket) ?? ScanFound()
+        guard case .element(let header) = ReplyElement.read(reply, at: 0), header.kind == .array,
+            case .element(let cursor) = ReplyElement.read(reply, at: header.end),
+            let value = Decimal.parseUnsigned(reply.extracting(cursor.payload)),
+            case .element(let keys) = ReplyElement.read(reply, at: cursor.end)
+        else { return fulfil(socket, ticket: ticket, with: reply) }
+        found.count += keys.parts
+        found.keys += reply.from(keys.end).copied()
+        let arguments = body.arguments(of: body.requests[index])
+        let next = nodeCursor(after: value, on: shard)
+        if value == 0, next != 0, found.count < ScanRequest(arguments)?.count ?? 0, isCurrent(socket) {
+            scans[socket] = found
+            let start = [UInt8(ascii: "0")]
+            let call = body.call(of: body.requests[index], at: now, tuning)
+            outbox.request(
+                call, replacingFirst: start.span.raw,
+                of: .scanning(
+                    socket, ticket: ticket, shard: shard + 1, goesOn: true,
+                    isInSlowLog: body.requests[index].asker.isInSlowLog),
+                version: body.requests[index].version, from: CoreID(rawValue: shard + 1))
+            return outbox.chargeLast(from: CoreID(rawValue: shard + 1), to: body.charge(at: index)?.account)
+        }
+        var writer = ReplyWriter(version: .v2)
+        ScanRequest.finish(cursor: next, keys: found.keys.span.raw, found: found.count, reply: &writer)
+        fulfil(socket, ticket: ticket, with: writer.buffer.bytes)
+    }
+
+    private func nodeCursor(after cursor: UInt64, on shard: UInt16) -> UInt64 {
+        if cursor != 0 { return cursor &* UInt64(coreCount) &+ UInt64(shard) }
+        return Int(shard) + 1 < coreCount ? UInt64(shard) + 1 : 0
+    }
+
+    /// RANDOMKEY: begins with a shard drawn by chance, and goes on to the next while a shard is empty.
+    mutating func draw(_ slot: Int, _ call: borrowing Call) -> Progress {
+        let first = UInt16.random(in: 0..<UInt16(coreCount))
+        outbox.request(
+            call,
+            of: .drawing(
+                connections[slot].socket, ticket: awaitPlace(slot: slot),
+                next: (first + 1) % UInt16(coreCount), empty: 0, isInSlowLog: false),
+            version: connections[slot].reply.version, from: CoreID(rawValue: first))
+        return waitForAnswer(slot)
+    }
+
+    /// A shard has answered RANDOMKEY.
+    mutating func drawn(
+        _ socket: SocketID, ticket: UInt32, next: UInt16, empty: UInt16, _ request: HopRequest,
+        _ reply: RawSpan
+    ) {
+        // A transaction that holds all keys sees no other's renames.
+        let rounds = request.flags.contains(.holdsKeys) ? 1 : 2
+        guard Int(empty) + 1 < rounds * coreCount, case .element(let key) = ReplyElement.read(reply, at: 0),
+            key.isNull
+        else {
+            return fulfil(socket, ticket: ticket, with: reply)
+        }
+        let goOn = { @Sendable (state: inout CoreState) in
+            state.drawNext(socket, ticket: ticket, next: next, empty: empty, request)
+        }
+        if Int(empty) + 1 != coreCount { return goOn(&self) }
+        let nothing = reply.copied()
+        ifEmpty(request.database) {
+            $0.fulfil(socket, ticket: ticket, with: nothing.span.raw)
+        } else: {
+            goOn(&$0)
+        }
+    }
+
+    /// Each shard was empty when it was asked. So is the database, unless a key has been renamed meanwhile, from a shard that was
+    /// asked late to one that was asked early: all are counted at one moment.
+    private mutating func ifEmpty(
+        _ database: DatabaseIndex, _ body: @escaping @Sendable (inout CoreState) -> Void,
+        else other: @escaping @Sendable (inout CoreState) -> Void
+    ) {
+        let count = KeyCount()
+        beginStepOnAllShards { state in
+            count.value.add(state.shard.count(in: database), ordering: .relaxed)
+        } finish: { state in
+            count.value.load(ordering: .relaxed) == 0 ? body(&state) : other(&state)
+        }
+    }
+
+    /// Asks the next shard for a key.
+    private mutating func drawNext(
+        _ socket: SocketID, ticket: UInt32, next: UInt16, empty: UInt16, _ request: HopRequest
+    ) {
+        let name: [UInt8] = Array("RANDOMKEY".utf8)
+        let range = [ArgumentRange(offset: 0, length: UInt32(name.count))]
+        let call = Call(
+            request.command, Arguments(bytes: name.span.raw, ranges: range.span), hash: .none,
+            database: request.database, now: now, flags: request.flags, random: UInt64.random(in: 0 ... .max))
+        outbox.request(
+            call,
+            of: .drawing(
+                socket, ticket: ticket, next: (next + 1) % UInt16(coreCount), empty: empty + 1,
+                isInSlowLog: request.asker.isInSlowLog),
+            version: request.version, from: CoreID(rawValue: next))
+    }
+}
+
+/// Keys of all shards, added up by them.
+private final class KeyCount: Sendable {
+    let value = Atomic<Int>(0)
+}
+
+/// What a step of SCAN has found on the shards that it has come to the end of.
+struct ScanFound {
+    var count = 0
+    /// As bulks.
+    var keys: [UInt8] = []
+}

@@ -1,0 +1,87 @@
+import CacheTables
+import PubSub
+import Scripting
+
+// What the connections and their scripts take: it counts toward `maxmemory`, as in Redis, so that the process stays within it.
+extension CoreState {
+    /// Counts the connections' memory. Looks at every connection: once a second, and when some have gone.
+    mutating func countClientBytes() {
+        // What a running script works with has its own limit, and no key is evicted for it.
+        if scripting.suspended == nil, !timeStands { eviction.scriptBytes = scriptBytes }
+        (eviction.clientBytes, eviction.spareBufferBytes) = (clientBytes, bufferPool.bytes)
+        eviction.clientBytesAreStale = false
+        eviction.countedAt = instant
+    }
+
+    /// What clients have sent faster than it is executed is there for some milliseconds only: no key has to go for it longer.
+    mutating func countClientBytesIfStale() {
+        let isOld = instant.nanoseconds(since: eviction.countedAt) > EvictionWork.countNanos
+        if eviction.clientBytesAreStale || isOld { countClientBytes() }
+    }
+
+    /// Bytes of the table of connections, of their buffers, and of those that the next ones take.
+    private var clientBytes: Int {
+        var sum = connections.capacity * MemoryLayout<Connection>.stride + bufferPool.bytes + cachingBytes
+        sum += (zeroCopy?.heldBytes ?? 0) + eviction.scriptBytes
+        // Beyond `maxmemory-clients` it is clients that go, not keys.
+        if tuning.clientBytesMax > 0 {
+            return sum + min(clientBudget.bytes + clientBudget.backlogBytes, tuning.clientBytesMax)
+        }
+        for slot in 0..<connections.count
+        where connections[slot].flags.intersection([.open, .closing]) == .open {
+            // A large value counts on the core that stores it, a moment before this copy is freed.
+            sum +=
+                connections[slot].bufferBytes - connections[slot].order.largeRequestBytes
+                + stateBytes(of: slot)
+        }
+        return sum
+    }
+
+    /// Memory of a client outside its buffers: its names, subscriptions, blocked request and tracked prefixes.
+    func stateBytes(of index: Int) -> Int {
+        var bytes =
+            connections[index].identity.map { $0.name.count + $0.libraryName.count + $0.libraryVersion.count }
+            ?? 0
+        let (flags, socket) = (connections[index].flags, connections[index].socket)
+        if flags.contains(.subscribed) { bytes += pubsub.subscriptions.memoryBytes(of: index) }
+        if flags.contains(.awaitsKeys) { bytes += blocking.waiters[socket]?.byteCount ?? 0 }
+        if flags.contains(.tracking) {
+            // Every shard has an entry for each prefix.
+            for prefix in caching.trackers[socket]?.options.prefixes ?? [] {
+                bytes += prefix.count + 48 + 128 * coreCount
+            }
+        }
+        return bytes
+    }
+
+    /// This core's interpreters. Core 0 also counts the source text, which all cores share.
+    private var scriptBytes: Int {
+        let shared =
+            id == Self.director
+            ? node.scripting.scripts.size.bytes + node.scripting.functions.current.bytes : 0
+        return shared + scripting.scriptInterpreter.usedBytes + scripting.functionInterpreter.usedBytes
+    }
+
+    /// Frees the compiled code of flushed scripts and functions. Not to be called from a running script.
+    mutating func freeFlushedScripts() {
+        guard scripting.suspended == nil else { return }
+        if case let epoch = node.scripting.scripts.epoch, epoch != scripting.compiledEpoch {
+            scripting.scriptInterpreter.abandon()
+            scripting.compiledEpoch = epoch
+        }
+        scripting.scripts.forgetRemoved(from: node.scripting.scripts)
+        refreshFunctions()
+        if scripting.functions.libraries.isEmpty { scripting.functionInterpreter.abandon() }
+    }
+}
+
+extension Connection {
+    /// Bytes of buffers for what it asks.
+    var inputCapacity: Int {
+        carry.residentBytes + (transaction?.bytes ?? 0) + (memcached?.session.capacity ?? 0)
+    }
+    /// Bytes of buffers for what it is answered.
+    var outputCapacity: Int { reply.buffer.capacity + inFlight.capacity }
+    /// Bytes of all that it has asked and is answered, also on the way to other cores.
+    var bufferBytes: Int { inputCapacity + outputCapacity + order.bytesKept }
+}

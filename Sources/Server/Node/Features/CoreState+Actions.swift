@@ -1,0 +1,55 @@
+import Hooks
+import Keyspace
+import Reactor
+import Wire
+
+extension CoreState {
+    var moment: Moment { Moment(now: now, instant: instant) }
+
+    /// Takes the place of a reply that a feature writes later, and blocks the client until then. The command returns `.stopAfter`.
+    mutating func deferReply(_ index: Int) -> PendingReply {
+        block(slot: index)
+        return PendingReply(
+            client: connections[index].socket, ticket: awaitPlace(slot: index),
+            version: connections[index].reply.version)
+    }
+
+    /// Carries out a feature's action, or returns the request that only the feature's adapter understands.
+    /// - Parameter deliver: hands a message to the feature on the core where it has arrived.
+    mutating func perform<Message, Request>(
+        _ action: Action<Message, Request>, deliver: @escaping @Sendable (inout CoreState, Message) -> Void
+    ) -> Request? {
+        switch action {
+        case .reply(let pending, let bytes):
+            fulfil(pending.client, ticket: pending.ticket, with: bytes.span.raw)
+            unblock(pending.client)
+        case .push(let client, let bytes): push(client, bytes.span.raw)
+        case .close(let client): requestClose(client)
+        case .send(let message, let core): tell(core) { deliver(&$0, message) }
+        case .broadcast(let message): tellAllCores { deliver(&$0, message) }
+        case .step(let step): begin(step, deliver: deliver)
+        case .runBlocking(let thread, let work): onDiskThread(using: thread, work, then: deliver)
+        case .setCondition(let condition, let isOn): setCondition(condition, isOn: isOn)
+        case .request(let request): return request
+        }
+        return nil
+    }
+
+    mutating func setCondition(_ condition: Conditions, isOn: Bool) {
+        if isOn { conditions.formUnion(condition) } else { conditions.subtract(condition) }
+    }
+
+    private mutating func begin<Message>(
+        _ step: Step<Message>, deliver: @escaping @Sendable (inout CoreState, Message) -> Void
+    ) {
+        let body: @Sendable (inout CoreState) -> Void = { deliver(&$0, step.onEachCore) }
+        let finish: @Sendable (inout CoreState) -> Void = { state in
+            if let message = step.finish { deliver(&state, message) }
+        }
+        if let message = step.prepare {
+            stepAfterPendingWrites({ deliver(&$0, message) }, step: body, finish: finish)
+        } else {
+            beginStepOnAllShards(body, finish: finish)
+        }
+    }
+}

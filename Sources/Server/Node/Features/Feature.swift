@@ -1,0 +1,110 @@
+import Reactor
+
+/// What has background work in a core's loop, in the order in which it runs.
+enum Feature: UInt16, CaseIterable {
+    case memory
+    case aof
+    case diskWaits
+    case cluster
+    case regions
+    case migration
+    case snapshots
+    case pause
+    case blocking
+    case replication
+    case caching
+}
+
+/// The features that are in use on a core. An adapter inserts its feature whenever it has called it, and the loop removes one that is
+/// not in use after it has run. So a turn pays nothing for the others.
+struct FeatureSet {
+    private var bits: UInt16 = 0
+
+    /// A core begins with all, since its settings may have given any of them work.
+    static var all: FeatureSet { FeatureSet(bits: (1 << UInt16(Feature.allCases.count)) - 1) }
+
+    var isEmpty: Bool { bits == 0 }
+    func contains(_ feature: Feature) -> Bool { bits & 1 << feature.rawValue != 0 }
+    mutating func insert(_ feature: Feature) { bits |= 1 << feature.rawValue }
+    mutating func remove(_ feature: Feature) { bits &= ~(1 << feature.rawValue) }
+
+    /// Its first member that runs after `feature`; its very first for nil.
+    func first(after feature: Feature?) -> Feature? {
+        let later = feature.map { bits & .max << ($0.rawValue + 1) } ?? bits
+        return Feature(rawValue: UInt16(later.trailingZeroBitCount))
+    }
+}
+
+// All that the loop knows of features.
+extension CoreState {
+    mutating func runFeatures() {
+        var last: Feature?
+        while let feature = active.first(after: last) {
+            run(feature)
+            if !isInUse(feature) { active.remove(feature) }
+            last = feature
+        }
+    }
+
+    /// The earliest time at which a feature has work without any event, or `limit`.
+    mutating func featuresDeadline(before limit: Instant) -> Instant {
+        assert(unannouncedFeatures.isEmpty, "a core sleeps while it has work for \(unannouncedFeatures)")
+        var (earliest, last) = (limit, Feature?.none)
+        while earliest > instant, let feature = active.first(after: last) {
+            if let due = deadline(of: feature) { earliest = min(earliest, due) }
+            last = feature
+        }
+        return earliest
+    }
+
+    /// Those that are in use although their adapter has not said so: a bug.
+    var unannouncedFeatures: [Feature] { Feature.allCases.filter { !active.contains($0) && isInUse($0) } }
+
+    private func isInUse(_ feature: Feature) -> Bool {
+        switch feature {
+        case .memory: isMemoryInUse
+        case .aof: isAOFInUse
+        case .diskWaits: !diskWaits.isEmpty
+        case .cluster: isClusterInUse
+        case .regions: isRegionsInUse
+        case .migration: isMigrationInUse
+        case .snapshots: isSnapshotsInUse
+        case .pause: isPauseInUse
+        case .blocking: blocking.isInUse
+        case .replication: isReplicationInUse
+        case .caching: isCachingInUse
+        }
+    }
+
+    private mutating func run(_ feature: Feature) {
+        switch feature {
+        case .memory: runMemoryFeature()
+        case .aof: runAOFFeature()
+        case .diskWaits: endDiskWaits()
+        case .cluster: runClusterFeature()
+        case .regions: runRegionsFeature()
+        case .migration: runMigrationFeature()
+        case .snapshots: runSnapshotsFeature()
+        case .pause: runPauseFeature()
+        case .blocking: lookAfterWaiters()
+        case .replication: runReplicationFeature()
+        case .caching: runCachingFeature()
+        }
+    }
+
+    private mutating func deadline(of feature: Feature) -> Instant? {
+        switch feature {
+        case .memory: memoryFeatureDeadline()
+        case .aof: aofFeatureDeadline()
+        case .diskWaits: instant.advanced(byMillis: 1)
+        case .cluster: clusterFeatureDeadline()
+        case .regions: regionsFeatureDeadline()
+        case .migration: migrationFeatureDeadline()
+        case .snapshots: snapshotsFeatureDeadline()
+        case .pause: pauseFeatureDeadline()
+        case .blocking: waitersDeadline
+        case .replication: replicationFeatureDeadline()
+        case .caching: cachingFeatureDeadline()
+        }
+    }
+}

@@ -1,0 +1,178 @@
+import Commands
+import Hooks
+import Keyspace
+import Reactor
+import Wire
+
+/// A read that several shards answer in part (MGET, EXISTS, DBSIZE, KEYS over several cores). Lives on the core
+/// of its connection; the shards see ordinary requests.
+///
+/// The parts are read without locks, one hop per core. A part that may show the one half of a multi-shard write of which
+/// another part shows the other is answered with nothing (`MultiWrites`): then the read is done again as a multi-shard call,
+/// in order.
+///
+/// A connection may have many under way. They are answered in their order, and what follows one that is done again is done
+/// again too: it must not show an older state.
+final class Gathering {
+    var asker = SocketID.none
+    var ticket: UInt32 = 0
+    /// A copy of the request, in case it must be done again.
+    var request = HopBatch.Body()
+    var route = Route.connection
+    var replies = ReplyMerge()
+    var partsAwaited = 0
+    /// Must be done again.
+    var isTorn = false
+    /// An earlier one of the connection is still under way.
+    var isBehind = false
+    /// The connection's next one.
+    var follower: UInt32?
+    /// One of its parts took so long that the slow log has it.
+    var isInSlowLog = false
+    /// What the parts that have come back count against.
+    var charge: ReplyCharge?
+}
+
+/// The gatherings of one core.
+struct GatheringState {
+    /// Kept for reuse, each with at most twice `ReplyMerge.bytesKept`.
+    fileprivate static let pooledMax = 64
+
+    var underWay: [UInt32: Gathering] = [:]
+    var begun: UInt32 = 0
+    fileprivate var pool: [Gathering] = []
+}
+
+extension CoreState {
+    /// Asks each shard for its part of `ordering.split`.
+    mutating func beginGathering(slot: Int, _ call: borrowing Call, _ profile: CommandProfile) {
+        let account = replyAccount(slot)
+        let gatheringID = openGathering(slot: slot, call, profile, account)
+        // A write that follows one part of the read must not overtake another part.
+        if case .eachKey = profile.route { requestFence() }
+        ask(for: gatheringID, call, profile, account, version: connections[slot].reply.version)
+        connections[slot].flags.insert(.gathering)
+    }
+
+    /// Takes the place of the reply, and returns the number under which the parts of `ordering.split` are expected.
+    mutating func openGathering(
+        slot: Int, _ call: borrowing Call, _ profile: CommandProfile, _ account: OutputAccount?
+    ) -> UInt32 {
+        gatherings.begun &+= 1
+        let gatheringID = gatherings.begun
+        let earlier = gatherings.underWay[connections[slot].lastGathering]
+        earlier?.follower = gatheringID
+        let gathering = gatherings.pool.popLast() ?? Gathering()
+        gathering.asker = connections[slot].socket
+        gathering.ticket = awaitPlace(slot: slot, for: call)
+        gathering.request.append(call, from: .nobody, version: connections[slot].reply.version)
+        gathering.route = profile.route
+        gathering.partsAwaited = ordering.split.cores.count
+        gathering.replies.begin(partCount: ordering.split.cores.count)
+        gathering.replies.partOfKey += ordering.split.partOfKey
+        gathering.isBehind = earlier != nil
+        gathering.charge = account.map { ReplyCharge($0) }
+        gatherings.underWay[gatheringID] = gathering
+        connections[slot].lastGathering = gatheringID
+        return gatheringID
+    }
+
+    private mutating func ask(
+        for gatheringID: UInt32, _ call: borrowing Call, _ profile: CommandProfile, _ account: OutputAccount?,
+        version: RESPVersion
+    ) {
+        let mayTear = tuning.ordersMultiShardCalls && !call.flags.contains(.holdsKeys)
+        for part in ordering.split.cores.indices {
+            let core = ordering.split.cores[part]
+            let began = mayTear ? node.multiWrites.now(on: core) : .max
+            let asker = Asker.gathering(id: gatheringID, part: UInt16(part), began: began)
+            if let indices = ordering.split.keyIndices(of: part), let first = indices.first {
+                outbox.request(
+                    call, keyIndices: indices, step: Int(profile.keys.step),
+                    hash: shard.hash(call.arguments[first]), of: asker, version: version, from: core)
+            } else {
+                outbox.request(call, of: asker, version: version, from: core)
+            }
+            outbox.chargeLast(from: core, to: account)
+            if core != id { statistics.counters.hops += 1 }
+        }
+    }
+
+    /// Whether a part that is read now may show half of a multi-shard write.
+    mutating func mayBeTorn(_ call: borrowing Call, began: UInt64) -> Bool {
+        guard began != .max, !ordering.locks.isIdle || ordering.releases.hasReleased(since: began) else {
+            return false
+        }
+        let keys = lockKeys(of: call)
+        // Of the whole shard: a call that is here holds some keys of it.
+        if keys == nil, !ordering.locks.isIdle { return true }
+        return ordering.releases.hasReleased(keys, since: began)
+    }
+
+    /// A part has come back; nothing if it may be half of a write.
+    mutating func gathered(_ gatheringID: UInt32, part: UInt16, reply: RawSpan) {
+        guard let gathering = gatherings.underWay[gatheringID] else { return }
+        if gathering.charge?.admit(reply.byteCount) == false {
+            let placeholder = ReplyCharge.placeholder
+            gathering.replies.add(placeholder.span.raw, of: Int(part))
+        } else {
+            gathering.replies.add(reply, of: Int(part))
+        }
+        gathering.isTorn = gathering.isTorn || reply.byteCount == 0
+        gathering.partsAwaited -= 1
+        if gathering.partsAwaited == 0, !gathering.isBehind { settle(gatheringID) }
+    }
+
+    /// The connection's oldest gathering has all its parts: answers it, and those behind it that have theirs.
+    private mutating func settle(_ oldest: UInt32) {
+        var next: UInt32? = oldest
+        var isOvertaken = false
+        while let id = next, let gathering = gatherings.underWay[id] {
+            gathering.isTorn = gathering.isTorn || isOvertaken
+            gathering.isBehind = false
+            guard gathering.partsAwaited == 0 else { return }
+            gatherings.underWay[id] = nil
+            gathering.charge?.release()
+            isOvertaken = gathering.isTorn
+            if isOvertaken { repeatInOrder(gathering, gathering.request) } else { answer(gathering) }
+            next = gathering.follower
+            recycle(gathering)
+        }
+    }
+
+    private mutating func recycle(_ gathering: Gathering) {
+        guard gatherings.pool.count < GatheringState.pooledMax,
+            gathering.request.capacity <= ReplyMerge.bytesKept
+        else { return }
+        gathering.request.reset()
+        gathering.replies.reset()
+        (gathering.isTorn, gathering.isInSlowLog) = (false, false)
+        (gathering.follower, gathering.charge) = (nil, nil)
+        gatherings.pool.append(gathering)
+    }
+
+    private mutating func answer(_ gathering: Gathering) {
+        var writer = ordering.borrowWriter(version: gathering.request.requests[0].version)
+        gathering.replies.write(gathering.route.merge, into: &writer)
+        fulfil(gathering.asker, ticket: gathering.ticket, with: writer.buffer.bytes)
+        ordering.giveBack(&writer)
+    }
+
+    /// Asks again, holding the keys. From now on the connection's reads go the same way.
+    private mutating func repeatInOrder(_ gathering: Gathering, _ copy: borrowing HopBatch.Body) {
+        guard isCurrent(gathering.asker) else { return }
+        statistics.counters.gatheringsRepeated += 1
+        connections[Int(gathering.asker.slot)].flags.insert(.ordering)
+        let request = copy.requests[0]
+        let call = copy.call(of: request, at: now, tuning)
+        let profile = commands.profile(of: request.command)
+        let parts = parts(of: call, profile)
+        for part in parts { part.charge(to: gathering.charge?.account) }
+        launch(
+            MultiCall(
+                origin: id, asker: gathering.asker, ticket: gathering.ticket,
+                command: request.command, route: profile.route, step: Int(profile.keys.step),
+                database: request.database, flags: request.flags, version: request.version,
+                request: RequestCopy(call.arguments), parts: parts, isWrite: false, now: now))
+    }
+}

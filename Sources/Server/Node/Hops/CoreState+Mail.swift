@@ -1,0 +1,218 @@
+import Commands
+import Hooks
+import Keyspace
+import Reactor
+import Wire
+
+extension CoreState {
+    // MARK: Sending
+
+    /// What has to be done about a turn's writes before anybody hears of them.
+    @inline(__always)
+    mutating func prepareMail() {
+        advanceCaching()
+        publishEffects()
+        if pubsub.hasWork || !shard.events.isEmpty { flushMessages() }
+    }
+
+    /// Puts the turn's messages into the inboxes; `outbox.posted` then lists their recipients.
+    mutating func publishMail() {
+        statistics.counters.messagesSent &+= UInt64(outbox.publish(through: &office))
+    }
+
+    // MARK: Receiving
+
+    /// Handles the mail that must come before the requests received in this turn (`PostOffice`, rule 4).
+    mutating func drainOlderMail() {
+        guard office.collect() else { return }
+        while let message = office.takeDue() {
+            if awaitsStart { beginStartIfPrepared() }
+            receive(message)
+            followTime(to: Cycles.now())
+        }
+    }
+
+    /// Works off what other cores, and this one itself, have said: of each so much that the replies to it stay bounded. They
+    /// leave at the end of the turn; the rest has its turn after that. Nor does it take longer than a slice, but for a
+    /// message or two: then whoever comes behind is the first next time.
+    mutating func drainMail() {
+        if coreCount > 1 {
+            slice.begin()
+            if office.collect() { drainCollectedMail() }
+        }
+        deliverToSelf()
+    }
+
+    /// Serves the senders that `PostOffice.collect` has found, within the current slice.
+    private mutating func drainCollectedMail() {
+        var served = 0
+        while served < office.senderCount {
+            served += 1
+            guard drainMail(of: office.sender(served - 1)) else { break }
+        }
+        office.rotateSenders(by: served)
+    }
+
+    /// Works off what one core has said. False if there is no time left for others.
+    private mutating func drainMail(of sender: CoreID) -> Bool {
+        servedBytes = 0
+        while servedBytes < Self.servedBytesMax, let message = office.take(from: sender) {
+            // Whoever writes knows that the node is prepared.
+            if awaitsStart { beginStartIfPrepared() }
+            receive(message)
+            let cycles = Cycles.now()
+            followTime(to: cycles)
+            if !slice.takeMore(at: cycles) { return false }
+        }
+        return true
+    }
+
+    /// Bytes of replies to one core after which the others, and our own clients, come first.
+    private static var servedBytesMax: Int { 8 << 20 }
+
+    /// Mail to oneself. Handling it may produce more; all of it is worked off.
+    mutating func deliverToSelf() {
+        while outbox.hasMail(for: id) {
+            var messages: [Message] = []
+            swap(&messages, &outbox.spare)
+            outbox.takeOwn(into: &messages)
+            for message in messages { receive(message) }
+            messages.removeAll(keepingCapacity: messages.capacity <= HopBatch.requestsMax)
+            swap(&messages, &outbox.spare)
+        }
+        outbox.forgetSelf()
+    }
+
+    private mutating func receive(_ message: Message) {
+        switch message {
+        case .requests(let batch): serve(batch)
+        case .replies(let batch): deliver(batch)
+        case .ordering(let step, let call): advance(call, step)
+        case .control(let call): perform(call)
+        case .controlDone(let call): finish(call)
+        case .script(let request, let copy): runLocalScript(request, copy)
+        case .scriptReply(let reply, let caller, let ticket, let hasWritten):
+            deliverScriptReply(reply.span.raw, to: caller, ticket: ticket, hasWritten: hasWritten)
+        case .monitorLines(let mail): showLines(mail)
+        case .monitorLinesShown(let mail): takeBack(mail)
+        }
+    }
+
+    // MARK: Serving others
+
+    /// Executes requests of another core in their order and sends the batch back.
+    private mutating func serve(_ batch: HopBatch) {
+        statistics.counters.hopBatchesServed += 1
+        statistics.counters.hopsServed &+= UInt64(batch.body.requests.count)
+        let realTime = batch.timeOfHolders.map { stopTime(at: $0) }
+        serveAll(&batch.body, of: batch.origin)
+        servedBytes += batch.body.replies.buffer.count
+        if let realTime { letTimePass(from: realTime) }
+        outbox.post(.replies(batch), to: batch.origin)
+    }
+
+    /// Executes all requests of a batch in their order; the replies stand in it then.
+    mutating func serveAll(_ body: inout HopBatch.Body, of origin: CoreID) {
+        // All buckets, then entries and values while others are served, as for our own requests.
+        for index in body.requests.indices {
+            shard.prefetchBucket(body.requests[index].hash, in: body.requests[index].database)
+        }
+        let (count, ahead) = (body.requests.count, shard.lookahead)
+        for index in 0..<min(ahead.entry, count) { prefetchEntry(of: body.requests[index]) }
+        for index in 0..<min(ahead.value, count) { prefetchValue(of: body.requests[index]) }
+        statistics.cyclesMark = Cycles.now()
+        for index in body.requests.indices {
+            if let next = ahead.entry(behind: index, of: count) { prefetchEntry(of: body.requests[next]) }
+            if let next = ahead.value(behind: index, of: count) { prefetchValue(of: body.requests[next]) }
+            let request = body.requests[index]
+            if !ordering.locks.isIdle,
+                mustWait(
+                    body.call(of: request, at: now, tuning, random: statistics.chance), from: request.asker,
+                    version: request.version, of: origin, account: body.charge(at: index)?.account,
+                    usesOtherPort: request.usesOtherPort)
+            {
+                // Its reply comes later, in a batch of its own; this one has none for it.
+                body.requests[index].asker = .nobody
+            } else {
+                serveOne(request, at: index, &body, of: origin)
+            }
+            body.replyEnds.append(body.replies.buffer.count)
+        }
+    }
+
+    @inline(__always)
+    private func prefetchEntry(of request: HopRequest) {
+        shard.prefetchEntry(request.hash, in: request.database)
+    }
+
+    @inline(__always)
+    private func prefetchValue(of request: HopRequest) {
+        shard.prefetchValue(request.hash, in: request.database)
+    }
+
+    @inline(__always)
+    mutating func serveOne(
+        _ request: HopRequest, at index: Int, _ body: inout HopBatch.Body, of origin: CoreID
+    ) {
+        chooseExpiryView(for: request.flags)
+        var replies = ReplyWriter(version: request.version)
+        swap(&replies, &body.replies)
+        replies.version = request.version
+        let start = replies.buffer.count
+        let charge = body.charge(at: index)
+        charge?.begin(&replies)
+        let call = body.call(of: request, at: now, tuning, random: statistics.chance)
+        attributeWrites(to: request.asker, on: origin)
+        if request.flags.contains(.checksKeys),
+            let error = redirection(of: call, usesOtherPort: request.usesOtherPort)
+        {
+            replies.error(error)
+        } else if effects.isOn {
+            executeJournaled(call, reply: &replies)
+        } else {
+            Executor.execute(call, on: &shard, reply: &replies)
+        }
+        endAttribution()
+        let spent = noteServed(call, of: request.asker, replies, since: start)
+        charge?.end(&replies, since: start)
+        if case .gathering(_, _, let began) = request.asker, mayBeTorn(call, began: began) {
+            replies.buffer.truncate(to: start)
+        }
+        swap(&replies, &body.replies)
+        if spent >= tuning.noteworthyCycles { noteSlow(spent, at: index, in: &body, of: origin) }
+        if shard.awaited.hasWritten, !request.flags.contains(.holdsKeys) { serveWaiters() }
+    }
+
+    // MARK: Replies
+
+    /// Replies have come back: each goes to its place.
+    private mutating func deliver(_ batch: HopBatch) {
+        let bytes = batch.body.replies.buffer.count / max(1, batch.body.requests.count)
+        hopReplyBytes += (bytes - hopReplyBytes) / 4
+        // A step to the next shard is asked for at the same time.
+        let realTime = batch.timeOfHolders.map { stopTime(at: $0) }
+        for charge in batch.body.charges { charge?.release() }
+        deliverAll(batch.body)
+        if let realTime { letTimePass(from: realTime) }
+        outbox.recycle(batch)
+    }
+
+    mutating func deliverAll(_ body: borrowing HopBatch.Body) {
+        for index in body.requests.indices {
+            switch body.requests[index].asker {
+            case .nobody: continue
+            case .connection(let socket, let ticket):
+                if feedsAOF, commands.profile(of: body.requests[index].command).flags.contains(.write) {
+                    noteWrite(of: socket)
+                }
+                fulfil(socket, ticket: ticket, with: body.reply(index))
+            case .scanning(let socket, let ticket, let shard, _, _):
+                scanned(socket, ticket: ticket, shard: shard, index, of: body)
+            case .drawing(let socket, let ticket, let next, let empty, _):
+                let request = body.requests[index]
+                drawn(socket, ticket: ticket, next: next, empty: empty, request, body.reply(index))
+            case .gathering(let id, let part, _): gathered(id, part: part, reply: body.reply(index))
+            }
+        }
+    }
+}

@@ -1,0 +1,93 @@
+import Hooks
+import Reactor
+import Synchronization
+
+/// The messages of one turn from one core to another. Owned by one core at a time; the recipient reuses it for its own mail.
+final class Envelope: @unchecked Sendable {
+    var sender = CoreID(0)
+    /// In reverse order: the recipient pops them.
+    var messages: [Message] = []
+    /// It stays unopened until this is complete.
+    var fence: Fence?
+    /// Counts the envelopes that the recipient has taken out of its inbox.
+    var arrival: UInt64 = 0
+    /// The address of the envelope that was posted before it; 0 if there is none.
+    fileprivate var below: UInt = 0
+}
+
+/// The mail of one core: a lock-free stack that all cores push to and its owner empties. Looking for mail reads one cache line,
+/// however many cores there are. Bounded by what clients may have outstanding.
+///
+/// A plain pointer, copied to every core: counting references would make them all write one more cache line.
+/// Unchecked because of that pointer; only atomics lie behind it.
+@safe
+struct Inbox: @unchecked Sendable {
+    private struct Line: ~Copyable {
+        /// The address of the newest envelope, which the stack retains; 0 if there is none.
+        let top = Atomic<UInt>(0)
+        let clock = Atomic<UInt64>(0)
+    }
+
+    private let line: UnsafeMutablePointer<Line>
+
+    fileprivate init() {
+        // Processors fetch cache lines in pairs.
+        unsafe line = UnsafeMutableRawPointer.allocate(byteCount: 128, alignment: 128)
+            .bindMemory(to: Line.self, capacity: 1)
+        unsafe line.initialize(to: Line())
+    }
+
+    fileprivate func deallocate() {
+        var unread: [Envelope] = []
+        takeAll(into: &unread)
+        unsafe UnsafeMutableRawPointer(line).deallocate()
+    }
+
+    var isEmpty: Bool { unsafe line.pointee.top.load(ordering: .sequentiallyConsistent) == 0 }
+
+    /// The latest time of a fence that concerns this core.
+    var clock: UInt64 { unsafe line.pointee.clock.load(ordering: .sequentiallyConsistent) }
+
+    func raiseClock(to time: UInt64) {
+        if clock < time { _ = unsafe line.pointee.clock.max(time, ordering: .sequentiallyConsistent) }
+    }
+
+    /// On any core.
+    func push(_ envelope: Envelope) {
+        let address = unsafe UInt(bitPattern: Unmanaged.passRetained(envelope).toOpaque())
+        var top = unsafe line.pointee.top.load(ordering: .relaxed)
+        while true {
+            envelope.below = top
+            let (isPushed, found) = unsafe line.pointee.top.weakCompareExchange(
+                expected: top, desired: address, ordering: .sequentiallyConsistent)
+            if isPushed { return }
+            top = found
+        }
+    }
+
+    /// Appends all envelopes, the newest first. On the owner.
+    func takeAll(into list: inout [Envelope]) {
+        var address = unsafe line.pointee.top.exchange(0, ordering: .sequentiallyConsistent)
+        while let pointer = unsafe UnsafeRawPointer(bitPattern: address) {
+            let envelope = unsafe Unmanaged<Envelope>.fromOpaque(pointer).takeRetainedValue()
+            address = envelope.below
+            list.append(envelope)
+        }
+    }
+}
+
+/// The inbox and the doorbell of every core. Shared; built once at start.
+final class MailGrid: Sendable {
+    let inboxes: [Inbox]
+    let doorbells: [Doorbell]
+
+    init(coreCount: Int) {
+        inboxes = (0..<coreCount).map { _ in Inbox() }
+        doorbells = (0..<coreCount).map { _ in Doorbell() }
+    }
+
+    deinit {
+        for inbox in inboxes { inbox.deallocate() }
+        for bell in doorbells { bell.deallocate() }
+    }
+}

@@ -1,0 +1,37 @@
+import Hooks
+import Reactor
+
+/// What cores say to each other. A message hands over what it names: the sender does not touch it again until it
+/// comes back.
+enum Message {
+    /// Execute these for me.
+    case requests(HopBatch)
+    /// They are executed; the replies are inside.
+    case replies(HopBatch)
+    /// A step of a multi-shard call.
+    case ordering(OrderingStep, MultiCall)
+    /// Do something beside the data path, then send it back.
+    case control(ControlCall)
+    case controlDone(ControlCall)
+    /// Run a script that needs only your shard.
+    indirect case script(ScriptRequest, RequestCopy)
+    indirect case scriptReply([UInt8], SocketID, ticket: UInt32, hasWritten: Bool)
+    /// Lines for the recipient's monitors.
+    case monitorLines(MonitorMail)
+    /// They are shown: the sender may fill the mail again.
+    case monitorLinesShown(MonitorMail)
+
+    var isReplies: Bool { if case .replies = self { true } else { false } }
+}
+
+/// The steps of a multi-shard call, in the order of its life (see `MultiCall`).
+enum OrderingStep {
+    case lock
+    case arrived
+    case gather
+    case store
+    case stored
+    case apply
+    case done
+    case release
+}

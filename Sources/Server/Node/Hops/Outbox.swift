@@ -1,0 +1,179 @@
+import Commands
+import Hooks
+import Keyspace
+import Reactor
+import Wire
+
+/// What a core has to say to the others at the end of its turn. Lives on one core.
+///
+/// Requests for one core gather in one open batch; everything else queues behind it, so that a receiver sees a
+/// sender's messages in the order in which they were meant. Mail to oneself goes the same way without an inbox.
+///
+/// Bound: what the connections of this core may have outstanding.
+struct Outbox: ~Copyable {
+    let id: CoreID
+    /// Per core: the batch being filled.
+    private var open: [HopBatch?]
+    /// Per core: messages to post, oldest first.
+    private var queued: [[Message]]
+    /// Mail to oneself that has to take its place among other cores' fenced mail.
+    private var ownOrdered: [Message] = []
+    /// An empty list with room, for `takeOwn`.
+    var spare: [Message] = []
+    /// Batches that came back, to be filled again.
+    private var pool: [HopBatch] = []
+    /// Cores with something open or queued, each once.
+    private var recipients: [CoreID] = []
+    private var isRecipient: [Bool]
+    /// The other cores that got the mail that was published last.
+    private(set) var posted: [CoreID] = []
+
+    /// Batches kept for reuse.
+    static let pooledMax = 64
+
+    init(id: CoreID, coreCount: Int) {
+        self.id = id
+        open = Array(repeating: nil, count: coreCount)
+        queued = Array(repeating: [], count: coreCount)
+        isRecipient = Array(repeating: false, count: coreCount)
+    }
+
+    var isEmpty: Bool { recipients.isEmpty && ownOrdered.isEmpty }
+
+    /// Adds a request to the batch for `owner`.
+    mutating func request(_ call: borrowing Call, of asker: Asker, version: RESPVersion, from owner: CoreID) {
+        openBatch(for: owner, call).body.append(call, from: asker, version: version)
+    }
+
+    /// Adds a request with some of its keys only.
+    mutating func request(
+        _ call: borrowing Call, keyIndices: ArraySlice<Int>, step: Int, hash: KeyHash, of asker: Asker,
+        version: RESPVersion, from owner: CoreID
+    ) {
+        openBatch(for: owner, call).body.append(
+            call, keyIndices: keyIndices, step: step, hash: hash, from: asker, version: version)
+    }
+
+    /// Adds a request with another first argument.
+    mutating func request(
+        _ call: borrowing Call, replacingFirst replacement: RawSpan, of asker: Asker, version: RESPVersion,
+        from owner: CoreID
+    ) {
+        openBatch(for: owner, call).body.append(
+            call, replacingFirst: replacement, from: asker, version: version)
+    }
+
+    /// The reply to the latest request for `owner` counts against an account.
+    @inline(__always)
+    mutating func chargeLast(from owner: CoreID, to account: OutputAccount?) {
+        if account != nil { open[owner.index]?.body.charge(to: account) }
+    }
+
+    /// Sets `usesOtherPort` on the request that was added last.
+    mutating func markLastForOtherPort(from owner: CoreID) {
+        guard let batch = open[owner.index], let last = batch.body.requests.indices.last else { return }
+        batch.body.requests[last].usesOtherPort = true
+    }
+
+    /// A batch to fill.
+    mutating func emptyBatch() -> HopBatch { pool.popLast() ?? HopBatch(origin: id) }
+
+    private mutating func openBatch(for owner: CoreID, _ call: borrowing Call) -> HopBatch {
+        let timeOfHolders = call.flags.contains(.holdsKeys) ? call.now : nil
+        if let batch = open[owner.index] {
+            if batch.timeOfHolders == timeOfHolders, batch.body.requests.count < HopBatch.requestsMax,
+                batch.body.bytes.count < HopBatch.bytesWorthAnother
+            {
+                return batch
+            }
+            seal(owner)
+        }
+        let batch = emptyBatch()
+        batch.timeOfHolders = timeOfHolders
+        open[owner.index] = batch
+        address(owner)
+        return batch
+    }
+
+    /// Queues a message behind what was said to `recipient` before.
+    mutating func post(_ message: Message, to recipient: CoreID) {
+        seal(recipient)
+        queued[recipient.index].append(message)
+        address(recipient)
+    }
+
+    /// Queues a message ahead of all that has not been posted to `recipient` yet.
+    mutating func postFirst(_ message: Message, to recipient: CoreID) {
+        queued[recipient.index].insert(message, at: 0)
+        address(recipient)
+    }
+
+    /// Closes the open batch for a core: what follows travels behind it.
+    mutating func seal(_ recipient: CoreID) {
+        guard let batch = open[recipient.index] else { return }
+        open[recipient.index] = nil
+        queued[recipient.index].append(.requests(batch))
+    }
+
+    /// Queues a message that all cores must see in one order with its like. The turn needs a fence.
+    mutating func postInOrder(_ message: Message, to recipient: CoreID) {
+        if recipient == id { ownOrdered.append(message) } else { post(message, to: recipient) }
+    }
+
+    /// Exchanges this core's mail to itself for an empty list.
+    mutating func takeOwn(into messages: inout [Message]) {
+        seal(id)
+        swap(&messages, &queued[id.index])
+    }
+
+    /// Whether something is queued for a core.
+    func hasMail(for recipient: CoreID) -> Bool {
+        open[recipient.index] != nil || !queued[recipient.index].isEmpty
+    }
+
+    /// Posts the turn's mail, fills `posted`, and returns the number of messages for other cores. Mail to oneself stays addressed:
+    /// it is worked off in the next turn, which must not sleep before.
+    mutating func publish(through office: inout PostOffice) -> Int {
+        var count = 0
+        for recipient in recipients where recipient != id {
+            seal(recipient)
+            count += queued[recipient.index].count
+            office.post(&queued[recipient.index], to: recipient)
+        }
+        if !ownOrdered.isEmpty {
+            // It must not overtake what this core has told itself before.
+            seal(id)
+            queued[id.index] += ownOrdered
+            ownOrdered.removeAll(keepingCapacity: true)
+            office.post(&queued[id.index], to: id)
+        }
+        office.completeFence()
+        posted.removeAll(keepingCapacity: true)
+        while let core = recipients.popLast() {
+            isRecipient[core.index] = false
+            if core != id { posted.append(core) }
+        }
+        if hasMail(for: id) { address(id) }
+        return count
+    }
+
+    /// All mail to oneself has been worked off.
+    mutating func forgetSelf() {
+        guard isRecipient[id.index] else { return }
+        isRecipient[id.index] = false
+        recipients.removeAll { $0 == id }
+    }
+
+    /// A batch has come back and is of no more use: keeps it for the next turn.
+    mutating func recycle(_ batch: HopBatch) {
+        guard pool.count < Self.pooledMax else { return }
+        batch.body.reset()
+        pool.append(batch)
+    }
+
+    private mutating func address(_ recipient: CoreID) {
+        guard !isRecipient[recipient.index] else { return }
+        isRecipient[recipient.index] = true
+        recipients.append(recipient)
+    }
+}

@@ -1,0 +1,138 @@
+import Hooks
+import Memcached
+import BasicContainers
+import Synchronization
+import Wire
+
+/// What one core's clients take of `maxmemory-clients`. Lives on one core.
+struct ClientBudget {
+    /// The sum of `Connection.countedBytes`.
+    var bytes = 0
+    /// What `ClientMemory.buffered` includes of it.
+    var publishedBytes = 0
+    /// No client that may be evicted is larger.
+    var largestBytes = 0
+    /// The connection whose command is writing its reply at this moment.
+    var replying: Int?
+    /// By connection index: pipelined input that waits for the node and is left out of `bytes`.
+    private var backlogs: [Int: Int] = [:]
+    /// Their sum.
+    private(set) var backlogBytes = 0
+
+    /// As much as a core's receive buffers hold by default, which can arrive before receiving is paused.
+    static var backlogBytesMax: Int { 32 << 20 }
+
+    /// Notes how much input of a connection waits for the node, and returns how much of that is exempt from the limit.
+    ///
+    /// The client is not to blame for it: the node reads ahead, and stops doing so by itself. A publisher's backlog would
+    /// otherwise make it larger than each of the subscribers that fill the memory.
+    mutating func exemptBacklog(_ bytes: Int, of index: Int) -> Int {
+        if backlogBytes > 0, let old = backlogs.removeValue(forKey: index) { backlogBytes -= old }
+        let exempt = min(bytes, Self.backlogBytesMax - backlogBytes)
+        guard exempt >= OutputAccount.granularity else { return 0 }
+        backlogs[index] = exempt
+        backlogBytes += exempt
+        return exempt
+    }
+}
+
+// `maxmemory-clients`: as soon as the buffers of all clients together take more, the node's largest clients are disconnected.
+extension CoreState {
+    /// Counts a connection again. The node's total follows in steps that add up to a 64th of the limit.
+    mutating func weighClient(_ index: Int) {
+        recountClient(index)
+        let change = clientBudget.bytes - clientBudget.publishedBytes
+        guard abs(change) >= max(OutputAccount.granularity, tuning.clientBytesMax / 64 / coreCount) else {
+            return
+        }
+        publishClientBytes()
+        if change > 0, isOverClientMemory { evictClients() }
+    }
+
+    /// Brings `clientBudget` up to date with one connection.
+    mutating func recountClient(_ index: Int) {
+        let counts =
+            tuning.clientBytesMax > 0
+            && connections[index].flags.intersection([.open, .replicationLink]) == .open
+            && !connections[index].isDisconnected
+        var exempt = clientBudget.exemptBacklog(counts ? connections[index].backlogBytes : 0, of: index)
+        if counts, connections[index].isOutputExempt(at: now.rawValue) {
+            exempt += connections[index].sharedBacklogBytes
+        }
+        let bytes = counts ? connections[index].usedBytes + stateBytes(of: index) - exempt : 0
+        clientBudget.bytes += bytes - connections[index].countedBytes
+        connections[index].countedBytes = bytes
+        if mayEvictClient(index) { clientBudget.largestBytes = max(clientBudget.largestBytes, bytes) }
+    }
+
+    /// Shows `clientBudget` to the other cores.
+    mutating func publishClientBytes() {
+        node.clientMemory.buffered.add(clientBudget.bytes - clientBudget.publishedBytes, ordering: .relaxed)
+        clientBudget.publishedBytes = clientBudget.bytes
+        panel.largestClientBytes.store(clientBudget.largestBytes, ordering: .relaxed)
+    }
+
+    /// Counts all connections, and disconnects the largest while the node is over the limit. Where another core has a
+    /// larger one, that core continues. Also runs once a second.
+    mutating func evictClients() {
+        guard tuning.clientBytesMax > 0 || clientBudget.bytes > 0 else { return }
+        clientBudget.largestBytes = 0
+        for index in 0..<connections.count { recountClient(index) }
+        publishClientBytes()
+        guard isOverClientMemory else { return }
+        var candidates: [(bytes: Int, index: Int)] = []
+        for index in 0..<connections.count where mayEvictClient(index) {
+            candidates.append((connections[index].countedBytes, index))
+        }
+        candidates.sort { $0.bytes < $1.bytes }
+        while isOverClientMemory {
+            if let other = coreWithLargerClient() { return tell(other) { $0.evictClients() } }
+            guard let largest = candidates.popLast() else { return }
+            clientBudget.largestBytes = candidates.last?.bytes ?? 0
+            disconnect(largest.index, over: .memory)
+        }
+    }
+
+    private var isOverClientMemory: Bool {
+        tuning.clientBytesMax > 0
+            && node.clientMemory.buffered.load(ordering: .relaxed) > tuning.clientBytesMax
+    }
+
+    private func mayEvictClient(_ index: Int) -> Bool {
+        connections[index].countedBytes > 0 && !connections[index].flags.contains(.noEvict)
+    }
+
+    private func coreWithLargerClient() -> CoreID? {
+        var (core, most): (CoreID?, Int) = (nil, clientBudget.largestBytes)
+        for index in 0..<coreCount where index != id.index {
+            let bytes = node.cores[index].largestClientBytes.load(ordering: .relaxed)
+            if bytes > most { (core, most) = (CoreID(index), bytes) }
+        }
+        return core
+    }
+}
+
+extension Connection {
+    /// Input that waits for other cores or for its turn, not for the client to read or for a key.
+    fileprivate var backlogBytes: Int {
+        let isHeldByNode =
+            flags.contains(.shared)
+            ? flags.contains(anyOf: .waiting)
+            : flags.contains(anyOf: [.blocked, .resuming])
+                && !flags.contains(anyOf: [.throttled, .openEnded])
+        return isHeldByNode ? carry.count : 0
+    }
+
+    /// The replies that a shared connection is busy reading.
+    fileprivate var sharedBacklogBytes: Int {
+        guard flags.contains(.throttled) || outputBytes >= CoreTuning.outputThrottled else { return 0 }
+        return reply.buffer.count + inFlight.count + order.parkedBytes
+    }
+
+    /// Bytes in use, not capacities: a client is not to blame for the size of a buffer that the pool has lent it.
+    fileprivate var usedBytes: Int {
+        MemoryLayout<Connection>.stride + carry.count + (transaction?.usedBytes ?? 0) + reply.buffer.count
+            + inFlight.count + order.parkedBytes + (memcached?.session.pendingBytes ?? 0)
+            + (flags.contains(.openEnded) ? Int(order.awaitedBytes) : 0)
+    }
+}

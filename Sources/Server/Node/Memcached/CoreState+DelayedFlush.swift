@@ -1,0 +1,42 @@
+import BasicContainers
+import Commands
+import Hooks
+import Keyspace
+import Memcached
+import Reactor
+import Synchronization
+import Wire
+
+extension CoreState {
+    /// MCFLUSH exptime
+    mutating func scheduleFlush(_ index: Int, _ call: borrowing Call) {
+        guard let exptime = Decimal.parse(call.arguments[1]), exptime >= 0 else {
+            return connections[index].reply.error(
+                "ERR value is not an integer or out of range" as StaticString)
+        }
+        guard !node.renames.hidden.contains(.flushdb) else {
+            return connections[index].reply.error("ERR FLUSHDB is disabled or renamed" as StaticString)
+        }
+        node.flushDueMillis.store(
+            MemcachedProtocol.deadline(of: exptime, now: now.rawValue) ?? 0, ordering: .relaxed)
+        connections[index].reply.ok()
+    }
+
+    /// Once a second: runs the scheduled flush as a FLUSHDB without a client. It waits while writes are paused or
+    /// refused, and is dropped if the node has become a read-only replica or its region passive.
+    mutating func flushIfDue() {
+        let due = node.flushDueMillis.load(ordering: .relaxed)
+        let isDropped = conditions.contains(.readOnlyReplica) || regions.writeRefusal != nil
+        guard due != 0, due <= now.rawValue, !pause.isActive, !isStopping, isDropped || !refuses(.write),
+            node.flushDueMillis.compareExchange(expected: due, desired: 0, ordering: .relaxed).exchanged,
+            !isDropped
+        else { return }
+        let request = RequestCopy(bytes: Array("FLUSHDB".utf8), ranges: [ArgumentRange(offset: 0, length: 7)])
+        launch(
+            MultiCall(
+                origin: id, asker: .none, ticket: 0, command: .flushdb, route: .everyShard(.ok), step: 1,
+                database: DatabaseIndex(number: 0), flags: [], version: .v2, request: request,
+                parts: (0..<coreCount).map { MultiPart(core: CoreID($0), keyIndices: nil) }, isWrite: true,
+                now: now))
+    }
+}

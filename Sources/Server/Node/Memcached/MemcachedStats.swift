@@ -1,0 +1,120 @@
+import BasicContainers
+import Commands
+import Configuration
+import Keyspace
+import Memcached
+import Service
+import Wire
+
+extension CoreState {
+    /// MCSTATS [settings | items | slabs | reset]
+    mutating func memcachedStats(_ index: Int, _ call: borrowing Call) -> Progress {
+        guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
+        let group = call.arguments.count > 1 ? call.arguments[1].text : ""
+        return askAllCores(slot: index) { state -> (CoreReport, ItemCounts) in
+            if group == "reset" { state.shard.itemCounts = ItemCounts() }
+            return (state.report(), state.shard.itemCounts)
+        } finish: { state, cores, reply in
+            let stats = MemcachedStats(
+                report: state.nodeReport(cores.map(\.0)), counts: cores.map(\.1),
+                valueBytesMax: state.tuning.parserLimits.maxBulkLength)
+            reply.bulk(stats.text(of: group))
+        }
+    }
+}
+
+/// The responses to `stats`.
+private struct MemcachedStats {
+    typealias Fields = [(name: String, value: any CustomStringConvertible)]
+
+    let report: NodeReport
+    let counts: [ItemCounts]
+    let valueBytesMax: Int
+
+    func text(of group: String) -> String {
+        switch group {
+        case "": lines(process + commands + storage)
+        case "settings": lines(settings)
+        case "items": lines([])
+        case "slabs": lines([("active_slabs", 0), ("total_malloced", report.sum(\.committedBytes))])
+        case "reset": "RESET\r\n"
+        default: "ERROR\r\n"
+        }
+    }
+
+    private func lines(_ fields: Fields) -> String {
+        fields.map { "STAT \($0.name) \($0.value)\r\n" }.joined() + "END\r\n"
+    }
+
+    private var process: Fields {
+        [
+            ("pid", report.facts.processID),
+            ("uptime", report.uptimeSeconds),
+            ("time", report.facts.nowMicros / 1_000_000),
+            ("version", MemcachedProtocol.version),
+            ("pointer_size", Int.bitWidth),
+            ("rusage_user", seconds(report.facts.processTime.user)),
+            ("rusage_system", seconds(report.facts.processTime.system)),
+            ("threads", report.cores.count),
+            ("max_connections", report.settings.maxClients),
+            ("curr_connections", report.sum(\.clients)),
+            ("total_connections", report.sum(\.counters.connectionsAccepted)),
+            ("rejected_connections", report.sum(\.counters.connectionsRejected)),
+            ("bytes_read", report.sum(\.counters.bytesReceived)),
+            ("bytes_written", report.sum(\.counters.bytesSent)),
+        ]
+    }
+
+    private var commands: Fields {
+        var fields: Fields = [
+            ("cmd_get", total(\.gets)), ("cmd_set", total(\.stores)), ("cmd_touch", total(\.touches)),
+            ("cmd_flush", report.commands[Int(StatIndex(CommandID.mcflush).rawValue)].calls),
+            ("cas_badval", sum(\.conflicts)),
+        ]
+        let outcomes: [(String, KeyPath<ItemCounts, ItemCounts.Outcomes>)] = [
+            ("get", \.gets), ("delete", \.deletes), ("incr", \.increments), ("decr", \.decrements),
+            ("cas", \.compares), ("touch", \.touches),
+        ]
+        for (name, path) in outcomes {
+            fields.append(("\(name)_hits", sum { $0[keyPath: path].hits }))
+            fields.append(("\(name)_misses", sum { $0[keyPath: path].misses }))
+        }
+        return fields
+    }
+
+    private var storage: Fields {
+        let keys = report.databases.first { $0.number == 0 }?.keys ?? 0
+        return [
+            ("limit_maxbytes", bytesMax), ("bytes", report.sum(\.usedBytes)), ("curr_items", keys),
+            ("total_items", sum(\.stores.hits)), ("evictions", report.sum(\.evicted)),
+            ("reclaimed", report.sum(\.expired)),
+        ]
+    }
+
+    private var settings: Fields {
+        let evictions = report.settings.maxMemoryPolicy == .noEviction ? "off" : "on"
+        return [
+            ("maxbytes", bytesMax), ("maxconns", report.settings.maxClients),
+            ("tcpport", report.settings.memcachedPort), ("udpport", 0), ("evictions", evictions),
+            ("num_threads", report.cores.count), ("cas_enabled", "yes"),
+            ("tcp_backlog", report.settings.tcpBacklog),
+            ("binding_protocol", "ascii"), ("item_size_max", valueBytesMax),
+        ]
+    }
+
+    /// Monitoring divides by this, so without `maxmemory` it is the machine's memory.
+    private var bytesMax: UInt64 {
+        report.settings.maxMemoryBytes > 0
+            ? report.settings.maxMemoryBytes : UInt64(report.facts.machineBytes)
+    }
+
+    private func sum(_ counter: (ItemCounts) -> UInt64) -> UInt64 { counts.reduce(0) { $0 + counter($1) } }
+
+    private func total(_ outcomes: (ItemCounts) -> ItemCounts.Outcomes) -> UInt64 {
+        counts.reduce(0) { $0 + outcomes($1).hits + outcomes($1).misses }
+    }
+
+    private func seconds(_ micros: Int64) -> String {
+        "\(micros / 1_000_000).\(String(1_000_000 + micros % 1_000_000).dropFirst())"
+    }
+}

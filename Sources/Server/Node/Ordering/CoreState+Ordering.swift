@@ -1,0 +1,367 @@
+import Commands
+import Durability
+import Hooks
+import Keyspace
+import Reactor
+import Wire
+
+extension CoreState {
+    // MARK: Origin
+
+    /// Begins a multi-shard call for a connection, whose keys are in `ordering.split`. More of them may follow at once: all shards
+    /// see them in their order.
+    mutating func beginMultiCall(slot: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Progress {
+        let account = replyAccount(slot)
+        let ticket = awaitPlace(slot: slot, for: call)
+        let shared = MultiCall(
+            origin: id, asker: connections[slot].socket, ticket: ticket,
+            command: call.command, route: profile.route, step: Int(profile.keys.step),
+            database: call.database, flags: call.flags, version: connections[slot].reply.version,
+            request: RequestCopy(call.arguments),
+            parts: splitParts(),
+            isWrite: profile.flags.contains(.write), now: call.now,
+            storesForNow: call.command == .mset && tuning.ordersMultiShardCalls)
+        if profile.route == .multiKey { shared.plan = Plan(call, version: shared.version) }
+        connections[slot].flags.insert(.ordering)
+        if call.flags.contains(.holdsKeys) { shared.parent = connections[slot].transaction?.call }
+        if account != nil {
+            for part in shared.parts { part.charge(to: account) }
+        } else if shared.parent == nil {
+            ordering.keepRecent(shared)
+        }
+        launch(shared)
+        return .goOn
+    }
+
+    /// Does something to all shards as one step, like FLUSHALL: no write lies between what two shards see.
+    /// - Parameter keepsShards: whether that goes on when it has been done, until the call that is returned is told `release`. Nil is
+    ///   returned where nobody waits.
+    @discardableResult
+    mutating func beginStepOnAllShards(
+        keepsShards: Bool = false, _ body: @escaping @Sendable (inout CoreState) -> Void,
+        whileHeld: @escaping @Sendable (inout CoreState) -> Void = { _ in },
+        finish: @escaping @Sendable (inout CoreState) -> Void
+    ) -> MultiCall? {
+        // Not in the middle of a transaction.
+        if coreCount == 1, ordering.locks.isIdle {
+            performStep(body)
+            whileHeld(&self)
+            finish(&self)
+            return nil
+        }
+        let step = WholeNodeStep(body: body, whileHeld: whileHeld, finish: finish, keepsShards: keepsShards)
+        let call =
+            MultiCall(
+                origin: id, asker: .none, ticket: 0, command: .bgsave,
+                route: .everyShard(.ok), step: 1, database: DatabaseIndex(rawValue: 0), flags: [],
+                version: .v2, request: RequestCopy(),
+                parts: (0..<coreCount).map { MultiPart(core: CoreID($0), keyIndices: nil) },
+                isWrite: false, now: now, wholeNodeStep: step)
+        launch(call)
+        return call
+    }
+
+    /// Sends a call on its way.
+    /// - Parameter isDirect: it involves one shard only, and need not stay behind calls that involve more.
+    mutating func launch(_ call: MultiCall, isDirect: Bool = false) {
+        statistics.counters.multiShardCalls += 1
+        if call.isWrite { node.multiWrites.begin(on: id) }
+        // Here it takes its place at once: before the connection's next request is looked at.
+        if isDirect { return call.parts[0].core == id ? announce(call) : tell(call, .lock) }
+        guard coreCount > 1, isOrdered(call) else {
+            if call.isWrite { requestFence() }
+            return tell(call, .lock)
+        }
+        // The fence gives it the same place among other cores' calls on every shard.
+        office.needsFence = true
+        for part in call.parts { outbox.postInOrder(.ordering(.lock, call), to: part.core) }
+    }
+
+    /// Not what belongs to a transaction: that holds the keys already.
+    private func isOrdered(_ call: MultiCall) -> Bool {
+        tuning.ordersMultiShardCalls && !call.flags.contains(.holdsKeys)
+            || call.transaction?.runsScripts == true
+    }
+
+    /// A message about a multi-shard call.
+    mutating func advance(_ call: MultiCall, _ step: OrderingStep) {
+        switch step {
+        case .lock: announce(call)
+        case .arrived: arrived(call)
+        case .gather: gatherAgain(call)
+        case .store: store(call)
+        case .stored: stored(call)
+        case .apply: apply(call)
+        case .done: done(call)
+        case .release: release(call)
+        }
+    }
+
+    // MARK: Shard
+
+    private mutating func announce(_ call: MultiCall) {
+        guard isOrdered(call) else { return arrive(call) }
+        let part = call.part(of: id)
+        var list = ordering.borrowKeys()
+        let hasKeys = listLockKeys(of: part, call, in: &list)
+        if call.endsOnArrival, !ordering.locks.areLocked(hasKeys ? list : nil) {
+            ordering.giveBack(&list)
+            arrive(call)
+            return serveWaiters()
+        }
+        let (place, holds) = ordering.locks.announce(call, keys: hasKeys ? list : nil)
+        ordering.giveBack(&list)
+        part.place = place
+        guard holds else { return }
+        arrive(call)
+        if call.endsOnArrival { release(call) }
+    }
+
+    /// Lists the call's keys on this shard. Returns false when it takes the whole shard.
+    private func listLockKeys(of part: MultiPart, _ call: MultiCall, in list: inout [Locks.Key]) -> Bool {
+        if let transaction = call.transaction, part.commands != nil {
+            guard let keys = lockKeys(of: part, transaction) else { return false }
+            list += keys
+            return true
+        }
+        guard let indices = part.keyIndices else { return false }
+        let request = call.request
+        for index in indices { list.append(.init(hash: shard.hash(request.arguments[index]).rawValue)) }
+        return true
+    }
+
+    /// The call holds its keys here: what it has to read is read now, and what depends on no other shard is done.
+    private mutating func arrive(_ call: MultiCall) {
+        attributeWrites(to: call.asker, on: call.origin)
+        defer { endAttribution() }
+        chooseExpiryView(for: call.flags)
+        let part = call.part(of: id)
+        let began = Cycles.now()
+        joinBlock(of: call, part)
+        beginCollecting(for: part)
+        if let transaction = call.transaction {
+            followTime(to: began)
+            part.looked = now
+            part.untouchedBytes = shard.untouchedBytes
+            if call.stopsExpiry { ordering.heldSince.append(now) }
+            part.hasChanged = hasChanged(transaction.watched) || isRedirected(transaction)
+            if call.isIndependent { executeCommands(part, at: now) }
+        } else if case .multiKey = call.route {
+            gather(part, of: call)
+        } else if call.storesForNow {
+            storePairs(part, of: call)
+        } else if !call.isWrite || call.isIndependent {
+            executePart(part, of: call)
+        }
+        part.cycles &+= Cycles.now() &- began
+        endCollecting(for: call)
+        outbox.post(.ordering(.arrived, call), to: call.origin)
+    }
+
+    /// The call needs to know more of its keys, which it still holds.
+    private mutating func gatherAgain(_ call: MultiCall) {
+        attributeWrites(to: call.asker, on: call.origin)
+        defer { endAttribution() }
+        chooseExpiryView(for: call.flags)
+        let part = call.part(of: id)
+        let began = Cycles.now()
+        beginCollecting(for: part)
+        gather(part, of: call)
+        part.cycles &+= Cycles.now() &- began
+        endCollecting(for: call)
+        outbox.post(.ordering(.arrived, call), to: call.origin)
+    }
+
+    /// Everybody has arrived, and others write too: stores, and keeps the keys until all have found room.
+    private mutating func store(_ call: MultiCall) {
+        attributeWrites(to: call.asker, on: call.origin)
+        defer { endAttribution() }
+        chooseExpiryView(for: call.flags)
+        let part = call.part(of: id)
+        let before = shard.usedBytes
+        beginCollecting(for: part)
+        storeWrites(part, of: call)
+        endCollecting(for: call)
+        if call.command.isRename {
+            part.bytesMoved = max(0, shard.usedBytes - before)
+            noteMove(of: part.bytesMoved)
+        }
+        outbox.post(.ordering(.stored, call), to: call.origin)
+    }
+
+    /// Everybody has arrived: the call's writes are done here and its keys are free.
+    private mutating func apply(_ call: MultiCall) {
+        attributeWrites(to: call.asker, on: call.origin)
+        defer { endAttribution() }
+        chooseExpiryView(for: call.flags)
+        let part = call.part(of: id)
+        let began = Cycles.now()
+        beginCollecting(for: part)
+        if let transaction = call.transaction {
+            executeCommands(part, at: transaction.time)
+        } else if case .multiKey = call.route {
+            settleWrites(part, of: call)
+        } else if call.storesForNow {
+            settlePairs(part, of: call)
+        } else if call.isWrite {
+            executePart(part, of: call)
+        }
+        part.cycles &+= Cycles.now() &- began
+        endCollecting(for: call)
+        outbox.post(.ordering(.done, call), to: call.origin)
+        if call.wholeNodeStep?.keepsShards != true, !call.hasBlock { release(call) }
+    }
+
+    /// The call's keys are free here.
+    private mutating func release(_ call: MultiCall) {
+        chooseExpiryView(for: call.flags)
+        if call.stopsExpiry, let index = ordering.heldSince.firstIndex(of: call.part(of: id).looked) {
+            ordering.heldSince.remove(at: index)
+        }
+        if call.storesForNow { settlePairs(call.part(of: id), of: call) }
+        var ended: [MultiCall] = []
+        var first = Optional(call)
+        while let call = first.take() ?? ended.popLast() {
+            guard let place = call.part(of: id).place.take() else { continue }
+            // Where a step has kept everybody away, all may have changed.
+            if call.isWrite || call.wholeNodeStep?.keepsShards == true {
+                ordering.releases.note(ordering.locks.keys(of: place), at: node.multiWrites.tick(on: id))
+            }
+            if ordering.locks.keys(of: place) == nil {
+                // Both have waited, and the next call may take the whole shard again.
+                if effects.isOn { expireBetweenCalls() }
+                evictBetweenCalls()
+            }
+            if !blocking.queues.isEmpty { serveDeferredWaiters(after: call) }
+            for grant in ordering.locks.finish(place) {
+                switch grant {
+                case .call(let next):
+                    arrive(next)
+                    if next.endsOnArrival { ended.append(next) }
+                case .request(let batch): serveWaiting(batch)
+                }
+            }
+        }
+    }
+
+    // MARK: Origin again
+
+    private mutating func arrived(_ call: MultiCall) {
+        call.partsAwaited -= 1
+        guard call.partsAwaited == 0 else { return }
+        call.isRefused = false
+        for part in call.parts {
+            if part.hasFailed { call.isRefused = true }
+            call.audience.formUnion(part.audience)
+        }
+        call.wholeNodeStep?.whileHeld(&self)
+        if call.stopsExpiry { settleTime(of: call) }
+        if call.storesForNow, call.isRefused {
+            call.partsAwaited = call.parts.count
+            return tell(call, .apply)
+        }
+        if call.isIndependent || call.parts.contains(where: { $0.commands != nil && $0.hasChanged }) {
+            finish(call)
+            return call.endsOnArrival ? () : tell(call, .release)
+        }
+        if call.isHeldByConnection { return beginExecuting(call) }
+        call.partsAwaited = call.parts.count
+        if call.transaction != nil { return tell(call, .apply) }
+        if case .multiKey = call.route, !combine(call) { return tell(call, .gather) }
+        call.isStaged = call.parts.count { !$0.writes.isEmpty } > 1
+        tell(call, call.isStaged ? .store : .apply)
+    }
+
+    private mutating func stored(_ call: MultiCall) {
+        call.partsAwaited -= 1
+        guard call.partsAwaited == 0 else { return }
+        call.partsAwaited = call.parts.count
+        call.isRefused = call.parts.contains(where: \.hasFailed)
+        tell(call, .apply)
+    }
+
+    mutating func tell(_ call: MultiCall, _ step: OrderingStep) {
+        for part in call.parts { outbox.post(.ordering(step, call), to: part.core) }
+    }
+
+    private mutating func done(_ call: MultiCall) {
+        call.partsAwaited -= 1
+        guard call.partsAwaited == 0 else { return }
+        let moved = call.parts.reduce(0) { $0 + $1.bytesMoved }
+        if moved > 0 { node.usedBytesTwice.subtract(moved, ordering: .relaxed) }
+        finish(call)
+        if call.hasBlock { tell(call, .release) }
+    }
+
+    private mutating func finish(_ call: MultiCall) {
+        publishBlock(of: call)
+        if call.isWrite {
+            node.multiWrites.end(on: id)
+            noteWrite(of: call.asker)
+        }
+        replyToMultiCall(call)
+    }
+
+}
+
+extension CoreState {
+    // MARK: Waiting behind a call
+
+    /// Whether a request of another core has to wait for a multi-shard call that holds one of its keys; if so it is set aside.
+    mutating func mustWait(
+        _ call: borrowing Call, from asker: Asker, version: RESPVersion, of origin: CoreID,
+        account: OutputAccount?, usesOtherPort: Bool = false
+    ) -> Bool {
+        guard !call.flags.contains(.holdsKeys) else { return false }
+        let keys = lockKeys(of: call)
+        guard ordering.locks.areLocked(keys) else { return false }
+        setAside(
+            call, keys, from: asker, version: version, of: origin, account: account,
+            usesOtherPort: usesOtherPort)
+        return true
+    }
+
+    /// Lets a request wait behind the calls that hold its keys.
+    mutating func setAside(
+        _ call: borrowing Call, _ keys: [Locks.Key]?, from asker: Asker, version: RESPVersion,
+        of origin: CoreID, account: OutputAccount?, usesOtherPort: Bool = false
+    ) {
+        let single = HopBatch(origin: origin)
+        single.body.append(call, from: asker, version: version)
+        single.body.requests[0].usesOtherPort = usesOtherPort
+        single.body.charge(to: account)
+        // Waiting for the whole shard, it cannot be overtaken by a later request for another key.
+        ordering.locks.wait(single, for: tuning.hasStrictOrder ? nil : keys)
+        statistics.counters.requestsDelayedByCalls += 1
+    }
+
+    /// The keys of a request that runs on this shard alone; nil if it looks at all there are.
+    func lockKeys(of call: borrowing Call) -> [Locks.Key]? {
+        let profile = commands.profile(of: call.command)
+        if case .everyShard = profile.route { return nil }
+        if call.command.readsUndeclaredKeys(call.arguments) { return nil }
+        let indices = call.keyIndices
+        guard indices.count > 1 || indices.count == 1 && profile.keys.first == 0 else {
+            return [.init(hash: call.hash.rawValue)]
+        }
+        return lockKeys(indices, of: call.arguments)
+    }
+
+    private func lockKeys(_ indices: some Sequence<Int>, of arguments: Arguments) -> [Locks.Key] {
+        var keys: [Locks.Key] = []
+        keys.reserveCapacity(indices.underestimatedCount)
+        for index in indices { keys.append(.init(hash: shard.hash(arguments[index]).rawValue)) }
+        return keys
+    }
+
+    /// A request that waited may run; its reply travels alone.
+    mutating func serveWaiting(_ batch: HopBatch) {
+        statistics.cyclesMark = Cycles.now()
+        followTime(to: statistics.cyclesMark)
+        for index in batch.body.requests.indices {
+            serveOne(batch.body.requests[index], at: index, &batch.body, of: batch.origin)
+            batch.body.replyEnds.append(batch.body.replies.buffer.count)
+        }
+        outbox.post(.replies(batch), to: batch.origin)
+    }
+}

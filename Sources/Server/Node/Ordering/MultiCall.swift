@@ -1,0 +1,226 @@
+import Hooks
+import Journal
+import Commands
+import Keyspace
+import Reactor
+import Wire
+
+/// A command that touches several shards and must look like one step to everybody.
+///
+/// Shared: it travels between cores inside messages. Its constants are written before the first message; each
+/// `MultiPart` is touched only by its own core between `lock` and `arrived` and between `apply` and `done`, and by
+/// the origin in between.
+///
+///     origin                                shards involved
+///       │ ── lock (behind a fence) ───────────────▶│  queue the keys; when they are ours: gather
+///       │ ◀─────────────────────────── arrived ────│
+///       │ combine                                  │
+///       │ ── gather ──────────────────────────────▶│  only if it needs another round, which ends like the first
+///       │ ── store ───────────────────────────────▶│  if several shards write: what needs memory first,
+///       │ ◀──────────────────────────── stored ────│  so that a full shard can still stop all of it
+///       │ ── apply ───────────────────────────────▶│  write, release the keys
+///       │ ◀─────────────────────────────── done ───│
+///       ▼ reply
+///
+/// While the journal has a consumer, shards keep their keys after `apply`: the origin appends the call's block when all are
+/// `done`, and then says `release`.
+///
+/// Where no shard needs to know what another one has (MSET, DEL, a read), each does its part as soon as the keys are its
+/// own, and keeps them until all have done so:
+///
+///       │ ◀─────────────────────────── arrived ────│  done, and still locked
+///       ▼ reply
+///       │ ── release ─────────────────────────────▶│
+///
+/// MSET does that too, but stores its pairs so that they can be taken back (`storesForNow`). If a shard is full,
+/// `apply` takes the place of `release`, and the reply waits for `done`.
+final class MultiCall: @unchecked Sendable {
+    let origin: CoreID
+    let asker: SocketID
+    /// The place of its reply.
+    let ticket: UInt32
+    let command: CommandID
+    let route: Route
+    /// Arguments from one key to the next.
+    let step: Int
+    let database: DatabaseIndex
+    let flags: CallFlags
+    let version: RESPVersion
+    /// The request, copied: its receive buffer goes back to the ring at once.
+    let request: RequestCopy
+    let parts: [MultiPart]
+    /// The cores of the first parts, and the parts of the other cores: a core finds its own without touching another's.
+    private let firstCores: SIMD16<UInt16>
+    private let laterParts: [CoreID: Int]?
+    /// Changes something: readers that gather without locks must notice it.
+    let isWrite: Bool
+    /// When it was asked for, by the origin's clock: all parts use one time.
+    let now: UnixMillis
+    /// Instead of a command: what each shard does when all of it is ours, and what the origin does in the end. Of
+    /// such a call nobody waits for a reply.
+    let wholeNodeStep: WholeNodeStep?
+    /// Or whose commands are executed when all keys are held: each core's own (`MultiPart.commands`), or all by the connection.
+    let transaction: Transaction?
+    /// No shard's part depends on what another one has.
+    let isIndependent: Bool
+    /// It is an MSET whose pairs are settled when all shards have found room for theirs.
+    let storesForNow: Bool
+    /// There is one shard only, and its part is done when it has arrived there: its keys are free at once.
+    var endsOnArrival: Bool { isIndependent && parts.count == 1 }
+    /// A transaction that looks at its watched keys before all of its keys are held, and is executed afterwards: nothing expires
+    /// in between.
+    var stopsExpiry: Bool { transaction != nil && !isIndependent }
+    /// The connection executes the commands itself and holds the keys meanwhile.
+    var isHeldByConnection: Bool { transaction != nil && parts[0].commands == nil }
+    /// Parts that have not reported the current step; touched by the origin only.
+    var partsAwaited: Int
+    /// What it has written, on its way to the journal.
+    let block = JournalBlock()
+    /// Who receives the block. Set by the origin when all parts have arrived.
+    var audience = Journal.Audience()
+    var hasBlock: Bool { !audience.isEmpty }
+    /// The transaction that this call is a command of: it holds the keys, and its block takes the effects. Set before `lock`.
+    var parent: MultiCall?
+    /// Several shards write: they store before anything is removed. Set by the origin before `store`.
+    var isStaged = false
+    /// A shard has no room: nothing is written, or what was is taken back. Set by the origin before `apply`.
+    var isRefused = false
+    /// Of a command whose data flows between keys. Changed by the origin between rounds.
+    var plan: Plan?
+    /// The blocked client whose command this is, and the key that has woken it.
+    var retried: (waiter: Waiter, key: KeyHash)?
+    /// The reply of `combine`; written and read by the origin only.
+    var reply: [UInt8] = []
+
+    init(
+        origin: CoreID, asker: SocketID, ticket: UInt32, command: CommandID, route: Route, step: Int,
+        database: DatabaseIndex, flags: CallFlags, version: RESPVersion, request: RequestCopy,
+        parts: [MultiPart], isWrite: Bool, now: UnixMillis, storesForNow: Bool = false,
+        wholeNodeStep: WholeNodeStep? = nil, transaction: Transaction? = nil
+    ) {
+        self.origin = origin
+        self.asker = asker
+        self.ticket = ticket
+        self.command = command
+        self.step = step
+        self.route = route
+        self.database = database
+        self.flags = flags
+        self.version = version
+        self.request = request
+        self.parts = parts
+        var first = SIMD16<UInt16>(repeating: .max)
+        for index in 0..<min(parts.count, first.scalarCount) { first[index] = parts[index].core.rawValue }
+        firstCores = first
+        let later = parts.indices.dropFirst(first.scalarCount)
+        laterParts = later.isEmpty ? nil : Dictionary(later.map { (parts[$0].core, $0) }) { old, _ in old }
+        self.isWrite = isWrite
+        self.now = now
+        self.wholeNodeStep = wholeNodeStep
+        self.transaction = transaction
+        isIndependent =
+            if case .eachKey = route { true } else { transaction?.isIndependent(in: parts) ?? false }
+        self.storesForNow = storesForNow && parts.count > 1
+        partsAwaited = parts.count
+    }
+
+    /// A transaction.
+    convenience init(
+        executing transaction: Transaction, request: RequestCopy = RequestCopy(), origin: CoreID,
+        asker: SocketID, ticket: UInt32, version: RESPVersion, parts: [MultiPart], now: UnixMillis
+    ) {
+        self.init(
+            origin: origin, asker: asker, ticket: ticket, command: .exec, route: .multiKey, step: 1,
+            database: DatabaseIndex(rawValue: 0), flags: [], version: version, request: request, parts: parts,
+            isWrite: transaction.mayWrite, now: now, transaction: transaction)
+    }
+
+    /// The part of core `core`.
+    func part(of core: CoreID) -> MultiPart {
+        for index in 0..<firstCores.scalarCount where firstCores[index] == core.rawValue {
+            return parts[index]
+        }
+        guard let index = laterParts?[core] else {
+            preconditionFailure("a core was asked for a call that does not involve it")
+        }
+        return parts[index]
+    }
+}
+
+/// Something done to all shards at one point of the order of all writes.
+struct WholeNodeStep: Sendable {
+    /// On each core.
+    let body: @Sendable (inout CoreState) -> Void
+    /// On the core that asked, after every body and before any shard is released: no core can append a write.
+    let whileHeld: @Sendable (inout CoreState) -> Void
+    /// On the core that asked, when all have done it.
+    let finish: @Sendable (inout CoreState) -> Void
+    /// Everybody else waits until the core that asked says `release`.
+    let keepsShards: Bool
+}
+
+/// One shard's share of a multi-shard call.
+final class MultiPart: @unchecked Sendable {
+    let core: CoreID
+    /// Positions of its keys among the request's arguments; nil for the whole shard.
+    let keyIndices: [Int]?
+    /// Where the call stands among those that want its keys; touched by this part's core only.
+    var place: Locks.Place?
+    /// Those commands of a transaction that are executed here, and their replies.
+    let commands: HopBatch?
+    /// A key that the transaction's client watches is not what it was.
+    var hasChanged = false
+    /// `Shard.untouchedBytes` when the transaction arrived here.
+    var untouchedBytes = 0
+    /// When this core looked at the watched keys, by its own clock: what had not expired then does not until the keys are free.
+    var looked = UnixMillis(rawValue: 0)
+    /// What `gather` found, by the index of a key.
+    var images: [(index: Int, image: KeyImage)] = []
+    /// What `apply` has to write.
+    var writes: [KeyWrite] = []
+    /// This shard's reply.
+    var reply: [UInt8] = []
+    /// What it counts against.
+    private(set) var charge: ReplyCharge?
+    /// Processor cycles that this core spent on it.
+    var cycles: UInt64 = 0
+    /// How many of `writes` have stored something.
+    var stores = 0
+    /// Of an MSET: what its keys held before, until that is settled.
+    var replaced: [Replaced] = []
+    /// Bytes that came here from another shard, which removes them in the next step.
+    var bytesMoved = 0
+    /// Who receives this core's writes, as of the call's arrival; empty if they go into no block.
+    var audience = Journal.Audience()
+    /// It has changed its shard and left it to the origin to record the whole command, once.
+    var needsVerbatimRecord = false
+    /// A write found no memory: what it should have stored is not there.
+    var hasFailed = false
+
+    init(core: CoreID, keyIndices: [Int]?, commands: HopBatch? = nil) {
+        self.core = core
+        self.keyIndices = keyIndices
+        self.commands = commands
+    }
+
+    /// The part's replies count against an account.
+    func charge(to account: OutputAccount?) {
+        guard let account else { return }
+        guard let commands else { return charge = ReplyCharge(account) }
+        let count = commands.body.requests.count
+        commands.body.charge(last: count, to: account)
+    }
+}
+
+extension RequestCopy {
+    /// Lists where the command's name is, and the part's keys with what belongs to them; all there is for a whole shard.
+    /// - Parameter step: arguments from one key to the next.
+    func listRanges(of part: MultiPart, step: Int, in list: inout [ArgumentRange]) {
+        guard let indices = part.keyIndices else { return list += ranges }
+        list.reserveCapacity(1 + indices.count * step)
+        list.append(ranges[0])
+        for index in indices {
+            for offset in 0..<step { list.append(ranges[index + offset]) }
+        }
+    }
+}

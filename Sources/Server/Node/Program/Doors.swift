@@ -1,0 +1,281 @@
+import Glibc
+import Configuration
+import Hooks
+import Reactor
+
+/// The listening sockets of a node: its port on every core, each core's own port, the Unix socket. Main thread.
+struct Doors {
+    /// A listening socket and the number by which its connections are told apart.
+    struct Opened: Sendable {
+        let number: Int
+        let descriptor: Int32
+    }
+
+    /// Per core: its listeners.
+    private var byCore: [[Opened]]
+    /// Where clients can come in, for the banner.
+    private(set) var endpoints: [String] = []
+    /// The port of each core, a plain one unless there are only TLS ports; empty without `core-ports`.
+    private(set) var corePorts: [UInt16] = []
+    /// Addresses that were asked for and that this machine cannot have, with the reason.
+    private(set) var missing: Set<String> = []
+    private var unixPath = ""
+
+    /// A door that cannot be opened, and the directive that asks for it.
+    struct Failure: Error {
+        let directive: String
+        let cause: Listener.Failure
+    }
+
+    /// Opens all of them.
+    static func open(_ settings: Settings, coreCount: Int) throws(Failure) -> Doors {
+        var doors = Doors(coreCount: coreCount)
+        var directive = "port"
+        do throws(Listener.Failure) {
+            if settings.port != 0 { try doors.openMain(settings.port, isTLS: false, settings) }
+            directive = "tls-port"
+            if settings.tls.port != 0 { try doors.openMain(settings.tls.port, isTLS: true, settings) }
+            directive = settings.corePortBase == settings.port &+ 1 ? "core-ports" : "core-port-base"
+            if settings.corePorts, settings.tls.allowsPlainCorePorts {
+                doors.corePorts = try doors.openCorePorts(from: settings.corePortBase, isTLS: false, settings)
+            }
+            directive = "tls-core-port-base"
+            if settings.tls.corePortBase != 0 {
+                let ports = try doors.openCorePorts(from: settings.tls.corePortBase, isTLS: true, settings)
+                if doors.corePorts.isEmpty { doors.corePorts = ports }
+            }
+            directive = "cluster-port"
+            if settings.cluster.isOn, let port = settings.cluster.busPort {
+                try doors.openBus(port, settings)
+            }
+            directive = "memcached-port"
+            if settings.memcachedPort != 0 { try doors.openMemcached(settings) }
+            directive = "unixsocket"
+            if !settings.unixSocket.isEmpty { try doors.openUnix(settings) }
+            return doors
+        } catch {
+            doors.close()
+            // An address that is none, or not this machine's.
+            let isAddress =
+                ["port", "tls-port"].contains(directive) && [0, EADDRNOTAVAIL].contains(error.errno)
+            throw Failure(directive: isAddress ? "bind" : directive, cause: error)
+        }
+    }
+
+    private init(coreCount: Int) {
+        byCore = Array(repeating: [], count: coreCount)
+    }
+
+    func listeners(of core: CoreID) -> [Opened] { byCore[core.index] }
+
+    /// All listening TCP sockets for clients.
+    var tcpListeners: [Int32] {
+        byCore.joined().filter {
+            [.main, .corePort, .memcached].contains(ListenerIndex(listener: $0.number))
+        }.map(
+            \.descriptor)
+    }
+
+    var tlsListenerCount: Int { byCore.joined().count { ListenerIndex.isTLS($0.number) } }
+
+    /// Nobody comes in any more.
+    func shut() { for listener in byCore.joined() { Listener.shut(listener.descriptor) } }
+
+    func close() {
+        for listener in byCore.joined() { _ = Glibc.close(listener.descriptor) }
+        if !unixPath.isEmpty { _ = unsafe unlink(unixPath) }
+    }
+
+    private mutating func openMain(_ port: UInt16, isTLS: Bool, _ settings: Settings) throws(Listener.Failure)
+    {
+        var opened = 0
+        for address in settings.bind {
+            do throws(Listener.Failure) {
+                try openEverywhere(address.host, port, isTLS: isTLS, settings)
+                opened += 1
+            } catch {
+                guard mayGoWithout(address, error) else { throw error }
+            }
+        }
+        guard opened > 0 || settings.bind.isEmpty else {
+            throw Listener.Failure(
+                address: "port \(port)", errno: 0,
+                reason: "this machine has none of the bind addresses")
+        }
+    }
+
+    /// Whether the node starts without an address. Never where somebody else has the port: clients would come to him.
+    private mutating func mayGoWithout(_ address: Settings.BindAddress, _ failure: Listener.Failure) -> Bool {
+        switch failure.errno {
+        case EAFNOSUPPORT, EPFNOSUPPORT, EPROTONOSUPPORT, ESOCKTNOSUPPORT, ENOPROTOOPT:
+            if !address.isOptional { missing.insert("cannot listen on \(address.host): \(failure.reason)") }
+            return true
+        case EADDRNOTAVAIL, 0: return address.isOptional
+        default: return false
+        }
+    }
+
+    /// One address on every core. The first listener refuses to share the port, so that another program's (or
+    /// node's) port is noticed; it is closed again before the real ones, which share it among the cores.
+    private mutating func openEverywhere(_ host: String, _ port: UInt16, isTLS: Bool, _ settings: Settings)
+        throws(Listener.Failure)
+    {
+        try requireFree(host, port)
+        for core in byCore.indices {
+            let descriptor = try listener(host, port, settings)
+            try add(.main, descriptor, to: core, isTLS: isTLS)
+        }
+        endpoints.append((host.contains(":") ? "[\(host)]" : host) + ":\(port)" + (isTLS ? " (TLS)" : ""))
+    }
+
+    /// Throws if another program has the port. A node that was killed keeps its port until the kernel has taken its
+    /// rings down, some milliseconds after the process is gone: so a port in use has half a second to become free.
+    private func requireFree(_ host: String, _ port: UInt16) throws(Listener.Failure) {
+        var attemptsLeft = 25
+        while true {
+            do throws(Listener.Failure) {
+                _ = Glibc.close(try Listener.tcp(host: host, port: port, reusePort: false))
+                return
+            } catch {
+                attemptsLeft -= 1
+                guard error.errno == EADDRINUSE, attemptsLeft > 0 else { throw error }
+                usleep(20_000)
+            }
+        }
+    }
+
+    private mutating func openCorePorts(from base: UInt16, isTLS: Bool, _ settings: Settings) throws(Listener
+        .Failure) -> [UInt16]
+    {
+        var ports: [UInt16] = []
+        for core in byCore.indices {
+            guard let port = UInt16(exactly: Int(base) + core) else {
+                throw Listener.Failure(
+                    address: "core port \(Int(base) + core)", errno: 0,
+                    reason: "the port is above 65535: lower \(isTLS ? "tls-" : "")core-port-base")
+            }
+            ports.append(port)
+            for address in settings.bind {
+                do throws(Listener.Failure) {
+                    try requireFree(address.host, port)
+                    try add(.corePort, try listener(address.host, port, settings), to: core, isTLS: isTLS)
+                } catch {
+                    guard mayGoWithout(address, error) else { throw error }
+                }
+            }
+        }
+        return ports
+    }
+
+    private mutating func openMemcached(_ settings: Settings) throws(Listener.Failure) {
+        let (port, isTLS) = (settings.memcachedPort, settings.tls.coversMemcached)
+        for address in settings.bind {
+            let host = address.host
+            do throws(Listener.Failure) {
+                try requireFree(host, port)
+                for core in byCore.indices {
+                    try add(.memcached, try listener(host, port, settings), to: core, isTLS: isTLS)
+                }
+                endpoints.append(
+                    "\(host.contains(":") ? "[\(host)]" : host):\(port) (memcached\(isTLS ? ", TLS" : ""))")
+            } catch {
+                guard mayGoWithout(address, error) else { throw error }
+            }
+        }
+    }
+
+    /// The cluster bus is served by the first core.
+    private mutating func openBus(_ port: UInt16, _ settings: Settings) throws(Listener.Failure) {
+        for address in settings.bind {
+            do throws(Listener.Failure) {
+                try requireFree(address.host, port)
+                try add(
+                    .bus, try listener(address.host, port, settings), to: 0, isTLS: settings.tls.coversCluster
+                )
+            } catch {
+                guard mayGoWithout(address, error) else { throw error }
+            }
+        }
+    }
+
+    /// The Unix socket is served by the first core: its queue cannot be shared.
+    private mutating func openUnix(_ settings: Settings) throws(Listener.Failure) {
+        let descriptor = try Listener.unix(
+            path: settings.unixSocket, backlog: settings.tcpBacklog,
+            permissions: settings.unixSocketMode == 0 ? nil : settings.unixSocketMode)
+        try add(.unix, descriptor, to: 0)
+        unixPath = settings.unixSocket
+        endpoints.append(settings.unixSocket)
+    }
+
+    private mutating func add(
+        _ door: ListenerIndex, _ descriptor: Int32, to core: Int, isTLS: Bool = false
+    ) throws(Listener.Failure) {
+        let number = door.listener(
+            address: byCore[core].count {
+                ListenerIndex(listener: $0.number) == door && ListenerIndex.isTLS($0.number) == isTLS
+            })
+        guard number < ListenerIndex.firstTLS else {
+            throw Listener.Failure(
+                address: "bind", errno: 0,
+                reason: "a node listens on \(ListenerIndex.firstTLS / ListenerIndex.doors) addresses at most")
+        }
+        byCore[core].append(
+            Opened(number: number + (isTLS ? ListenerIndex.firstTLS : 0), descriptor: descriptor))
+    }
+
+    private func listener(
+        _ host: String, _ port: UInt16, _ settings: Settings
+    ) throws(Listener.Failure) -> Int32 {
+        try Listener.tcp(
+            host: host, port: port, backlog: settings.tcpBacklog, reusePort: true,
+            keepAliveSeconds: settings.tcpKeepaliveSeconds)
+    }
+}
+
+extension Settings.BindAddress {
+    /// What the resolver understands: `*` and `::*` are all addresses of their family.
+    var host: String {
+        switch address {
+        case "*": "0.0.0.0"
+        case "::*": "::"
+        default: address
+        }
+    }
+}
+
+/// Through which door a connection came.
+struct ListenerIndex: Hashable, Sendable {
+    let rawValue: Int
+
+    private init(rawValue: Int) { self.rawValue = rawValue }
+
+    /// The door of a listener by the number it was given: a door has a listener for each address.
+    init(listener: Int) {
+        let listener = listener % Self.firstTLS
+        let door = listener % Self.doors
+        rawValue = door == Self.unix.rawValue && listener != door ? Self.bus.rawValue : door
+    }
+
+    /// How many doors there are.
+    static let doors = 4
+
+    /// A TLS listener has the number of a plain one plus this.
+    static let firstTLS = Listeners.limit / 2
+
+    static func isTLS(_ listener: Int) -> Bool { listener >= firstTLS }
+
+    /// The number of the door's listener for the `address`-th address.
+    func listener(address: Int) -> Int { address * Self.doors + rawValue }
+
+    /// The node's port, open on every core.
+    static let main = ListenerIndex(rawValue: 0)
+    /// The port of this very core (`core-ports yes`).
+    static let corePort = ListenerIndex(rawValue: 1)
+    /// The Unix socket.
+    static let unix = ListenerIndex(rawValue: 2)
+    /// The cluster bus. It has the numbers that the Unix socket, with its single address, leaves unused.
+    static let bus = ListenerIndex(rawValue: 6)
+    /// `memcached-port`, open on every core.
+    static let memcached = ListenerIndex(rawValue: 3)
+}

@@ -1,0 +1,91 @@
+import Configuration
+import Hooks
+import Keyspace
+import Reactor
+import Service
+import Wire
+
+/// A node whose cores all run on the caller's thread, one turn at a time, for measurements at core counts that the host
+/// does not have.
+///
+/// The caller supplies the ring type, so that this module holds no second specialisation of the event loop.
+package final class SteppedNode<Ring: RingDriver & ~Copyable> {
+    package enum Failure: Error { case noLogSink, noAddressSpace, unusableAOF }
+
+    private final class Member {
+        var core: Core<Ring>
+        init(_ core: consuming Core<Ring>) { self.core = core }
+    }
+
+    private var members: [Member] = []
+
+    /// Starts the cores. Their work takes no time: no slice of a turn ends by the processor's clock.
+    /// - Parameters:
+    ///   - arenaBytes: the address space of each shard.
+    ///   - makeRing: the ring of a core, which listens for clients at index 0 and whose wake handle is the core's number.
+    package init(
+        cores count: Int, directives: [String: String], arenaBytes: Int, disk: any Disk,
+        makeRing: (Int) -> Ring
+    ) throws(Failure) {
+        var store = SettingsStore()
+        for (name, value) in directives { store.assume(name, value) }
+        guard let sink = try? LogSink(path: "", format: .plain, level: .warning) else { throw .noLogSink }
+        let node = NodeContext(
+            coreCount: count, identity: .new(coreCount: count), store: store, sink: sink, corePorts: [],
+            disk: disk)
+        let settings = Settings(store)
+        if settings.log.isOn {
+            guard let start = LogStart.prepare(settings, node.logFolder, disk, node.logger) else {
+                throw .unusableAOF
+            }
+            node.logStart.withLock { $0 = start }
+        }
+        var memory = ShardConfiguration(hashSeed: (1, 2), startMicros: 1)
+        (memory.arenaBytes, memory.hugePages) = (arenaBytes, false)
+        let tuning = Self.untimed(CoreTuning(settings))
+        for index in 0..<count {
+            guard let shard = Shard(memory) else { throw .noAddressSpace }
+            let state = CoreState(id: CoreID(index), node: node, shard: shard, tuning: tuning)
+            let member = Member(Core(ring: makeRing(index), state: state))
+            member.core.state.peers = (0..<count).map { WakeHandle(rawValue: Int32($0)) }
+            member.core.ring.listen(on: -1, index: ListenerIndex.main.listener(address: 0))
+            members.append(member)
+        }
+        for member in members { member.core.state.beginStart() }
+    }
+
+    private static func untimed(_ configured: CoreTuning) -> CoreTuning {
+        var tuning = configured
+        (tuning.sliceCycles, tuning.milliCycles, tuning.evictionCycles) = (.max, .max, .max)
+        (tuning.noteworthyCycles, tuning.realtime, tuning.isProtected) = (.max, .no, false)
+        return tuning
+    }
+
+    /// One iteration of a core's event loop.
+    package func turn(core: Int) { members[core].core.turn() }
+
+    /// Lets a core fall asleep as its next turn would. Returns when it wakes by itself.
+    package func sleep(core: Int) -> Instant { members[core].core.state.deadlineOfSleep() }
+
+    /// The core that owns a key.
+    package func owner(of key: RawSpan) -> Int { members[0].core.state.owner(of: key).index }
+
+    /// Sets `maxmemory` on all cores.
+    package func limitMemory(to bytes: Int) {
+        for member in members {
+            var tuning = member.core.state.tuning
+            tuning.maxMemory = bytes
+            member.core.state.take(tuning)
+        }
+    }
+
+    /// Bytes that count toward `maxmemory`.
+    package var usedBytes: Int { members[0].core.state.node.usedBytes }
+
+    package var evictedKeys: Int { members.reduce(0) { $0 + Int($1.core.state.shard.evicted) } }
+
+    /// A counter, summed over the cores.
+    package func sum(_ counter: (CoreCounters) -> UInt64) -> Int {
+        members.reduce(0) { $0 + Int(counter($1.core.state.statistics.counters)) }
+    }
+}

@@ -1,0 +1,106 @@
+import Commands
+import Configuration
+import Hooks
+import Reactor
+import Regions
+import Synchronization
+
+/// What the cores of a node in a region share.
+final class RegionContext: Sendable {
+    struct Failure: Error {
+        let message: String
+    }
+
+    struct State {
+        var role: RegionRole
+        /// An active region takes no writes until it has asked its peers whether another was promoted meanwhile.
+        var isStarting: Bool
+        var inbox = RegionInbox()
+        var links: [RegionLinkStatus] = []
+        /// The journal position that `links` accounts for.
+        var position: Int64 = 0
+    }
+
+    static let peersMax = 16
+
+    let identity: RegionIdentity
+    let seeds: [String: [PeerAddress]]
+    /// Holds the role once a promotion has changed it.
+    let path: String
+    let state: Mutex<State>
+    /// Whether every link has delivered all but the last seconds.
+    let peersAreCurrent = Atomic<Bool>(false)
+    /// Counts the times that the node's data may have been replaced, so that peers send theirs again.
+    let history = Atomic<Int>(0)
+
+    /// Nil without the `region` directive.
+    static func open(_ settings: Settings, disk: any Disk = SystemDisk()) throws(Failure) -> RegionContext? {
+        let region = settings.region
+        guard !region.name.isEmpty else {
+            if region.peerWords.isEmpty, region.prefixes.isEmpty, region.isActive { return nil }
+            throw Failure(message: "region-peer, region-prefix and region-mode need the region directive")
+        }
+        let path = "\(settings.folder)/region-\(settings.port == 0 ? settings.tls.port : settings.port).state"
+        let role =
+            try role(at: path, on: disk) ?? RegionRole(epoch: 0, active: region.isActive ? region.name : nil)
+        return RegionContext(region, seeds: try seeds(in: region), role: role, path: path)
+    }
+
+    private init(_ region: RegionSettings, seeds: [String: [PeerAddress]], role: RegionRole, path: String) {
+        (self.seeds, self.path) = (seeds, path)
+        identity = RegionIdentity(
+            name: region.name, peers: seeds.keys.sorted(), prefixes: region.prefixes,
+            skewMillisMax: region.skewMillisMax)
+        state = Mutex(State(role: role, isStarting: region.prefixes.isEmpty && !seeds.isEmpty))
+    }
+
+    /// The error for a client's write, if the region takes none.
+    var writeRefusal: String? {
+        let (role, isStarting) = state.withLock { ($0.role, $0.isStarting) }
+        guard role.active == identity.name else {
+            return "READONLY region \(identity.name) is passive; write to "
+                + (role.active.map { "the active region, \($0)" } ?? "the active region")
+        }
+        return isStarting
+            ? "LOADING region \(identity.name) is asking its peers whether it is still the active one" : nil
+    }
+
+    private static func seeds(in region: RegionSettings) throws(Failure) -> [String: [PeerAddress]] {
+        let words = region.peerWords
+        guard words.count % 3 == 0 else {
+            throw Failure(message: "region-peer takes a name, a host and a port")
+        }
+        var seeds: [String: [PeerAddress]] = [:]
+        for index in stride(from: 0, to: words.count, by: 3) {
+            guard let port = UInt16(words[index + 2]), port > 0 else {
+                throw Failure(message: "region-peer \(words[index]): \(words[index + 2]) is not a port")
+            }
+            seeds[words[index], default: []].append(PeerAddress(host: words[index + 1], port: port))
+        }
+        for name in [region.name] + seeds.keys where !RegionRole.isName(name) {
+            throw Failure(message: "region name '\(name)': use up to 64 letters, digits, '-', '_' and '.'")
+        }
+        guard seeds[region.name] == nil else {
+            throw Failure(message: "region-peer \(region.name) has the name of this node's own region")
+        }
+        guard seeds.count <= peersMax else {
+            throw Failure(message: "a region has at most \(peersMax) peers")
+        }
+        return seeds
+    }
+
+    private static func role(at path: String, on disk: any Disk) throws(Failure) -> RegionRole? {
+        let bytes: [UInt8]
+        do {
+            bytes = try disk.read(path, from: 0, count: min(1024, try disk.size(path)))
+        } catch {
+            guard error == .notFound else { throw Failure(message: "cannot read \(path): \(error)") }
+            return nil
+        }
+        guard let role = RegionRole(file: String(decoding: bytes, as: UTF8.self)) else {
+            throw Failure(
+                message: "\(path) is damaged; delete it, and set region-mode to what this region is now")
+        }
+        return role
+    }
+}

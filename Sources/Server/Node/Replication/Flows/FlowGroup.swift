@@ -1,0 +1,97 @@
+import Hooks
+import Journal
+import Reactor
+import ReplicationProtocol
+import Synchronization
+
+/// The connections over which a primary sends its stream to one replica. Shared by all cores.
+///
+/// They share one journal cursor. Whichever is free takes the next frame, so every byte is sent once, and each
+/// connection's offsets rise.
+final class FlowGroup: Sendable {
+    private struct State {
+        var schedule: FlowSchedule
+        /// At the first byte that no connection has taken. Nil once the link has ended.
+        var cursor: Journal.Cursor?
+        /// By flow: how far it has read a frame that takes several sends.
+        var unfinished: [Int: Int64] = [:]
+    }
+
+    let token: String
+    /// Its feed is flow 0. That core receives the acknowledgements and applies the limits.
+    let request: SyncRequest
+    let acknowledgedOffset = Atomic<Int64>(-1)
+    private let journal: Journal
+    private let takenOffset = Atomic<Int64>(-1)
+    private let state: Mutex<State>
+
+    init(token: String, request: SyncRequest, cursor: Journal.Cursor, journal: Journal, coreCount: Int) {
+        (self.token, self.request, self.journal) = (token, request, journal)
+        state = Mutex(
+            State(schedule: FlowSchedule(coreCount: coreCount, firstCore: request.core.index), cursor: cursor)
+        )
+    }
+
+    /// Bytes before `offset` that no connection has taken. Takes no lock.
+    func untakenBytes(before offset: Int64) -> Int64 { offset - takenOffset.load(ordering: .acquiring) }
+
+    var nextCore: CoreID? { state.withLock { $0.schedule.nextCore }.map { CoreID($0) } }
+    var sentBytes: [Int] { state.withLock { $0.schedule.sentBytes } }
+
+    /// Bytes that the journal keeps for this replica.
+    var lag: Int {
+        state.withLock { state in
+            let unfinished = state.unfinished.values.min().map { Int(journal.offset - $0) } ?? 0
+            return max(unfinished, state.cursor.map { journal.lag(of: $0) } ?? 0)
+        }
+    }
+
+    /// Nil if the link has ended.
+    func admit(_ number: Int, on core: CoreID, anywhere: Bool) -> FlowSchedule.Admission? {
+        state.withLock {
+            $0.cursor == nil ? nil : $0.schedule.admit(number, on: core.index, anywhere: anywhere)
+        }
+    }
+
+    func start(_ number: Int) { state.withLock { $0.schedule.start(number) } }
+
+    func maySend(_ number: Int) -> Bool { state.withLock { $0.cursor != nil && $0.schedule.maySend(number) } }
+
+    /// The next frame, with a cursor that the caller closes. Nil if there is none, or it is another connection's turn.
+    func takeFrame(for number: Int) -> (cursor: Journal.Cursor, offsets: Range<Int64>)? {
+        state.withLock { state in
+            guard let shared = state.cursor, state.schedule.maySend(number) else { return nil }
+            let (cursor, offsets) = journal.split(shared, bytesMin: FlowSchedule.frameBytes)
+            takenOffset.store(offsets.upperBound, ordering: .releasing)
+            state.schedule.charge(number, bytes: offsets.count)
+            return cursor.map { ($0, offsets) }
+        }
+    }
+
+    func noteUnfinished(_ number: Int, at offset: Int64?) {
+        state.withLock { $0.unfinished[number] = offset }
+    }
+
+    /// No frame is taken after this.
+    func close() {
+        state.withLock { if let cursor = $0.cursor.take() { journal.close(cursor) } }
+        takenOffset.store(.max, ordering: .releasing)
+    }
+}
+
+/// One connection of a group. Lives on the core that accepted it.
+final class FlowSender {
+    let group: FlowGroup
+    let number: Int
+    let socket: SocketID
+    /// Text that goes out before the first frame.
+    var preamble = ""
+    /// What is left of the frame that it has taken.
+    var frame: (cursor: Journal.Cursor, offsets: Range<Int64>)?
+
+    init(group: FlowGroup, number: Int, socket: SocketID) {
+        (self.group, self.number, self.socket) = (group, number, socket)
+    }
+
+    var index: Int { Int(socket.slot) }
+}

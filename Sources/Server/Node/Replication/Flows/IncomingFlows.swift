@@ -1,0 +1,99 @@
+import Hooks
+import Reactor
+import ReplicationProtocol
+import Synchronization
+
+/// A replica's link to its primary, as far as all cores see it. Shared.
+final class FlowLink: Sendable {
+    /// Counters of one connection.
+    final class Gauge: Sendable {
+        /// Stream bytes in the frames that it has brought; -1 until it has joined.
+        let receivedBytes = Atomic<Int>(-1)
+        /// Those that are not applied yet.
+        let heldBytes = Atomic<Int>(0)
+    }
+
+    let offer: FlowOffer
+    let address: ServerAddress
+    /// By flow number. Flow n belongs to core n modulo the core count.
+    let gauges: [Gauge]
+    /// Grows while a frame arrives in pieces, which may take longer than `repl-timeout`.
+    let pieceCount = Atomic<Int>(0)
+
+    /// Bytes of whole frames beyond which a connection stops receiving. The frame that the replica needs next is never
+    /// held up by this: all earlier frames of its connection can be applied.
+    static let heldBytesMax = 1 << 20
+
+    init(_ offer: FlowOffer, address: ServerAddress, coreCount: Int) {
+        (self.offer, self.address) = (offer, address)
+        gauges = (0..<offer.flowCount(replicaCores: coreCount)).map { _ in Gauge() }
+    }
+
+    /// By connection that has joined.
+    var receivedBytes: [Int] { gauges.map { $0.receivedBytes.load(ordering: .relaxed) }.filter { $0 >= 0 } }
+}
+
+/// One connection of a replica's link. Lives on one core.
+final class IncomingFlow {
+    enum Stage {
+        case waiting(until: Int64)
+        case joining(Link, FlowHandshake, since: Int64)
+        case joined(Link)
+        case ended
+    }
+
+    let number: Int
+    var stage = Stage.waiting(until: 0)
+    var reader: FrameReader
+    var bytesSeen = 0
+    var attempts = 0
+    var failures = 0
+
+    init(number: Int, core: CoreID, coreCount: Int) {
+        self.number = number
+        reader = FrameReader(flow: number, core: core.index, coreCount: coreCount)
+    }
+}
+
+/// One core's share of a replica's link. Lives on that core.
+final class IncomingFlows {
+    let shared: FlowLink
+    var flows: [IncomingFlow] = []
+    /// The connection through which this core applies commands. It has the socket ID of the core's first flow.
+    var applier: SocketID?
+    /// That flow's link, unless it is the session's own.
+    var applierLink: Link?
+    /// The applier has work of a round, and the first core waits to hear of its end.
+    var isApplying = false
+    /// Some connection has stopped receiving until more is applied.
+    var isPaused = false
+
+    init(_ shared: FlowLink) { self.shared = shared }
+}
+
+/// Puts frames in order and leads the cores through them. Lives on the first core.
+final class FlowCoordinator {
+    let shared: FlowLink
+    var merger: FrameMerger
+    /// The batch being applied.
+    var batch: FrameMerger.Batch?
+    var nextRound = 0
+    var coresApplying = 0
+    var firstError: String?
+    /// Until every core has an applier, the first applies everything.
+    var coresWithApplier = 1
+    /// Nil while the link is open; then how many cores may still hand in frames.
+    var coresClosing: Int?
+    /// There may be more to do at once: a core has reported, or a batch has ended.
+    var hasNews = false
+    var progress: (offset: Int64, pieces: Int)
+
+    /// Bytes of a batch per core. A core applies its share without a break.
+    static let batchBytesPerCore = 128 << 10
+
+    init(_ shared: FlowLink, offset: Int64, database: Int) {
+        self.shared = shared
+        merger = FrameMerger(offset: offset, database: database)
+        progress = (offset, 0)
+    }
+}

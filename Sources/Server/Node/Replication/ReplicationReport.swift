@@ -1,0 +1,186 @@
+import Configuration
+import Hooks
+import Wire
+import ReplicationProtocol
+
+/// What INFO and ROLE say about replication. Filled in by the first core.
+struct ReplicationReport: Sendable {
+    /// The link to the primary, under the names that ROLE uses.
+    enum LinkState: String, Sendable { case connect, connecting, handshake, sync, connected }
+
+    var now: Int64 = 0
+    var primary: ServerAddress?
+    var linkState = LinkState.connect
+    var heardAt: Int64 = 0
+    var downSince: Int64?
+    var lastError = ""
+    var unappliedBytes = 0
+    /// Stream bytes by connection, of links that have one per core: from the primary, and to each replica by client ID.
+    var flowBytes: [Int]?
+    var replicaFlowBytes: [UInt64: [Int]] = [:]
+    var snapshotBytes: (received: Int, total: Int?) = (0, nil)
+    var roster = ReplicaRoster()
+    var failoverState = "no-failover"
+    var history = ReplicationHistory(id: ReplicationReport.noID)
+    var offset: Int64 = 0
+    var backlog: ClosedRange<Int64>?
+    var memoryBytes = 0
+    var syncCounts = SyncCounts()
+    var bytesReceived = 0
+    var bytesSent = 0
+    var bytesPerSecond = (input: 0.0, output: 0.0)
+
+    static let noID = String(repeating: "0", count: 40)
+
+    func writeRole(to reply: inout ReplyWriter) {
+        if let primary {
+            reply.array(5)
+            reply.bulk("slave" as StaticString)
+            reply.bulk(primary.host)
+            reply.integer(Int(primary.port))
+            reply.bulk(linkState.rawValue)
+            return reply.integer(linkState == .connected ? offset : -1)
+        }
+        let online = roster.replicas.filter { $0.stage == .online }
+        reply.array(3)
+        reply.bulk("master" as StaticString)
+        reply.integer(offset)
+        reply.array(online.count)
+        for replica in online {
+            reply.array(3)
+            reply.bulk(replica.address.host)
+            reply.bulk(integer: Int64(replica.address.port))
+            reply.bulk(integer: replica.offset ?? 0)
+        }
+    }
+}
+
+extension CoreState {
+    var replicationReport: ReplicationReport {
+        var report = ReplicationReport()
+        guard id == Self.director else { return report }
+        let coordinator = replication.coordinator
+        report.now = replicationClock
+        // A node is reported as a primary only once it takes writes.
+        report.primary = coordinator.target ?? coordinator.formerTarget
+        (report.downSince, report.lastError) = (coordinator.downSince, coordinator.lastError)
+        if let session = coordinator.session, !session.link.isClosed {
+            report.heardAt = session.heardAt
+            switch session.stage {
+            case .handshake: report.linkState = session.link.state == .open ? .handshake : .connecting
+            case .fullSync(let receiver):
+                report.linkState = .sync
+                report.snapshotBytes = (receiver.transfer.receivedBytes, receiver.transfer.totalBytes)
+            case .streaming:
+                (report.linkState, report.unappliedBytes) = (.connected, session.link.input.count)
+                guard let flows = session.flows else { break }
+                report.unappliedBytes = Int(flows.merger.receivedOffset - node.journal.offset)
+                report.flowBytes = flows.shared.receivedBytes
+            }
+        }
+        if let failover = coordinator.failover {
+            report.failoverState =
+                failover.stage == .handingOver ? "failover-in-progress" : "waiting-for-sync"
+        }
+        (report.roster, report.history, report.syncCounts) = (
+            node.replication.roster, coordinator.history, coordinator.syncCounts
+        )
+        report.replicaFlowBytes = node.replication.flowGroups.withLock { $0 }.mapValues(\.sentBytes)
+        // Sentinel ranks replicas by offset: one that has dropped its data must come last.
+        report.offset = replication.isReplica && !coordinator.hasHistory ? 0 : node.journal.offset
+        if coordinator.hasHistory {
+            (report.backlog, report.memoryBytes) = (node.journal.backlog, node.journal.memoryBytes)
+        }
+        report.bytesReceived = node.replication.bytesReceived.load(ordering: .relaxed)
+        report.bytesSent = node.replication.bytesSent.load(ordering: .relaxed)
+        report.bytesPerSecond = (coordinator.rates.perSecond.input, coordinator.rates.perSecond.output)
+        return report
+    }
+
+    /// CONFIG RESETSTAT, on the first core.
+    func resetReplicationStatistics() {
+        replication.coordinator.syncCounts = SyncCounts()
+        replication.coordinator.rates.restart()
+        node.replication.bytesReceived.store(0, ordering: .relaxed)
+        node.replication.bytesSent.store(0, ordering: .relaxed)
+    }
+}
+
+extension NodeReport {
+    var replication: ReplicationReport { cores.first?.replication ?? ReplicationReport() }
+
+    /// The part of the journal's memory that the backlog accounts for; replicas hold the rest.
+    var backlogBytes: Int { min(replication.memoryBytes, settings.replication.backlogBytes) }
+}
+
+extension InfoText {
+    mutating func writeReplication() {
+        let (status, settings) = (report.replication, report.settings.replication)
+        field("role", status.primary == nil ? "master" : "slave")
+        if let primary = status.primary { writeLink(to: primary, status, settings) }
+        field("connected_slaves", status.roster.replicas.count)
+        if settings.replicasMin > 0 {
+            field(
+                "min_slaves_good_slaves",
+                status.roster.count(heardWithinSeconds: settings.lagSecondsMax, now: status.now))
+        }
+        for (number, replica) in status.roster.replicas.enumerated() {
+            let offset = replica.offset ?? 0
+            var parts = [
+                "ip=\(replica.address.host)", "port=\(replica.address.port)",
+                "state=\(replica.stage.rawValue)", "offset=\(offset)",
+                "lag=\(max(0, status.now - replica.acknowledgedAt) / 1000)",
+                "lag_bytes=\(max(0, status.offset - offset))",
+                "lag_ms=\(status.roster.lagMillis(of: replica, now: status.now))",
+            ]
+            if let bytes = status.replicaFlowBytes[replica.id] {
+                parts.append("connection_bytes=\(Self.list(bytes))")
+            }
+            field("slave\(number)", parts.joined(separator: ","))
+        }
+        field("master_failover_state", status.failoverState)
+        field("master_replid", status.history.id)
+        field("master_replid2", status.history.previousID ?? ReplicationReport.noID)
+        field("master_repl_offset", status.offset)
+        field("second_repl_offset", status.history.previousID == nil ? -1 : status.history.branchOffset + 1)
+        if !status.history.ancestors.isEmpty {
+            field("master_repl_ancestors", HistoryPosition.text(of: status.history.ancestors))
+        }
+        field("repl_backlog_active", status.backlog == nil ? 0 : 1)
+        field("repl_backlog_size", settings.backlogBytes)
+        field("repl_backlog_first_byte_offset", status.backlog.map { $0.lowerBound + 1 } ?? 0)
+        field("repl_backlog_histlen", status.backlog.map { $0.upperBound - $0.lowerBound } ?? 0)
+    }
+
+    private static func list(_ bytes: [Int]) -> String { bytes.map { "\($0)" }.joined(separator: "/") }
+
+    private mutating func writeLink(
+        to primary: ServerAddress, _ status: ReplicationReport, _ settings: ReplicationSettings
+    ) {
+        let (isUp, silence) = (status.linkState == .connected, (status.now - status.heardAt) / 1000)
+        field("master_host", primary.host)
+        field("master_port", primary.port)
+        field("master_link_status", isUp ? "up" : "down")
+        field("master_last_io_seconds_ago", isUp ? silence : -1)
+        field("master_sync_in_progress", status.linkState == .sync ? 1 : 0)
+        field("slave_read_repl_offset", status.offset + Int64(status.unappliedBytes))
+        field("slave_repl_offset", status.offset)
+        if let bytes = status.flowBytes { field("master_connection_bytes", Self.list(bytes)) }
+        if status.linkState == .sync {
+            field("master_sync_total_bytes", status.snapshotBytes.total ?? -1)
+            field("master_sync_read_bytes", status.snapshotBytes.received)
+            field("master_sync_last_io_seconds_ago", silence)
+        }
+        if !isUp {
+            field("master_link_down_since_seconds", status.downSince.map { (status.now - $0) / 1000 } ?? -1)
+            // It may quote the peer, which must not be able to add lines or subfields.
+            let text = status.lastError.utf8.map {
+                $0 < 32 || $0 > 126 || $0 == UInt8(ascii: "=") ? UInt8(ascii: "?") : $0
+            }
+            field("master_link_last_error", String(decoding: text, as: UTF8.self))
+        }
+        field("slave_priority", settings.priority)
+        field("slave_read_only", settings.isReadOnly ? 1 : 0)
+        field("replica_announced", settings.isAnnounced ? 1 : 0)
+    }
+}

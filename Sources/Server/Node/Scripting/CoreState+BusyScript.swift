@@ -1,0 +1,47 @@
+import Commands
+import Hooks
+import Reactor
+import Scripting
+import Wire
+
+// Scripts that take long: they can be killed, and after `busy-reply-threshold` other clients get BUSY.
+extension CoreState {
+    /// Between the time slices of a script that has run for so long.
+    mutating func watchLongScript(_ run: inout ScriptRun, millis: UInt64) {
+        if !run.isLong, let copy = run.arguments {
+            run.isLong = true
+            let command = (0..<copy.ranges.count).map { copy.arguments[$0].copied() }
+            node.scripting.running.add(
+                LongScripts.Entry(
+                    run.request.script, command: command, startedMillis: run.time.rawValue,
+                    hasWritten: run.hasWritten),
+                on: id.index)
+            followBusyScripts()
+        }
+        guard !run.isOverdue, tuning.scripts.busyMillis > 0, millis >= tuning.scripts.busyMillis else {
+            return
+        }
+        run.isOverdue = true
+        node.scripting.running.markOverdue(on: id.index)
+        logger.warning(
+            "script \(String(decoding: run.request.script.name, as: UTF8.self)) has run for \(millis) ms; other clients get BUSY"
+        )
+        tellAllCores { $0.followBusyScripts() }
+    }
+
+    mutating func forgetLongScript(_ run: ScriptRun) {
+        node.scripting.running.remove(on: id.index)
+        followBusyScripts()
+        if run.isOverdue { tellAllCores { $0.followBusyScripts() } }
+    }
+
+    private mutating func followBusyScripts() {
+        if mustYieldToScript { conditions.insert(.busyScript) } else { conditions.remove(.busyScript) }
+    }
+
+    /// With one core, commands such as CONFIG SET count on nothing else being under way, so they wait for any
+    /// suspended script.
+    var mustYieldToScript: Bool {
+        coreCount == 1 ? node.scripting.running.oldest != nil : node.scripting.running.busyError != nil
+    }
+}

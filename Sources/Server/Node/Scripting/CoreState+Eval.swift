@@ -1,0 +1,244 @@
+import Access
+import CacheTables
+import ClusterProtocol
+import Commands
+import Hooks
+import Keyspace
+import Reactor
+import Scripting
+import Service
+import Wire
+
+// EVAL, EVALSHA and FCALL on the caller's core: which script, whether it may run, and where.
+extension CoreState {
+    mutating func beginScript(_ index: Int, _ call: borrowing Call) -> Progress {
+        guard mayAwaitMore(index) else { return stopUntilAnswered(index) }
+        var request: ScriptRequest
+        do throws(ScriptError) {
+            request = try self.request(index, call)
+            if let progress = try admit(&request, index, call) { return progress }
+        } catch {
+            connections[index].flags.remove(.asking)
+            return reject(index, StatIndex(call.command)) { $0.error(error.text) }
+        }
+        let arguments = call.arguments
+        let holder = connections[index].flags.contains(.executing) ? connections[index].transaction : nil
+        let core = request.keyCount > 0 ? owner(of: arguments[3]) : id
+        request.isExclusive = holder != nil || coreCount > 1 && !fits(on: core, request, arguments)
+        if !connections[index].order.isEmpty {
+            // Requests to one core stay in order on their way; a script for all would overtake them.
+            if request.isExclusive || request.checksKeys != nil { return stopUntilAnswered(index) }
+            requestFence()
+        }
+        if conditions.contains(.synchronous), !request.isReadOnly, let progress = holdReplyForReplicas(index)
+        {
+            return progress
+        }
+        connections[index].flags.remove(.asking)
+        connections[index].lastCommand = StatIndex(call.command)
+        if !monitors.isEmpty {
+            showMonitors(call.command, arguments, in: call.database, from: peerAddress(index))
+        }
+        if !caching.copies.table.isEmpty { prepareCopies(index, forScript: request, arguments, on: core) }
+        if holder != nil || core == id && !request.isExclusive && ordering.locks.isIdle {
+            if runScript(request, arguments, under: holder, repliesAtOnce: true) { return .goOn }
+            let ticket = awaitPlace(slot: index, for: call)
+            scripting.suspended?.request.ticket = ticket
+        } else {
+            if cluster.isOn, request.keyCount > 0, case let slot = Slot.of(key: arguments[3]),
+                cluster.routes.table.served.contains(Int(slot.rawValue))
+            {
+                request.ownedRoute = self.request(index, slot, isWrite: !request.isReadOnly)
+            }
+            request.ticket = awaitPlace(slot: index, for: call)
+            send(request, RequestCopy(arguments), to: core)
+        }
+        guard request.isExclusive || request.checksKeys != nil else { return .goOn }
+        _ = stopUntilAnswered(index)
+        return .stopAfter
+    }
+
+    private mutating func send(_ request: ScriptRequest, _ copy: RequestCopy, to core: CoreID) {
+        if request.isExclusive {
+            launch(holdShards(for: (request, copy), on: core, all: true))
+        } else if core == id {
+            runLocalScript(request, copy)
+        } else {
+            statistics.counters.hops &+= 1
+            outbox.post(.script(request, copy), to: core)
+        }
+    }
+
+    /// Whether the script needs no shard but that core's.
+    private func fits(on core: CoreID, _ request: ScriptRequest, _ arguments: Arguments) -> Bool {
+        for key in 3..<(3 + request.keyCount) where key > 3 && owner(of: arguments[key]) != core {
+            return false
+        }
+        if request.script.reach != .unknown { return request.script.reach == .declared }
+        guard request.keyCount > 0, !request.script.flags.contains(.allowCrossSlotKeys) else { return false }
+        if cluster.isOn { return true }
+        guard tuning.scripts.trustsHashTags, let tag = Self.hashTag(of: arguments[3]) else { return false }
+        for key in 4..<(3 + request.keyCount) where Self.hashTag(of: arguments[key]) != tag { return false }
+        return true
+    }
+
+    private static func hashTag(of key: RawSpan) -> ArraySlice<UInt8>? {
+        let bytes = key.copied()
+        guard let open = bytes.firstIndex(of: UInt8(ascii: "{")),
+            let close = bytes[open...].firstIndex(of: UInt8(ascii: "}")), close > open + 1
+        else { return nil }
+        return bytes[open..<close]
+    }
+
+    // MARK: Which script
+
+    private mutating func request(_ index: Int, _ call: borrowing Call) throws(ScriptError) -> ScriptRequest {
+        let name = call.arguments[1]
+        let script: Script
+        let keyCount: Int
+        switch call.command {
+        case .eval, .evalRO:
+            keyCount = try Self.keyCount(in: call.arguments)
+            script = try cachedScript(name, isLoaded: false)
+        case .evalsha, .evalshaRO:
+            let missing = ScriptError("NOSCRIPT No matching script. Please use EVAL.")
+            guard let digest = SHA1(hexadecimal: name) else { throw missing }
+            keyCount = try Self.keyCount(in: call.arguments)
+            guard let found = scripting.scripts.find(digest, in: node.scripting.scripts) else {
+                throw missing
+            }
+            script = found
+        default:
+            refreshFunctions()
+            guard let found = scripting.functions.find(name.copied()) else {
+                throw ScriptError("ERR Function not found")
+            }
+            guard Decimal.parse(call.arguments[2]) != nil else {
+                throw ScriptError("ERR Bad number of keys provided")
+            }
+            (script, keyCount) = (found, try Self.keyCount(in: call.arguments))
+        }
+        var request = ScriptRequest(
+            script: script, command: call.command, keyCount: keyCount, database: call.database,
+            version: connections[index].reply.version, flags: call.flags, origin: id,
+            caller: connections[index].socket)
+        if connections[index].flags.contains(.restricted) { request.user = user(of: index) }
+        if tuning.limitsClients { request.replyBytesMax = replyBytesMax(for: connections[index].flags) }
+        request.marksError = connections[index].flags.marksScriptError
+        if connections[index].flags.contains(.tracking) {
+            request.tracksReads = caching.trackers[request.caller]?.tracksReads == true
+        }
+        if cluster.isOn, case .checkedCore = cluster.target {
+            request.checksKeys = (connections[index].flags.contains(.corePort), usesOtherPort(index))
+        }
+        return request
+    }
+
+    private func replyBytesMax(for flags: Connection.Flags) -> Int {
+        guard flags.isDisjoint(with: .unlimited) else { return 0 }
+        let output = Int(clamping: tuning.outputLimit(of: flags).hardBytes)
+        let memory = flags.contains(.noEvict) ? 0 : tuning.clientBytesMax
+        let limit = output > 0 && memory > 0 ? min(output, memory) : max(output, memory)
+        return limit > 0 ? max(limit, CoreTuning.outputWorthChecking) : 0
+    }
+
+    private static func keyCount(in arguments: Arguments) throws(ScriptError) -> Int {
+        guard let count = Decimal.parse(arguments[2]) else {
+            throw ScriptError("ERR value is not an integer or out of range")
+        }
+        guard count >= 0 else { throw ScriptError("ERR Number of keys can't be negative") }
+        guard count <= arguments.count - 3 else {
+            throw ScriptError("ERR Number of keys can't be greater than number of args")
+        }
+        return Int(count)
+    }
+
+    /// The script with this text. A new one enters the cache if it compiles.
+    mutating func cachedScript(_ text: RawSpan, isLoaded: Bool) throws(ScriptError) -> Script {
+        let digest = SHA1(of: text)
+        let cache = node.scripting.scripts
+        if let known = scripting.scripts.find(digest, in: cache) {
+            if isLoaded { try cache.add(known, as: digest, isLoaded: true) }
+            return known
+        }
+        let script = try Script(text, digest: digest)
+        let interpreter =
+            scripting.suspended == nil
+            ? idleInterpreter(for: script)
+            : Interpreter(forFunctions: false, limit: tuning.scripts.memoryLimit)
+        try interpreter.prepare(script)
+        try cache.add(script, as: digest, isLoaded: isLoaded, maxMemory: tuning.maxMemory)
+        return script
+    }
+
+    mutating func refreshFunctions() {
+        let version = node.scripting.functions.version
+        guard version != scripting.functionsVersion else { return }
+        (scripting.functions, scripting.functionsVersion) = (node.scripting.functions.current, version)
+    }
+
+    // MARK: Whether it may run
+
+    /// What a transaction's scripts need: `write` if one may write, `denyOOM` if one cannot start on a full node.
+    mutating func needs(ofScriptsIn requests: borrowing HopBatch.Body) -> CommandFlags {
+        var needs: CommandFlags = []
+        for request in requests.requests {
+            let command = request.command
+            guard command == .eval || command == .evalsha || command == .fcall else { continue }
+            // An earlier command of the transaction may load a script that is unknown so far.
+            let flags = scriptFlags(command, named: requests.arguments(of: request)[1]) ?? .undeclared
+            if flags.contains(.noWrites) { continue }
+            needs.insert(flags.isDisjoint(with: [.undeclared, .allowOOM]) ? [.write, .denyOOM] : .write)
+        }
+        return needs
+    }
+
+    /// Nil if there is no such script, or its shebang line is invalid. The call reports that when it runs.
+    private mutating func scriptFlags(_ command: CommandID, named name: RawSpan) -> ScriptFlags? {
+        if command == .fcall {
+            refreshFunctions()
+            return scripting.functions.find(name.copied())?.flags
+        }
+        guard let digest = command == .eval ? SHA1(of: name) : SHA1(hexadecimal: name) else { return nil }
+        if let known = scripting.scripts.find(digest, in: node.scripting.scripts) { return known.flags }
+        return command == .eval ? (try? Script(name, digest: digest))?.flags : nil
+    }
+
+    /// Throws a refusal; returns how the caller goes on if it has to wait. A script without a shebang line is refused
+    /// only when it tries to write.
+    private mutating func admit(
+        _ request: inout ScriptRequest, _ index: Int, _ call: borrowing Call
+    ) throws(ScriptError) -> Progress? {
+        guard scripting.client != nil else { throw ScriptError("ERR this node runs no scripts") }
+        let flags = request.script.flags
+        let declaresWrites = flags.isDisjoint(with: [.undeclared, .noWrites])
+        if cluster.isOn, flags.contains(.noCluster) {
+            throw ScriptError("ERR Can not run script on cluster, 'no-cluster' flag is set.")
+        }
+        if declaresWrites, request.isReadOnly {
+            throw ScriptError("ERR Can not execute a script with write flag using *_ro command.")
+        }
+        if !conditions.isEmpty {
+            var needs: CommandFlags = declaresWrites ? .scriptWrite : .unrefused
+            if !flags.contains(.allowStale) { needs.remove(.stale) }
+            if let refusal = refusal(of: needs) { throw ScriptError(refusal) }
+        }
+        guard !request.isReadOnly else { return nil }
+        if snapshots.isWalking { weighHeld() }
+        if pause.isActive, mustPause(index, call.command, .write) { return .stopBefore }
+        guard isOverMemory, !flags.contains(.allowOOM), !pause.isTimed else { return nil }
+        let isInTransaction = call.flags.contains(.holdsKeys)
+        switch makeRoom(
+            for: EvictionWork.bytesBrought(byteCount: call.arguments.byteCount, keys: request.keyCount))
+        {
+        case .made: return nil
+        case .later: return isInTransaction ? nil : postpone(index)
+        // A transaction that had room when it began runs to its end.
+        case .none where isInTransaction && connections[index].transaction?.lacksMemory == false: return nil
+        case .none:
+            if declaresWrites { throw ScriptError("\(Refusal.outOfMemory)") }
+            request.lacksMemory = true
+            return nil
+        }
+    }
+}

@@ -1,0 +1,293 @@
+import ClusterProtocol
+import Commands
+import Hooks
+import Keyspace
+import Reactor
+import Scripting
+import Service
+import Wire
+
+// A script on the core that runs it: its locks, its time slices, its end.
+extension CoreState {
+    /// How long a script runs before the core looks at its clients and its mail.
+    private static var sliceMillis: UInt64 { 5 }
+
+    /// Makes the script client, on a socket ID that the ring gives to nobody else.
+    mutating func openScriptClient(on socket: SocketID) {
+        let index = Int(socket.slot)
+        while connections.count <= index { connections.append(Connection(socket: .none, id: 0, now: 0)) }
+        connections[index] = Connection(socket: socket, id: .max, now: now.rawValue)
+        connections[index].flags = Self.scriptClientFlags
+        scripting.client = index
+    }
+
+    private static var scriptClientFlags: Connection.Flags {
+        [.scriptClient, .authenticated, .executing, .noEvict]
+    }
+
+    var scriptClient: Int {
+        guard let index = scripting.client else {
+            preconditionFailure("a script runs on a core without a script client")
+        }
+        return index
+    }
+
+    /// The interpreter for a script, without code that has been removed. No script may be under way here.
+    mutating func idleInterpreter(for script: Script) -> Interpreter {
+        let interpreter = scripting.interpreter(for: script)
+        interpreter.limit = tuning.scripts.memoryLimit
+        if script.isFunction {
+            refreshFunctions()
+            if scripting.loadedVersion != scripting.functionsVersion {
+                interpreter.keepOnly(scripting.functions)
+            }
+            scripting.loadedVersion = scripting.functionsVersion
+        } else if case let epoch = node.scripting.scripts.epoch, epoch != scripting.compiledEpoch {
+            interpreter.abandon()
+            scripting.compiledEpoch = epoch
+        }
+        return interpreter
+    }
+
+    // MARK: Locks
+
+    /// A call that holds one shard or all for a script that runs on `core`.
+    /// - Parameter script: what begins when they are held; nil for a script that is under way.
+    mutating func holdShards(for script: (ScriptRequest, RequestCopy)?, on core: CoreID, all: Bool)
+        -> MultiCall
+    {
+        let holder = Transaction(commands: HopBatch(origin: core))
+        holder.runsScripts = true
+        holder.script = script
+        let call = MultiCall(
+            executing: holder, origin: core, asker: .none, ticket: 0, version: .v2,
+            parts: (all ? 0..<coreCount : core.index..<(core.index + 1)).map {
+                MultiPart(core: CoreID($0), keyIndices: nil)
+            },
+            now: now)
+        holder.call = call
+        return call
+    }
+
+    /// Runs a script that needs only this shard, behind the calls that hold keys of it.
+    mutating func runLocalScript(_ request: ScriptRequest, _ copy: RequestCopy) {
+        guard ordering.locks.isIdle else {
+            return launch(holdShards(for: (request, copy), on: id, all: false), isDirect: true)
+        }
+        followTime(to: Cycles.now())
+        runScript(request, copy.arguments, under: nil, repliesAtOnce: false)
+    }
+
+    /// Takes the shard for a script that has run without a lock so far.
+    mutating func holdShard(for run: inout ScriptRun) {
+        guard run.holder == nil else { return }
+        let call = holdShards(for: nil, on: id, all: false)
+        let part = call.part(of: id)
+        let (place, holds) = ordering.locks.announce(call, keys: nil)
+        precondition(holds, "a script without a lock runs only while nobody holds one")
+        (part.place, part.looked) = (place, run.time)
+        ordering.heldSince.append(run.time)
+        node.multiWrites.begin(on: id)
+        joinBlock(of: call, part)
+        call.audience = part.audience
+        endCollecting(for: call)
+        call.transaction?.time = run.time
+        run.holder = call.transaction
+        connections[scriptClient].transaction = run.holder
+    }
+
+    // MARK: Running
+
+    /// Begins a script. Returns whether it has ended; if not, it is `scripting.suspended`.
+    /// - Parameter repliesAtOnce: the caller is of this core and has taken no place for the reply.
+    @discardableResult
+    mutating func runScript(
+        _ request: ScriptRequest, _ arguments: Arguments, under holder: Transaction?, repliesAtOnce: Bool
+    ) -> Bool {
+        precondition(scripting.suspended == nil, "a core runs one script at a time")
+        var run = ScriptRun(
+            request: request, interpreter: idleInterpreter(for: request.script), time: holder?.time ?? now,
+            beganCycles: Cycles.now(), holder: holder)
+        let client = scriptClient
+        connections[client].flags.remove([.readOnly, .asking])
+        connections[client].database = request.database
+        connections[client].transaction = holder
+        scripting.reply.buffer.removeAll(keepingCapacity: scripting.reply.buffer.capacity <= 64 << 10)
+        if cluster.isOn, request.keyCount > 0 { run.slot = Slot.of(key: arguments[3]) }
+        if holder == nil, effects.isOn {
+            effects.noteRemovals(of: &shard, at: now)
+            swap(&effects, &journaling.spare)
+            journaling.isCollecting = true
+        }
+        do throws(ScriptError) {
+            if let check = request.checksKeys {
+                let call = Call(
+                    request.command, arguments, hash: .none, database: request.database, now: now,
+                    flags: check.isOnCorePort ? .redirectsToCore : [])
+                if let error = redirection(of: call, usesOtherPort: check.usesOtherPort) {
+                    run.request.marksError = false
+                    throw ScriptError(error)
+                }
+            }
+            // A forced failover does not wait for scripts that are on their way.
+            if let route = request.ownedRoute, !cluster.routes.table.served.contains(route.slot),
+                case .refuse(let error) = cluster.routes.table.verdict(on: route)
+            {
+                run.request.marksError = false
+                throw ScriptError(error)
+            }
+            run.step = .event(
+                try run.interpreter.run(
+                    request.script, arguments, keyCount: request.keyCount, version: request.version,
+                    replyBytesMax: request.replyBytesMax))
+            guard runSlice(of: &run, from: run.beganCycles) else {
+                run.arguments = RequestCopy(arguments)
+                suspend(run)
+                return false
+            }
+        } catch {
+            scripting.reply.error(error.text)
+        }
+        finish(run, arguments, repliesAtOnce: repliesAtOnce)
+        return true
+    }
+
+    /// Once a turn, while a script is suspended.
+    @inline(never)
+    mutating func continueScript() {
+        guard var run = scripting.suspended.take(), let copy = run.arguments else { return }
+        var hasEnded = false
+        if connections[scriptClient].order.isEmpty {
+            if run.isLong, node.scripting.running.isKilled(on: id.index) {
+                run.interpreter.abandon()
+                clearScriptClient()
+                let command = run.request.script.isFunction ? "FUNCTION" : "SCRIPT"
+                scripting.reply.error("ERR Script killed by user with \(command) KILL...")
+                hasEnded = true
+            } else {
+                hasEnded = runSlice(of: &run, from: Cycles.now())
+            }
+        }
+        if hasEnded { finish(run, copy.arguments, repliesAtOnce: false) } else { suspend(run) }
+        deliverToSelf()
+    }
+
+    /// Answers the script's events until it ends, with its reply in `scripting.reply`, or has to stop.
+    private mutating func runSlice(of run: inout ScriptRun, from start: UInt64) -> Bool {
+        let outside = (now, timeStands)
+        (now, timeStands) = (run.time, true)
+        defer { (now, timeStands) = outside }
+        let (length, isEndless) = tuning.milliCycles.multipliedReportingOverflow(by: Self.sliceMillis)
+        statistics.cyclesMark = start
+        while true {
+            guard case .event(let event) = run.step else {
+                guard connections[scriptClient].order.isEmpty else { return false }
+                run.step = .event(passReply(to: run))
+                continue
+            }
+            if case .finished = event { break }
+            // Each command moves the mark.
+            if !isEndless, statistics.cyclesMark &- start > length { return false }
+            guard answer(event, of: &run) else { return false }
+        }
+        run.interpreter.withOutput { scripting.reply.raw($0) }
+        run.interpreter.trim()
+        return true
+    }
+
+    private mutating func suspend(_ stopped: ScriptRun) {
+        var run = stopped
+        holdShard(for: &run)
+        let millis = (Cycles.now() &- run.beganCycles) / tuning.milliCycles
+        if millis >= Self.sliceMillis { watchLongScript(&run, millis: millis) }
+        scripting.suspended = run
+    }
+
+    // MARK: The end
+
+    private mutating func finish(_ run: ScriptRun, _ arguments: Arguments, repliesAtOnce: Bool) {
+        let request = run.request
+        if run.isLong { forgetLongScript(run) }
+        release(run)
+        var reply = ReplyWriter()
+        swap(&reply, &scripting.reply)
+        defer { swap(&reply, &scripting.reply) }
+        note(run, arguments, reply: reply.buffer.bytes)
+        if request.marksError { reply.markScriptError() }
+        if repliesAtOnce {
+            let index = Int(request.caller.slot)
+            if run.hasWritten { noteWrite(slot: index) }
+            let start = beginReply(slot: index)
+            connections[index].reply.raw(reply.buffer.bytes)
+            endReply(slot: index, since: start)
+        } else if request.origin == id {
+            deliverScriptReply(
+                reply.buffer.bytes, to: request.caller, ticket: request.ticket, hasWritten: run.hasWritten)
+        } else {
+            outbox.post(
+                .scriptReply(
+                    reply.buffer.bytes.copied(), request.caller, ticket: request.ticket,
+                    hasWritten: run.hasWritten),
+                to: request.origin)
+        }
+        if run.holder == nil, shard.awaited.hasWritten { serveWaiters() }
+    }
+
+    mutating func deliverScriptReply(_ reply: RawSpan, to caller: SocketID, ticket: UInt32, hasWritten: Bool)
+    {
+        if hasWritten { noteWrite(of: caller) }
+        fulfil(caller, ticket: ticket, with: reply)
+    }
+
+    /// The script's writes go to the journal as one block, and its shards are free unless EXEC holds them.
+    private mutating func release(_ run: ScriptRun) {
+        let client = scriptClient
+        connections[client].transaction = nil
+        if run.request.flags.contains(.holdsKeys) {
+            guard run.hasPublished, let messages = pubsub.deferredCommands.removeValue(forKey: client) else {
+                return
+            }
+            return pubsub.deferredCommands[Int(run.request.caller.slot), default: []] += messages
+        }
+        if let holder = run.holder {
+            letGo(holder)
+        } else if journaling.isCollecting {
+            effects.noteRemovals(of: &shard, at: now)
+            swap(&effects, &journaling.spare)
+            journaling.isCollecting = false
+            effects.append(block: journaling.spare, at: now)
+            journaling.spare.removeAll()
+        }
+        if run.hasPublished { sendDeferredMessages(of: client) }
+    }
+
+    /// Statistics and the slow log.
+    private mutating func note(_ run: ScriptRun, _ arguments: Arguments, reply: RawSpan) {
+        let (command, caller) = (run.request.command, run.request.caller)
+        statistics.cyclesMark = Cycles.now()
+        let cycles = statistics.cyclesMark &- run.beganCycles
+        noteShared(StatIndex(command), cycles: cycles, reply: reply)
+        showScriptMemory(of: run)
+        guard cycles >= tuning.noteworthyCycles else { return }
+        followTime(to: statistics.cyclesMark)
+        noteLatency(cycles, command)
+        guard belongsInSlowLog(cycles, command) else { return }
+        guard run.request.origin != id else { return logSlow(cycles, command, arguments, of: caller) }
+        let copy = RequestCopy(arguments)
+        tell(run.request.origin) { $0.logSlow(cycles, command, copy.arguments, of: caller) }
+    }
+
+    /// For INFO, in steps of 64 KiB, so that cores seldom write the shared counters.
+    private mutating func showScriptMemory(of run: ScriptRun) {
+        let bytes = (run.interpreter.usedBytes + 0xFFFF) & ~0xFFFF
+        if run.request.script.isFunction, bytes != scripting.shownBytes.functions {
+            node.scripting.functionInterpreterBytes.add(
+                bytes - scripting.shownBytes.functions, ordering: .relaxed)
+            scripting.shownBytes.functions = bytes
+        } else if !run.request.script.isFunction, bytes != scripting.shownBytes.scripts {
+            node.scripting.scriptInterpreterBytes.add(
+                bytes - scripting.shownBytes.scripts, ordering: .relaxed)
+            scripting.shownBytes.scripts = bytes
+        }
+    }
+}

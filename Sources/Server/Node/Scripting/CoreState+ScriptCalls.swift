@@ -1,0 +1,223 @@
+import Access
+import CacheTables
+import ClusterProtocol
+import Commands
+import Hooks
+import Keyspace
+import Logging
+import Reactor
+import Scripting
+import Service
+import Wire
+
+// What a running script asks for: commands, permissions, the log.
+extension CoreState {
+    /// Answers an event, or starts the command that will. False if that has to be tried again in the next turn.
+    mutating func answer(_ event: Interpreter.Event, of run: inout ScriptRun) -> Bool {
+        let (client, interpreter) = (scriptClient, run.interpreter)
+        lendBuffer(slot: client)
+        switch event {
+        case .called(let version):
+            connections[client].reply.version = version
+            guard interpreter.withWords({ execute($0, for: &run) }) != .stopBefore else { return false }
+        case .checked:
+            connections[client].reply.version = .v3
+            interpreter.withWords { checkPermission(for: $0, of: run.request.user) }
+        case .logged(let level):
+            let text = interpreter.withWords { words in
+                (0..<words.count).map { words[$0].text }.joined(separator: " ")
+            }
+            logger.log(level: [.debug, .info, .notice, .warning][level], "\(text)")
+        case .ticked, .finished: break
+        }
+        if case .called = event {} else { statistics.cyclesMark = Cycles.now() }
+        run.step = .awaitingReply
+        return true
+    }
+
+    /// Hands the script what the script client has received.
+    mutating func passReply(to run: ScriptRun) -> Interpreter.Event {
+        let client = scriptClient
+        if connections[client].reply.isOverLimit || connections[client].account?.exceededLimit != nil {
+            connections[client].reply.buffer.removeAll(keepingCapacity: false)
+            connections[client].reply.error("ERR the reply is larger than lua-memory-limit" as StaticString)
+        }
+        let event = run.interpreter.resume(connections[client].reply.buffer.bytes)
+        clearScriptClient()
+        return event
+    }
+
+    /// Makes the script client ready for another command.
+    mutating func clearScriptClient() {
+        let client = scriptClient
+        let isSmall = connections[client].reply.buffer.capacity <= 64 << 10
+        connections[client].reply.buffer.removeAll(keepingCapacity: isSmall)
+        connections[client].reply.limit = .max
+        if connections[client].account?.exceededLimit != nil { connections[client].account = nil }
+    }
+
+    private mutating func checkPermission(for words: Arguments, of user: User?) {
+        guard let command = commands.find(words[0]) ?? node.renames.find(words[0]) else {
+            return connections[scriptClient].reply.error(
+                "ERR Invalid command passed to redis.acl_check_cmd()" as StaticString)
+        }
+        guard commands.profile(of: command).accepts(argumentCount: words.count) else {
+            return connections[scriptClient].reply.error(
+                "ERR Wrong number of args for redis.acl_check_cmd()" as StaticString)
+        }
+        connections[scriptClient].reply.boolean(user?.check(command, words) == nil)
+    }
+
+    // MARK: redis.call
+
+    private mutating func execute(_ words: Arguments, for run: inout ScriptRun) -> Progress {
+        if let command = commands.find(words[0]) { return execute(command, words, for: &run) }
+        guard let command = node.renames.find(words[0]) else {
+            return reject(scriptClient, .unknown) { $0.error(Self.unknownCommand.text) }
+        }
+        let original = RequestCopy(words, named: CommandTable.spec(of: command).name)
+        return execute(command, original.arguments, for: &run)
+    }
+
+    private static var unknownCommand: ScriptError {
+        ScriptError("ERR Unknown Redis command called from script")
+    }
+
+    private mutating func execute(_ command: CommandID, _ words: Arguments, for run: inout ScriptRun)
+        -> Progress
+    {
+        let (client, profile) = (scriptClient, commands.profile(of: command))
+        do throws(ScriptError) {
+            try admit(command, profile, words, for: &run)
+        } catch {
+            statistics.cyclesMark = Cycles.now()
+            return reject(client, StatIndex(command)) { $0.error(error.text) }
+        }
+        // These may wait for other cores, or append to the journal themselves.
+        if profile.route == .connection, command != .time, command != .select { holdShard(for: &run) }
+        let firstKey = Int(profile.keys.first)
+        let call = Call(
+            command, words,
+            hash: firstKey > 0 && firstKey < words.count ? shard.hash(words[firstKey]) : .none,
+            database: connections[client].database, now: now, flags: run.request.flags.union(.holdsKeys),
+            stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
+            random: statistics.chance, maxMemory: tuning.maxMemory)
+        if run.request.tracksReads, profile.flags.contains(.readonly) {
+            track(call, profile, for: ClientAddress(run.request.caller, on: run.request.origin))
+            // The next read may follow a write, and must not be entered ahead of it.
+            caching.openReads = [:]
+        }
+        if !monitors.isEmpty { showMonitors(command, words, in: call.database, from: "lua") }
+        if cluster.isOn { cluster.target = .ordinary }
+        connections[client].reply.limit = tuning.scripts.memoryLimit
+        return dispatch(call, profile, of: run.request)
+    }
+
+    @inline(never)
+    private mutating func dispatch(
+        _ call: borrowing Call, _ profile: CommandProfile, of request: ScriptRequest
+    ) -> Progress {
+        attributeWrites(to: request.caller, on: request.origin)
+        defer { endAttribution() }
+        return route(scriptClient, call, profile)
+    }
+
+    private mutating func admit(
+        _ command: CommandID, _ profile: CommandProfile, _ words: Arguments, for run: inout ScriptRun
+    ) throws(ScriptError) {
+        let flags = flags(of: command, profile, words)
+        if flags == nil, CommandTable.findSubcommand(of: command, words[1]) == nil {
+            throw Self.unknownCommand
+        }
+        guard let flags, profile.accepts(argumentCount: words.count) else {
+            throw ScriptError("ERR Wrong number of args calling Redis command from script")
+        }
+        guard flags.isDisjoint(with: [.noScript, .noMulti]), !Self.takesAllShards(command) else {
+            throw ScriptError("ERR This Redis command is not allowed from script")
+        }
+        if let user = run.request.user, let denial = user.check(command, words) {
+            node.access.record(
+                denial, user: user.name, context: .script,
+                client: "script=\(String(decoding: run.request.script.name, as: UTF8.self))")
+            throw ScriptError(denial.scriptError)
+        }
+        let (writes, publishes) = (flags.contains(.write), command == .publish || command == .spublish)
+        if writes, shard.reservesKeys, let refusal = regions.writer?.prefixes.refusal(of: command, words) {
+            throw ScriptError(refusal)
+        }
+        if writes || publishes, run.request.isReadOnly {
+            throw ScriptError("ERR Write commands are not allowed from read-only scripts.")
+        }
+        if conditions.obstacle(to: flags.intersection(.stale).union([.allowBusy, .loading])) == .staleReplica
+        {
+            throw ScriptError("ERR Can not execute the command on a stale replica")
+        }
+        if cluster.isOn { try checkSlots(command, words, writes: writes, for: &run) }
+        if coreCount > 1, !run.request.isExclusive { try checkOwners(command, profile, words) }
+        if publishes { run.hasPublished = true }
+        // Once it has written, it goes on to its end: half a script cannot be taken back.
+        guard writes, !run.hasWritten else { return }
+        if !conditions.isEmpty, let refusal = refusal(of: .scriptWrite) { throw ScriptError(refusal) }
+        if run.request.lacksMemory, flags.contains(.denyOOM) { throw ScriptError("\(Refusal.outOfMemory)") }
+        if run.isLong, !node.scripting.running.beginWriting(on: id.index) {
+            throw ScriptError("ERR Script killed by user")
+        }
+        run.hasWritten = true
+        run.holder?.hasScriptWritten = true
+    }
+
+    /// A script that holds one shard must stay on it.
+    private func checkOwners(_ command: CommandID, _ profile: CommandProfile, _ words: Arguments)
+        throws(ScriptError)
+    {
+        var isLocal = !profile.isForEveryShard && !command.readsUndeclaredKeys(words)
+        for index in command.keyIndices(in: words) where owner(of: words[index]) != id { isLocal = false }
+        guard !isLocal else { return }
+        throw ScriptError(
+            "ERR Script attempted to access keys outside the hash slot of its declared keys; give it the flag allow-cross-slot-keys"
+        )
+    }
+
+    private mutating func checkSlots(
+        _ command: CommandID, _ words: Arguments, writes: Bool, for run: inout ScriptRun
+    ) throws(ScriptError) {
+        if command == .swapdb || command == .select && Decimal.parse(words[1]) ?? 0 != 0
+            || command.readsUndeclaredKeys(words)
+        {
+            throw ScriptError("ERR this form of \(words[0].text.uppercased()) is not allowed in cluster mode")
+        }
+        let mayCross = !run.request.script.flags.isDisjoint(with: [.undeclared, .allowCrossSlotKeys])
+        for index in command == .spublish
+            ? CommandID.get.keyIndices(in: words) : command.keyIndices(in: words)
+        {
+            let slot = Slot.of(key: words[index])
+            // The script was admitted for that slot as a reader.
+            if slot == run.slot, run.hasWritten || !writes { continue }
+            guard mayCross || run.slot ?? slot == slot else {
+                throw ScriptError("ERR Script attempted to access keys that do not hash to the same slot")
+            }
+            var request = RoutingTable.Request(slot: Int(slot.rawValue))
+            (request.isWrite, request.acceptsReplica, request.isAsking) = (writes, !writes, slot == run.slot)
+            let verdict = cluster.routes.table.verdict(on: request)
+            let isServed =
+                slot == run.slot
+                ? verdict == .serve || verdict == .checkKeys
+                : verdict == .serve && !cluster.routes.waiting.contains(request.slot)
+            guard isServed else {
+                throw ScriptError("ERR Script attempted to access a non local key in a cluster node")
+            }
+            if run.slot == nil { run.slot = slot }
+        }
+    }
+
+    /// Shows the monitors of all cores a script, or one of its commands.
+    mutating func showMonitors(
+        _ command: CommandID, _ words: Arguments, in database: DatabaseIndex, from address: String
+    ) {
+        let line = MonitorLine.text(
+            micros: monitorFeeds.clock.micros(now, instant), database: database.number, address: address,
+            words, isRedacted: Secrets(of: command, words).contains)
+        for monitor in monitors where monitor.core == id { push(monitor.socket, line.bytes) }
+        monitorFeeds.add(line.bytes)
+    }
+}

@@ -1,0 +1,126 @@
+import Access
+import ClusterProtocol
+import Commands
+import Hooks
+import Keyspace
+import Reactor
+import Scripting
+import Synchronization
+import Wire
+
+// How a script runs:
+//
+// 1. The caller's core finds the script, admits it and chooses its scope: one shard, or all (`CoreState+Eval`).
+// 2. The core of its first key runs it (`CoreState+RunScript`). Each `redis.call` is dispatched like a command inside
+//    EXEC, on an internal connection: the script client (`CoreState+ScriptCalls`).
+// 3. A script on one shard takes no lock unless it has to stop, for another core's answer or because its time slice
+//    is over. Then, and for all other scripts, a transaction without commands holds the shards, and its block takes
+//    the writes to the journal.
+//
+// Whoever runs a script holds the core's whole shard, so a core runs one at a time.
+
+/// One core's interpreters and the script that it is running.
+struct ScriptingState: ~Copyable {
+    /// The script client's index among the connections; nil on a core whose ring has reserved none.
+    var client: Int?
+    let scriptInterpreter = Interpreter(forFunctions: false, limit: .max)
+    let functionInterpreter = Interpreter(forFunctions: true, limit: .max)
+    var scripts = ScriptCache.View()
+    /// `ScriptCache.epoch` when the script interpreter was last emptied.
+    var compiledEpoch: UInt64 = 0
+    var functions = FunctionSet()
+    var functionsVersion: UInt64 = 0
+    /// `functionsVersion` when the function interpreter last forgot removed libraries.
+    var loadedVersion: UInt64 = 0
+    /// A script that goes on in a later turn.
+    var suspended: ScriptRun?
+    /// The reply of the script that has just ended.
+    var reply = ReplyWriter()
+    var shownBytes = (scripts: 0, functions: 0)
+
+    func interpreter(for script: Script) -> Interpreter {
+        script.isFunction ? functionInterpreter : scriptInterpreter
+    }
+}
+
+/// What all cores know of scripts.
+final class SharedScripting: Sendable {
+    let scripts = ScriptCache()
+    let functions = FunctionStore()
+    let running = LongScripts()
+    /// Memory of all cores' interpreters, about.
+    let scriptInterpreterBytes = Atomic<Int>(0)
+    let functionInterpreterBytes = Atomic<Int>(0)
+
+    /// The code of each library.
+    var libraries: [[UInt8]] { functions.current.libraries.map(\.source.text) }
+}
+
+/// An admitted EVAL or FCALL, apart from its arguments.
+struct ScriptRequest: Sendable {
+    let script: Script
+    let command: CommandID
+    let keyCount: Int
+    let database: DatabaseIndex
+    let version: RESPVersion
+    let flags: CallFlags
+    let origin: CoreID
+    let caller: SocketID
+    /// Whose permissions its commands need; nil if that user may do everything.
+    var user: User?
+    /// The place of its reply, if that is not written at once.
+    var ticket: UInt32 = 0
+    /// It holds all shards.
+    var isExclusive = false
+    /// The node was above `maxmemory`, with nothing to evict.
+    var lacksMemory = false
+    /// The largest reply that the caller's limits allow; 0 if it has none.
+    var replyBytesMax = 0
+    /// The keys that it reads are registered for the caller's CLIENT TRACKING.
+    var tracksReads = false
+    /// An error from its run is sent as a bulk error.
+    var marksError = false
+    /// Its slot is being moved: it is redirected if its keys are not here.
+    var checksKeys: (isOnCorePort: Bool, usesOtherPort: Bool)?
+    /// Set if the node owned the script's slot when it was sent to another core, or had to wait for a lock.
+    var ownedRoute: RoutingTable.Request?
+
+    var isReadOnly: Bool {
+        script.flags.contains(.noWrites) || command == .evalRO || command == .evalshaRO || command == .fcallRO
+    }
+}
+
+/// A script between its start and its end.
+struct ScriptRun {
+    enum Step {
+        /// This is to be answered next.
+        case event(Interpreter.Event)
+        /// The script client has a command under way.
+        case awaitingReply
+    }
+
+    var request: ScriptRequest
+    let interpreter: Interpreter
+    /// The time that all its commands see.
+    let time: UnixMillis
+    let beganCycles: UInt64
+    /// Holds its shards; nil while nobody else has had a chance to run.
+    var holder: Transaction?
+    var step = Step.event(.ticked)
+    /// Its EVAL or FCALL, once it has been suspended.
+    var arguments: RequestCopy?
+    /// In cluster mode: the hash slot of its keys.
+    var slot: Slot?
+    var hasWritten = false
+    var hasPublished = false
+    /// It is among `SharedScripting.running`.
+    var isLong = false
+    var isOverdue = false
+}
+
+extension Connection.Flags {
+    /// Executes the commands of scripts. It has no socket.
+    static let scriptClient = Connection.Flags(rawValue: 1 << 46)
+    /// No limit on output applies to it.
+    static let unlimited: Connection.Flags = [.replicationLink, .scriptClient]
+}

@@ -1,0 +1,136 @@
+import Access
+import Hooks
+import Keyspace
+import Service
+import Configuration
+import Reactor
+
+/// All that INFO shows: what the cores said, and what belongs to the whole process. A plain value, so that the text is
+/// a pure function of it.
+struct NodeReport: Sendable {
+    /// What belongs to the process, as found when the question was asked.
+    struct Facts: Sendable {
+        var nowMicros: Int64 = 0
+        var startedAt = UnixMillis(rawValue: 0)
+        var runID = ""
+        /// By `SubscriptionKind`.
+        var subscribedNames = [0, 0, 0]
+        var denials: [Denial.Reason: Int] = [:]
+        var processID: Int32 = 0
+        var isSupervised = false
+        var system = ""
+        var executable = ""
+        var configFile = ""
+        var corePorts: [UInt16] = []
+        var tls: TLSReport?
+        var clusterLinks = 0
+        var clusterLinkBytes = 0
+        var residentBytes = 0
+        var machineBytes = 0
+        var usedBytesPeak = 0
+        var usedBytesAtStart = 0
+        var processTime = ProcessReport.CPUTime()
+        var childrenTime = ProcessReport.CPUTime()
+        var persistence = PersistenceFigures()
+        var log = LogFacts()
+        var scripts = ScriptFigures()
+    }
+
+    var cores: [CoreReport]
+    /// The core whose own port was asked: `keyspace` is its own, as that of any node of a cluster.
+    var endpoint: CoreID?
+    var settings: Settings
+    var facts: Facts
+    var regionFields: [(name: String, value: String)] = []
+
+    /// The sum over all cores.
+    func sum<Number: AdditiveArithmetic>(_ path: KeyPath<CoreReport, Number>) -> Number {
+        cores.reduce(.zero) { $0 + $1[keyPath: path] }
+    }
+
+    /// That of the core where it is largest.
+    func largest<Number: Comparable & AdditiveArithmetic>(_ path: KeyPath<CoreReport, Number>) -> Number {
+        cores.map { $0[keyPath: path] }.max() ?? .zero
+    }
+
+    /// `used_memory`: everything in the shards, and the connections with their buffers. Not in it: the program, the
+    /// rings and their receive buffers, which do not grow with the data (they are in `used_memory_rss`).
+    var usedBytes: Int { sum(\.usedBytes) + sum(\.clientBytes) }
+
+    /// What the clients take that are there.
+    var bytesOfClients: Int {
+        sum(\.clientBytes) - sum(\.spareBufferBytes) - sum(\.caching.bytes) - sum(\.scriptBytes)
+    }
+
+    /// Pages with something in them: `used_memory` and the waste between blocks.
+    var activeBytes: Int { sum(\.heldBytes) + sum(\.clientBytes) }
+
+    /// Those, the free pages that the shards keep for reuse, and what the shards keep about their pages.
+    var keptBytes: Int { activeBytes + sum(\.spareBytes) + sum(\.bookkeepingBytes) }
+
+    /// What nobody has stored: tables and timers, and connections with their buffers.
+    var overheadBytes: Int {
+        databases.reduce(facts.usedBytesAtStart + sum(\.clientBytes)) {
+            $0 + $1.keys * Self.tableBytesPerKey + $1.expiring * Self.timerBytesPerKey
+        }
+    }
+
+    /// A key's share of a bucket, and the words that tie it to a timer.
+    static let tableBytesPerKey = 12
+    static let timerBytesPerKey = 16
+
+    var uptimeSeconds: Int64 { max(0, facts.nowMicros / 1000 - facts.startedAt.rawValue) / 1000 }
+
+    /// One row per command over all cores.
+    var commands: [CommandStatistic] {
+        var rows = [CommandStatistic](repeating: CommandStatistic(), count: StatIndex.count)
+        for core in cores {
+            for (index, row) in core.commands.enumerated() { rows[index].add(row) }
+        }
+        return rows
+    }
+
+    var latencies: [LatencyHistogram] {
+        var rows = [LatencyHistogram](repeating: LatencyHistogram(), count: StatIndex.count)
+        for core in cores {
+            for (index, row) in core.latencies.enumerated() { rows[index].add(row) }
+        }
+        return rows
+    }
+
+    var errors: [(code: String, count: UInt64)] {
+        var sums: [String: UInt64] = [:]
+        for core in cores { sums.merge(core.errors, uniquingKeysWith: +) }
+        let others = sums.keys.filter { !ErrorCodes.builtIn.contains($0) }.sorted()
+        for code in others.dropFirst(ErrorCodes.othersMax) { sums[code] = nil }
+        return sums.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
+    }
+
+    typealias Database = (number: Int, keys: Int, expiring: Int, averageMillisLeft: Int64)
+
+    /// The databases that hold keys.
+    var databases: [Database] { databases(of: cores) }
+
+    /// Those that whoever asks sees.
+    var keyspace: [Database] { databases(of: endpoint.map { [cores[$0.index]] } ?? cores) }
+
+    private func databases(of cores: [CoreReport]) -> [Database] {
+        (0..<(cores.first?.databases.count ?? 0)).compactMap { number in
+            let shares = cores.map { $0.databases[number] }
+            let keys = shares.reduce(0) { $0 + $1.keys }
+            let expiring = shares.reduce(0) { $0 + $1.expiring }
+            let millis = shares.reduce(Int128(0)) { $0 + $1.millisLeft }
+            let mean = expiring == 0 ? 0 : Int64(clamping: millis / Int128(expiring))
+            return keys == 0 ? nil : (number, keys, expiring, mean)
+        }
+    }
+}
+
+extension CommandStatistic {
+    mutating func add(_ other: CommandStatistic) {
+        calls += other.calls
+        cycles += other.cycles
+        rejected += other.rejected
+        failed += other.failed
+    }
+}

@@ -1,0 +1,225 @@
+import Commands
+import Hooks
+import Keyspace
+import Reactor
+import Service
+import Wire
+
+// EXEC: takes the keys, has the commands executed, lets the keys go.
+extension CoreState {
+    /// EXEC, the short way if there is one; nil if not.
+    mutating func beginExec(_ slot: Int) -> Progress? {
+        guard let transaction = connections[slot].transaction, !transaction.hasErrors else { return nil }
+        // Tracking sees commands where their connection is.
+        let staysHere =
+            connections[slot].flags.contains(.tracking) || hasLostPermissions(slot, for: transaction)
+        let cores = staysHere ? nil : coresToExecute(transaction)
+        let mayGoNow = cores.map { mayExecute(on: $0, slot) } ?? connections[slot].order.isEmpty
+        guard mayGoNow else { return stopUntilAnswered(slot) }
+        if cluster.isOn, let progress = checkSlot(slot, of: transaction) { return progress }
+        if !isPrimaryLink(slot), let progress = waitToExecute(slot, transaction) { return progress }
+        if conditions.contains(.synchronous), transaction.mayWrite, let progress = holdReplyForReplicas(slot)
+        {
+            return progress
+        }
+        return cores.map { execDivided(slot, transaction, on: $0) }
+    }
+
+    /// Whether EXEC must wait, or may not be: for the end of a pause, memory, a disk. Nil if it may go on.
+    private mutating func waitToExecute(_ slot: Int, _ transaction: Transaction) -> Progress? {
+        if snapshots.isWalking, transaction.writes { weighHeld() }
+        if refuses(transaction.flags) {
+            return refuse(slot, StatIndex(.exec), with: refusal(of: transaction.flags))
+        }
+        transaction.lacksMemory = false
+        guard pause.isActive || isOverMemory else { return nil }
+        let scripts = transaction.runsScripts ? needs(ofScriptsIn: transaction.commands.body) : []
+        let writes = transaction.writes || scripts.contains(.write) || transaction.publishes && pause.isTimed
+        if pause.isActive, mustPause(slot, .exec, writes ? .write : .readonly) { return .stopBefore }
+        let needsMemory = transaction.needsMemory || scripts.contains(.denyOOM)
+        guard needsMemory || scripts.contains(.write), isOverMemory else { return nil }
+        switch makeRoom(for: transaction.commands.body.bytes.count) {
+        case .made: return nil
+        case .later: return postpone(slot)
+        case .none:
+            transaction.lacksMemory = true
+            return needsMemory ? refuseForMemory(slot, .exec) : nil
+        }
+    }
+
+    /// EXEC
+    mutating func exec(_ slot: Int) -> Progress {
+        guard connections[slot].flags.contains(.inTransaction),
+            let transaction = connections[slot].transaction
+        else {
+            connections[slot].reply.error(Refusal.execWithoutMulti)
+            return .goOn
+        }
+        connections[slot].flags.remove(.inTransaction)
+        if transaction.hasErrors {
+            forgetTransaction(slot)
+            connections[slot].reply.error(Refusal.discarded)
+            return .goOn
+        }
+        let request = keysToHold(transaction)
+        let call = MultiCall(
+            executing: transaction, request: request, origin: id,
+            asker: connections[slot].socket, ticket: 0, version: .v2,
+            parts: partsToHold(transaction, request),
+            now: now)
+        transaction.call = call
+        launch(call)
+        block(slot: slot)
+        return .stopAfter
+    }
+
+    /// The keys of its commands, and those watched.
+    private func keysToHold(_ transaction: Transaction) -> RequestCopy {
+        var keys = KeyList()
+        note(transaction.commands.body, in: &keys)
+        for one in transaction.watched { keys.append(one.key.span.raw) }
+        return RequestCopy(bytes: keys.bytes, ranges: keys.ranges)
+    }
+
+    private func note(_ requests: borrowing HopBatch.Body, in keys: inout KeyList) {
+        for request in requests.requests {
+            let arguments = requests.arguments(of: request)
+            let indices = request.command.keyIndices(in: arguments)
+            for index in indices { keys.append(arguments[index]) }
+        }
+    }
+
+    private func partsToHold(_ transaction: Transaction, _ request: RequestCopy) -> [MultiPart] {
+        if transaction.wantsAllKeys {
+            return (0..<coreCount).map { MultiPart(core: CoreID($0), keyIndices: nil) }
+        }
+        var indices: [Int: [Int]] = [:]
+        for index in request.ranges.indices {
+            indices[owner(of: request.arguments[index]).index, default: []].append(index)
+        }
+        let parts = indices.sorted { $0.key < $1.key }.map {
+            MultiPart(core: CoreID($0.key), keyIndices: $0.value)
+        }
+        // Commands without keys: somebody has to say that all is well.
+        return parts.isEmpty ? [MultiPart(core: id, keyIndices: [])] : parts
+    }
+
+    /// All keys are held: for all of the transaction it is now. Some time may have passed since the first core looked at what is
+    /// watched there.
+    mutating func settleTime(of call: MultiCall) {
+        guard let transaction = call.transaction else { return }
+        transaction.time = call.parts.reduce(now) { max($0, $1.looked) }
+        if transaction.watched.contains(where: { $0.state.hasExpired(at: transaction.time) }) {
+            call.parts[0].hasChanged = true
+        }
+    }
+
+    /// All keys are held, and nobody else can touch them.
+    mutating func beginExecuting(_ call: MultiCall) {
+        guard let transaction = call.transaction else { return }
+        if let (request, copy) = transaction.script.take() {
+            runScript(request, copy.arguments, under: transaction, repliesAtOnce: false)
+            return
+        }
+        let slot = Int(call.asker.slot)
+        guard isCurrent(call.asker) else { return letGo(transaction) }
+        if connections[slot].flags.contains(.tracking) { sendInvalidationsBeforeReply(to: call.asker) }
+        // Gone before anything was done: nothing is.
+        guard !connections[slot].flags.contains(.closing) else { return letGo(transaction) }
+        let start = beginReply(slot: slot)
+        if call.parts.contains(where: \.hasChanged) {
+            transaction.writeAbort(to: &connections[slot].reply)
+            connections[slot].transaction = nil
+            letGo(transaction)
+            showExec(slot)
+        } else {
+            connections[slot].reply.array(transaction.count)
+            connections[slot].flags.insert(.executing)
+            // What the client has sent since has to wait: it is put aside, not moved.
+            swap(&transaction.later, &connections[slot].carry)
+            connections[slot].carry = transaction.commandsToCarry()
+        }
+        endReply(slot: slot, since: start)
+        unblock(call.asker)
+    }
+
+    /// Whatever a connection runs while it executes belongs to its transaction.
+    /// - Returns: what time it is for everybody else; nil if the connection executes none.
+    @inline(__always)
+    mutating func stopTimeIfExecuting(_ slot: Int) -> UnixMillis? {
+        guard connections[slot].flags.contains(.executing), let transaction = connections[slot].transaction
+        else { return nil }
+        silenceIfLeaving(slot)
+        return stopTime(at: transaction.time)
+    }
+
+    /// Who has had itself closed by a command of its transaction hears nothing of those behind it.
+    mutating func silenceIfLeaving(_ slot: Int) {
+        if connections[slot].flags.contains(.closingAfterExecuting) {
+            connections[slot].flags.insert(.replyOff)
+        }
+    }
+
+    /// The mark behind the last command has been reached.
+    mutating func endExecuting(_ slot: Int) -> Progress {
+        // Requests to one core each are executed before it hears that the keys are free. But a block needs all effects.
+        let mustWait =
+            connections[slot].flags.contains(anyOf: .spread)
+            || connections[slot].transaction?.call?.hasBlock == true
+        guard connections[slot].order.isEmpty || !mustWait else {
+            return stopUntilAnswered(slot)
+        }
+        guard let transaction = connections[slot].transaction else {
+            preconditionFailure("a transaction is executed that there is not")
+        }
+        letGo(transaction)
+        showExec(slot)
+        if connections[slot].flags.contains(.staleUser) { refreshUser(slot, awaitsReply: true) }
+        let flags = connections[slot].flags
+        connections[slot].flags.subtract([.executing, .closingAfterExecuting, .lostWhileExecuting])
+        connections[slot].passSilence()
+        sendDeferredMessages(of: slot)
+        if flags.contains(.lostWhileExecuting) {
+            requestClose(connections[slot].socket)
+        } else if flags.contains(.closingAfterExecuting) {
+            closeAfterReply(slot: slot)
+        } else {
+            // With what it carried before: `takeLater`.
+            goOn(slot: slot)
+        }
+        return .stopAfter
+    }
+
+    /// A transaction is over, and the connection goes on: what it carried before comes before what has come since.
+    mutating func takeLater(_ slot: Int) {
+        guard let transaction = connections[slot].transaction, transaction.isOver else { return }
+        connections[slot].transaction = nil
+        swap(&transaction.later, &connections[slot].carry)
+        var since = ByteBuffer()
+        let start = transaction.later.moveOut(to: &since)
+        if since.count > start { connections[slot].carry.append(since.bytes.from(start)) }
+    }
+
+    /// Its keys are free, on all cores.
+    mutating func letGo(_ transaction: Transaction) {
+        guard let call = transaction.call else { return }
+        transaction.call = nil
+        transaction.isOver = true
+        publishBlock(of: call)
+        if call.isWrite { node.multiWrites.end(on: id) }
+        // The reply to scripts that have only read must not wait for an AOF that may be failing.
+        if transaction.flags.contains(.write) || transaction.hasScriptWritten { noteWrite(of: call.asker) }
+        tell(call, .release)
+    }
+}
+
+/// Keys, one after the other.
+private struct KeyList {
+    var bytes: [UInt8] = []
+    var ranges: [ArgumentRange] = []
+
+    mutating func append(_ key: RawSpan) {
+        ranges.append(ArgumentRange(offset: UInt32(bytes.count), length: UInt32(key.byteCount)))
+        bytes += key.copied()
+    }
+}

@@ -1,0 +1,132 @@
+import Commands
+import Hooks
+import Service
+import Keyspace
+import Reactor
+import Wire
+
+// EXEC, the short way: each command needs one shard only, so every shard gets those that are its own.
+extension CoreState {
+    /// The cores that execute a transaction that way. Nil if it cannot be: then its commands run as the connection's own.
+    func coresToExecute(_ transaction: Transaction) -> [CoreID]? {
+        // Monitors see commands where their connection is.
+        guard transaction.isDivisible, monitors.isEmpty else { return nil }
+        var cores = [transaction.owners[0]]
+        for owner in transaction.owners where !cores.contains(owner) { cores.append(owner) }
+        for one in transaction.watched {
+            let owner = owner(of: one.key.span.raw)
+            if !cores.contains(owner) { cores.append(owner) }
+        }
+        return cores
+    }
+
+    /// Whether it may overtake nothing that the connection has under way: a multi-shard call stays behind its like, and
+    /// what one core executes behind requests to that core.
+    func mayExecute(on cores: [CoreID], _ slot: Int) -> Bool {
+        if connections[slot].order.isEmpty { return true }
+        let isDirect = cores.count == 1 && connections[slot].flags.isDisjoint(with: .spread)
+        return mayAwaitMore(slot) && (isDirect || isOrdered(slot))
+    }
+
+    /// EXEC on these cores.
+    mutating func execDivided(_ slot: Int, _ transaction: Transaction, on cores: [CoreID]) -> Progress {
+        detachTransaction(slot)
+        connections[slot].lastCommand = StatIndex(.exec)
+        let requestBytes = transaction.bytes
+        let parts = divide(transaction, among: cores)
+        let account = replyAccount(slot)?.forTransaction()
+        for part in parts { part.charge(to: account) }
+        let isOrdered = connections[slot].flags.contains(anyOf: .spread)
+        if cores == [id], !isOrdered, !mustWait(for: parts[0], of: transaction) {
+            executeHere(transaction, parts, slot)
+            enforceLimits(slot)
+        } else {
+            let call = MultiCall(
+                executing: transaction, origin: id, asker: connections[slot].socket,
+                ticket: awaitPlace(slot: slot, requestBytes: requestBytes),
+                version: connections[slot].reply.version, parts: parts,
+                now: now)
+            launch(call, isDirect: cores.count == 1 && !isOrdered)
+            if cores.count > 1 { connections[slot].flags.insert(.ordering) }
+        }
+        return .goOn
+    }
+
+    /// Each core's commands. A core that only has keys that are watched gets none.
+    private mutating func divide(_ transaction: Transaction, among cores: [CoreID]) -> [MultiPart] {
+        guard cores.count > 1 else {
+            return [MultiPart(core: cores[0], keyIndices: nil, commands: transaction.commands)]
+        }
+        let parts = cores.map { MultiPart(core: $0, keyIndices: nil, commands: outbox.emptyBatch()) }
+        for (index, owner) in transaction.owners.enumerated() {
+            let request = transaction.commands.body.requests[index]
+            parts.first { $0.core == owner }?.commands?.body.append(request, of: transaction.commands.body)
+        }
+        // In a cluster the owner of the slot still reads the keys there.
+        if !cluster.isOn, transaction.commands.body.bytes.count >= ByteBuffer.mappedMin {
+            transaction.commands.body.bytes.removeAll(keepingCapacity: false)
+        }
+        return parts
+    }
+
+    // MARK: On the connection's core
+
+    private func mustWait(for part: MultiPart, of transaction: Transaction) -> Bool {
+        !ordering.locks.isIdle && ordering.locks.areLocked(lockKeys(of: part, transaction))
+    }
+
+    /// All of it is here, and nobody holds a key of it: no other core hears of it.
+    private mutating func executeHere(_ transaction: Transaction, _ parts: [MultiPart], _ slot: Int) {
+        let before = effects.count
+        followTime(to: Cycles.now())
+        parts[0].hasChanged = hasChanged(transaction.watched) || isRedirected(transaction)
+        executeCommands(parts[0], at: now)
+        if effects.count != before { noteWrite(slot: slot) }
+        let start = beginReply(slot: slot)
+        transaction.write(parts, to: &connections[slot].reply)
+        recycle(transaction, parts)
+        _ = statistics.noteCall(StatIndex(.exec), tracksLatency: tuning.tracksLatency)
+        endReply(slot: slot, since: start)
+    }
+
+    /// Its replies have been taken out.
+    mutating func recycle(_ transaction: Transaction, _ parts: [MultiPart]) {
+        for part in parts { if let batch = part.commands { outbox.recycle(batch) } }
+        if parts.count > 1 { outbox.recycle(transaction.commands) }
+    }
+
+    // MARK: On the cores that own the keys
+
+    /// Executes the commands that are here, one behind the other and all at one time, unless a watched key that is here has changed.
+    mutating func executeCommands(_ part: MultiPart, at time: UnixMillis) {
+        guard !part.hasChanged, let batch = part.commands else { return }
+        let realTime = stopTime(at: time)
+        let isWholeBlock = effects.isOn && !journaling.isCollecting
+        if isWholeBlock {
+            effects.noteRemovals(of: &shard, at: now)
+            effects.beginTransaction()
+        }
+        serveAll(&batch.body, of: batch.origin)
+        if isWholeBlock { effects.endTransaction() }
+        letTimePass(from: realTime)
+    }
+
+    /// The keys of the commands that are here, and those watched; nil if one of the commands concerns all there are.
+    func lockKeys(of part: MultiPart, _ transaction: Transaction) -> [Locks.Key]? {
+        guard let batch = part.commands, var keys = lockKeys(of: batch.body) else { return nil }
+        for one in transaction.watched where owner(of: one.key.span.raw) == id {
+            keys.append(.init(hash: shard.hash(one.key.span.raw).rawValue))
+        }
+        return keys
+    }
+
+    private func lockKeys(of requests: borrowing HopBatch.Body) -> [Locks.Key]? {
+        var keys: [Locks.Key] = []
+        keys.reserveCapacity(requests.requests.count)
+        for request in requests.requests {
+            guard let some = lockKeys(of: requests.call(of: request, at: now, tuning)) else { return nil }
+            keys += some
+        }
+        return keys
+    }
+}

@@ -1,0 +1,188 @@
+import Commands
+import Hooks
+import Keyspace
+import Reactor
+import Wire
+
+/// What a client has queued since MULTI, and the keys it watches. Lives on the connection's core; once EXEC has been said
+/// the other cores read what is watched and `time`, and nobody changes those while they do.
+///
+///     MULTI, commands      copied as they came; their keys are noted
+///     EXEC                 a multi-shard call takes all their keys, on every core, and those that are watched
+///                          all there, nothing watched has changed: the commands stand in front of what the connection
+///                          carries, and are executed like any others, except that they pass their own locks
+///     behind the last      a mark; when everything before it is answered the keys are free
+///
+/// So nobody sees half of a transaction, and each command of it does what it does elsewhere.
+///
+/// Most transactions take a shorter way: where each command needs one shard only, every shard gets those that are its own in
+/// one message, and executes them at once (`execDivided`).
+final class Transaction: @unchecked Sendable {
+    /// A key as it was when WATCH named it.
+    struct Watched: Sendable {
+        let key: [UInt8]
+        let database: DatabaseIndex
+        /// As the shard names it.
+        let state: WatchedState
+
+        fileprivate var name: [UInt8] { [UInt8(database.number >> 8), UInt8(database.number & 255)] + key }
+    }
+
+    /// The commands, as they came.
+    let commands: HopBatch
+    /// For each of them the core that can execute it by itself. Fewer than there are commands if one needs more than that.
+    private(set) var owners: [CoreID] = []
+    /// One was refused: EXEC runs none.
+    var hasErrors = false
+    var routing = TransactionRouting()
+    /// The error that EXEC gives because its keys are not on this node. Written by the core of their slot.
+    var redirect: String?
+    /// One of them may change something.
+    private(set) var writes = false
+    /// One of them is a script, or changes functions: whether it writes, and which keys it uses, is not known.
+    var runsScripts = false
+    var hasScriptWritten = false
+    /// One of them publishes a message, which replicas receive too.
+    private(set) var publishes = false
+    /// The node was full when EXEC began: scripts without a shebang line run, but may not add data.
+    var lacksMemory = false
+    var mayWrite: Bool { writes || runsScripts }
+    /// Instead of commands: a script that begins when its shards are held.
+    var script: (request: ScriptRequest, arguments: RequestCopy)?
+    /// What decides whether the node's state refuses EXEC: its own flags, combined with those of each command.
+    var flags: CommandFlags = [.loading, .stale]
+    /// One of them may need memory.
+    private(set) var needsMemory = false
+    /// They store no more than this; nil if one of them may store far more than its arguments.
+    private(set) var growthBytesMax: Int? = 0
+    /// One of them concerns all keys.
+    private(set) var wantsAllKeys = false
+    private(set) var watched: [Watched] = []
+    private var watchedNames: Set<[UInt8]> = []
+    private var watchedBytes = 0
+    /// Holds the keys while the commands are executed.
+    var call: MultiCall?
+    /// When all keys were held, if more than one core has some (`MultiCall.stopsExpiry`): for all commands it is this time. Written
+    /// before any core is told to execute them.
+    var time = UnixMillis(rawValue: 0)
+    /// All of it is done.
+    var isOver = false
+    /// What the connection carried when that began: it comes behind the mark.
+    var later = Carry()
+
+    /// - Parameter commands: an empty batch.
+    init(commands: HopBatch) {
+        self.commands = commands
+    }
+
+    /// How many commands there are.
+    var count: Int { commands.body.requests.count }
+
+    /// Memory that it takes, about.
+    var bytes: Int {
+        commands.body.capacity + later.capacity + owners.capacity * MemoryLayout<CoreID>.stride
+            + watchedBytes
+    }
+
+    /// The part of it that is in use.
+    var usedBytes: Int {
+        commands.body.bytes.count + commands.body.ranges.count * MemoryLayout<ArgumentRange>.stride + count
+            * MemoryLayout<HopRequest>.stride + later.count + watchedBytes
+    }
+
+    /// Whether each command can be executed by one core.
+    var isDivisible: Bool { owners.count == count && count > 0 }
+
+    /// From now on these keys must stay as they are. Said again, it is the first time that counts.
+    /// - Returns: what was said again.
+    func watch(_ keys: [Watched]) -> [Watched] {
+        var repeated: [Watched] = []
+        for key in keys {
+            if watchedNames.insert(key.name).inserted {
+                watched.append(key)
+                // Two arrays, the set of names, and the shard's note of a missing key.
+                watchedBytes += 2 * key.key.capacity + MemoryLayout<Watched>.stride + 160
+            } else {
+                repeated.append(key)
+            }
+        }
+        return repeated
+    }
+
+    /// Whether each core of `parts` can execute its commands without knowing what the others have: not if they have watched keys.
+    func isIndependent(in parts: [MultiPart]) -> Bool {
+        parts.allSatisfy { $0.commands != nil } && (parts.count == 1 || watched.isEmpty)
+    }
+
+    /// Adds a command.
+    /// - Parameter owner: the core that can execute it by itself; nil if there is none.
+    func queue(
+        _ call: borrowing Call, _ profile: CommandProfile, owner: CoreID?, from client: SocketID,
+        version: RESPVersion
+    ) {
+        if profile.flags.contains(.write) { writes = true }
+        if call.command == .publish || call.command == .spublish { publishes = true }
+        if profile.flags.contains(.denyOOM) { noteGrowth(call) }
+        if case .everyShard = profile.route { wantsAllKeys = true }
+        if call.command.readsUndeclaredKeys(call.arguments) { wantsAllKeys = true }
+        // It may end the log, which must not be in the middle of somebody's write.
+        if call.command == .config { wantsAllKeys = true }
+        // From a primary, that is Valkey's CLUSTER FLUSHSLOT.
+        if call.command == .cluster, call.flags.contains(.replays) { wantsAllKeys = true }
+        if call.command.runsScript || call.command == .function { (runsScripts, wantsAllKeys) = (true, true) }
+        if let owner, owners.count == count { owners.append(owner) }
+        commands.body.append(call, from: .connection(client, ticket: 0), version: version)
+    }
+
+    /// What EXEC answers when nothing was executed.
+    func writeAbort(to reply: inout ReplyWriter) {
+        if let redirect { reply.error(redirect) } else { reply.nullArray() }
+    }
+
+    private func noteGrowth(_ call: borrowing Call) {
+        needsMemory = true
+        switch call.command {
+        case .set, .setex, .psetex, .setnx, .getset, .mset, .msetnx, .incr, .incrby, .decr, .decrby,
+            .incrbyfloat:
+            growthBytesMax? +=
+                2 * call.arguments.bytes.byteCount + EvictionWork.bytesPerKey * call.arguments.count
+        default: growthBytesMax = nil
+        }
+    }
+
+    /// What EXEC answers when its commands were executed by the cores of `parts`.
+    func write(_ parts: [MultiPart], to reply: inout ReplyWriter) {
+        guard !parts.contains(where: \.hasChanged) else { return writeAbort(to: &reply) }
+        reply.array(count)
+        if parts.count == 1 {
+            parts[0].commands?.body.writeReplies(to: &reply)
+            return
+        }
+        // In the order of the commands.
+        var next = Array(repeating: 0, count: parts.count)
+        for owner in owners {
+            guard let index = parts.firstIndex(where: { $0.core == owner }), let mine = parts[index].commands
+            else { preconditionFailure("a command of a transaction belongs to no part of it") }
+            mine.body.writeReply(next[index], to: &reply)
+            next[index] += 1
+        }
+    }
+
+    // MARK: The mark behind the last command
+
+    /// A request that only a connection that executes can find in front of it: what its client sends stands behind the mark.
+    static let end: [UInt8] = Array("*1\r\n$4\r\n\0end\r\n".utf8)
+
+    /// Moves all commands out, and adds the mark.
+    func commandsToCarry() -> Carry {
+        let end = Self.end
+        var bytes = ByteBuffer()
+        swap(&bytes, &commands.body.bytes)
+        bytes.append(end.span.raw)
+        return Carry(bytes, from: 0)
+    }
+
+    static func isEnd(_ arguments: Arguments) -> Bool {
+        arguments.count == 1 && arguments[0].byteCount == 4 && arguments[0].byte(at: 0) == 0
+    }
+}

@@ -1,0 +1,239 @@
+import Reactor
+import Etcd
+import Wire
+
+// Sends requests to nodes and matches the replies.
+extension Router {
+    func dispatch(_ request: Request) {
+        (request.state.isAsking, request.state.goesBare) = (false, false)
+        if let details = request.detailsIfAny {
+            if let backend = details.backend { return send(request, over: backend) }
+            if let node = details.node { return dispatch(request, toSuccessorOf: node) }
+        }
+        guard let owner = map.owner(of: request.state.slot) else {
+            return hold(request, "no node serves slot \(request.state.slot.rawValue)")
+        }
+        if request.state.prefersReplica, let client = request.client {
+            let replicas = map.replicas[owner]
+            if !replicas.isEmpty { return send(request, to: replicas[client.id % replicas.count]) }
+            request.state.prefersReplica = false
+        }
+        send(request, to: owner)
+    }
+
+    private func dispatch(_ request: Request, toSuccessorOf node: ClusterTopology.Member) {
+        if let primary = map.successor(of: node),
+            let endpoint = Endpoint(host: primary.host, port: primary.port)
+        {
+            send(request, to: map.index(of: endpoint))
+        } else if node.slots.isEmpty {
+            // It has left or become a replica, and contributes nothing.
+            complete(request) { _ in }
+        } else {
+            hold(request, "no node has replaced \(node.host):\(node.port)")
+        }
+    }
+
+    /// - Parameter endpoint: An index into the map's endpoints.
+    func send(_ request: Request, to endpoint: Int) {
+        let state = request.state
+        if state.kind == .login {
+            return send(request, over: backend(endpoint, .v2, .logins, nil, owner: nil))
+        }
+        let login = request.client?.login
+        guard state.kind == .plain || state.kind == .permission, !state.mayBlock, state.brokenConnections < 2,
+            request.command.count <= Backend.sharedRequestBytesMax
+        else {
+            guard let client = request.client, !client.isClosed else { return complete(request) { _ in } }
+            let purpose: Backend.Purpose =
+                state.kind == .plain || state.kind == .permission
+                ? .isolated : state.kind == .subscribe ? .subscriber : .watch
+            return send(
+                request,
+                over: backend(
+                    endpoint, purpose == .subscriber ? .v2 : state.version, purpose, login, owner: client))
+        }
+        let place = endpoint * 4 + (state.version == .v2 ? 0 : 1) + (state.prefersReplica ? 2 : 0)
+        if let login { return send(request, to: endpoint, place: place, as: login) }
+        while backendCache.count <= place { backendCache.append(nil) }
+        if let cached = backendCache[place], !cached.isClosed { return send(request, over: cached) }
+        let shared = backend(
+            endpoint, state.version, state.prefersReplica ? .replicaReads : .shared, nil, owner: nil)
+        backendCache[place] = shared
+        send(request, over: shared)
+    }
+
+    @inline(never)
+    private func send(_ request: Request, to endpoint: Int, place: Int, as login: Login) {
+        while login.backendCache.count <= place { login.backendCache.append(nil) }
+        if let cached = login.backendCache[place], !cached.isClosed { return send(request, over: cached) }
+        let purpose: Backend.Purpose = request.state.prefersReplica ? .replicaReads : .shared
+        let shared = backend(endpoint, request.state.version, purpose, login, owner: nil)
+        if login.clientCount > 0 { login.backendCache[place] = shared }
+        send(request, over: shared)
+    }
+
+    func send(_ request: Request, over backend: Backend) {
+        guard !backend.isFull, !backend.isClosed else {
+            return hold(request, "\(backend.endpoint) is overloaded")
+        }
+        if backend.requests.isEmpty { backend.lastProgress = now }
+        backend.requests.append(request)
+        backend.requestBytes += request.command.count
+        if backend.isReady { backend.write(request) } else { request.state.bufferedAt = .max }
+        schedule(backend)
+    }
+
+    func backend(
+        _ endpoint: Int, _ version: RESPVersion, _ purpose: Backend.Purpose, _ login: Login?, owner: Client?
+    )
+        -> Backend
+    {
+        let key = Backend.Key(
+            endpoint: map.endpoints[endpoint], version: version, purpose: purpose, clientID: owner?.id,
+            loginID: login?.id)
+        if let open = backends[key] { return open }
+        let backend = Backend(key, credentials: login?.credentials ?? ownCredentials)
+        backend.login = login
+        (backend.owner, backend.nodeID) = (owner, map.nodeIDs[key.endpoint])
+        owner?.ownBackends.append(backend)
+        backends[key] = backend
+        undialled.append(backend)
+        return backend
+    }
+
+    /// Requests that cannot have run, or can safely run twice, are held. The others fail.
+    /// - Parameter isFinal: Another attempt would fail too.
+    func close(_ backend: Backend, because reason: String, isFinal: Bool = false) {
+        guard !backend.isClosed else { return }
+        backend.isClosed = true
+        backends[backend.key] = nil
+        backend.releaseRecipient()
+        schedule(backend)
+        if let owner = backend.owner.take() {
+            owner.ownBackends.removeAll { $0 === backend }
+            if owner.subscriptions.values.joined().contains(where: { $0 === backend }) { close(owner) }
+        }
+        let problem = "\(backend.endpoint): \(reason)"
+        if !backend.requests.isEmpty { warn(problem) }
+        if backend.isReady { backend.requests.first?.state.brokenConnections += 1 }
+        for request in exchange(&backend.requests, with: RequestQueue()).all {
+            if isFinal {
+                fail(request, "ERR the proxy was refused by \(problem)")
+            } else if request.state.isRepeatable || request.state.bufferedAt >= backend.sendCount {
+                hold(request, problem)
+            } else {
+                fail(request, "ERR the command may or may not have run: \(problem)")
+            }
+        }
+    }
+
+    func receive(_ bytes: RawSpan, from backend: Backend) {
+        backend.lastProgress = now
+        var used = 0
+        while used < bytes.byteCount, !backend.isClosed {
+            let rest = bytes.from(used)
+            switch backend.scanner.scan(rest) {
+            case .incomplete: return keep(rest, from: backend)
+            case .malformed: return close(backend, because: "the reply is not in the Redis protocol")
+            case .end(let length):
+                used += length
+                if backend.input.isEmpty, !backend.isDiscarding {
+                    handle(rest.extracting(0..<length), from: backend)
+                } else {
+                    keep(rest.extracting(0..<length), from: backend)
+                    handleKeptReply(from: backend)
+                }
+            }
+        }
+    }
+
+    /// Adds a piece to the unfinished reply. One that exceeds its client's limit costs that client its connection, and
+    /// is read to its end without being stored.
+    private func keep(_ piece: RawSpan, from backend: Backend) {
+        guard !backend.isDiscarding else { return }
+        if backend.input.isEmpty { backend.recipient = backend.owner ?? backend.requests.first?.client }
+        backend.input.append(piece)
+        guard let client = backend.recipient else {
+            if backend.input.count > options.clientBytesMax {
+                close(backend, because: "a reply is too large")
+            }
+            return
+        }
+        client.heldReplyBytes += piece.byteCount
+        guard backend.input.count > Backend.smallReplyBytesMax, !staysWithinLimit(client) else { return }
+        backend.releaseRecipient()
+        backend.input.clear(keeping: 0)
+        backend.isDiscarding = true
+    }
+
+    private func handleKeptReply(from backend: Backend) {
+        guard !backend.isClosed else { return }
+        backend.releaseRecipient()
+        var reply = ByteBuffer()
+        swap(&reply, &backend.input)
+        if exchange(&backend.isDiscarding, with: false) { reply.write { $0.null() } }
+        handle(reply.bytes, from: backend)
+        reply.clear()
+        swap(&reply, &backend.input)
+    }
+
+    private func handle(_ reply: RawSpan, from backend: Backend) {
+        let error = Self.errorText(of: reply)
+        guard backend.isReady else { return continueHandshake(of: backend, error: error) }
+        match(reply, error: error, from: backend)
+    }
+
+    /// The first 4 KiB of a simple error; nil for any other reply.
+    @inline(__always)
+    static func errorText(of reply: RawSpan) -> String? {
+        guard reply.byteCount >= 3, reply.byte(at: 0) == ReplyKind.error.rawValue else { return nil }
+        return reply.extracting(1..<min(reply.byteCount - 2, 4096)).text
+    }
+
+    private func continueHandshake(of backend: Backend, error: String?) {
+        if let error, !(backend.isShared && backend.handshakeReplies == 1) {
+            return close(
+                backend, because: error,
+                isFinal: ["NOAUTH", "WRONGPASS", "DENIED"].contains { error.hasPrefix($0) })
+        }
+        backend.handshakeReplies -= 1
+        guard backend.isReady else { return }
+        for request in backend.requests.all { backend.write(request) }
+        schedule(backend)
+    }
+
+    private func match(_ reply: RawSpan, error: String?, from backend: Backend) {
+        if backend.key.purpose == .hotKeys { return receiveHotKeyFrame(reply, error: error, from: backend) }
+        if backend.key.purpose == .subscriber, let owner = backend.owner, relay(reply, to: owner) { return }
+        guard let request = backend.requests.first else { return close(backend, because: "unexpected reply") }
+        if backend.skippedReplies < backend.leadingReplies(of: request) {
+            backend.skippedReplies += 1
+            backend.skippedError = backend.skippedError ?? error
+            if request.state.scriptForm != nil { backend.scriptReplies.append(reply.copied()) }
+            return
+        }
+        let skippedError = exchange(&backend.skippedReplies, with: 0) > 0 ? backend.skippedError.take() : nil
+        backend.requests.removeFirst()
+        backend.requestBytes -= request.command.count
+        if let form = request.state.scriptForm {
+            return finishScript(request, sentAs: form, reply: reply, error: error, from: backend)
+        }
+        if request.state.kind == .permission, let skippedError, skippedError.hasPrefix("NOPERM") {
+            return fail(request, skippedError)
+        }
+        if let error {
+            // A transaction is aborted by the refusal of a queued command, which the client has not seen.
+            let cause = error.hasPrefix("EXECABORT") ? skippedError : nil
+            if retry(request, after: cause ?? error, from: backend) { return }
+            if let cause { return fail(request, Self.abortPrefix + cause) }
+        } else if request.detailsIfAny != nil, beginLeaseWait(of: request, after: reply) {
+            return
+        } else if request.state.kind == .firstWatch {
+            request.client?.watch?.backend = backend
+        } else if request.state.kind == .subscribe, let subscription = request.details.subscription {
+            request.client?.subscriptions[subscription]?.append(backend)
+        }
+        complete(request, bytes: reply)
+    }
+}

@@ -1,0 +1,145 @@
+import Commands
+import Memcached
+import Service
+import Synchronization
+import Etcd
+import Wire
+
+// Commands that the proxy answers itself.
+extension Router {
+    /// The Redis version that nodes report.
+    static let redisVersion = "7.4.0"
+    private static let badName = "ERR Client names cannot contain spaces, newlines or special characters."
+
+    /// Returns false if the command is not one of these.
+    func answerLocally(_ arguments: Arguments, _ spec: CommandSpec, of client: Client) -> Bool {
+        var out = ReplyWriter(version: client.version)
+        switch spec.id {
+        case .ping: ping(arguments.words, client, &out)
+        case .echo: out.bulk(arguments[1])
+        case .auth: authenticate(arguments, client, &out)
+        case .hello: hello(arguments.words, Self.credentials(in: arguments, .hello), client, &out)
+        case .command: CommandReply.write(spec.subcommand, arguments, reply: &out)
+        case .info:
+            let sections = arguments.words.dropFirst().map(Self.keyword)
+            out.verbatim(context.info(sections: sections, map: map, uncounted: commandCount))
+        case .mcstats:
+            out.bulk(
+                arguments.count > 1
+                    ? "CLIENT_ERROR the proxy has only general statistics\r\n" : memcachedStatistics)
+        case .select:
+            if arguments[1].spells("0") {
+                out.ok()
+            } else {
+                out.error("ERR SELECT is not allowed in cluster mode")
+            }
+        case .readonly, .readwrite:
+            client.readsFromReplicas = spec.id == .readonly
+            out.ok()
+        case .quit:
+            client.isQuitting = true
+            out.ok()
+        case .reset:
+            releaseBackends(of: client)
+            (client.transaction, client.name, client.version) = (nil, [], .v2)
+            (client.isAuthenticated, client.readsFromReplicas) = (
+                options.password == nil, options.readsFromReplicas
+            )
+            setLogin(nil, of: client)
+            out.simple("RESET")
+        // Clients that detect clusters recognise this text.
+        case .cluster: out.error("ERR This instance has cluster support disabled")
+        case .client where spec.subcommand == .clientID: out.integer(client.id)
+        case .client where spec.subcommand == .clientSetInfo: out.ok()
+        case .client where spec.subcommand == .clientGetName:
+            if client.name.isEmpty { out.null() } else { out.bulk(bytes: client.name) }
+        case .client where spec.subcommand == .clientSetName:
+            if rename(client, to: arguments[2].copied()) { out.ok() } else { out.error(Self.badName) }
+        default: return false
+        }
+        answer(client, bytes: out.buffer.bytes)
+        return true
+    }
+
+    private static func keyword(_ word: [UInt8]) -> String {
+        String(decoding: word.prefix(64), as: UTF8.self).lowercased()
+    }
+
+    private func ping(_ words: [[UInt8]], _ client: Client, _ out: inout ReplyWriter) {
+        guard words.count <= 2 else { return out.error("ERR wrong number of arguments for 'ping' command") }
+        if client.isInSubscriberMode {
+            return out.buffer.append(words: [Array("pong".utf8), words.count == 2 ? words[1] : []])
+        }
+        if words.count == 2 { out.bulk(bytes: words[1]) } else { out.pong() }
+    }
+
+    private func rename(_ client: Client, to name: [UInt8]) -> Bool {
+        guard name.allSatisfy({ (33...126).contains($0) }) else { return false }
+        client.name = name
+        return true
+    }
+
+    private func authenticate(_ arguments: Arguments, _ client: Client, _ out: inout ReplyWriter) {
+        guard let credentials = Self.credentials(in: arguments, .auth) else {
+            return out.error("ERR syntax error")
+        }
+        guard arguments.count == 3 || options.password != nil else {
+            return out.error(
+                "ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?"
+            )
+        }
+        if logIn(client, credentials, isVerified: client.verdict != nil) {
+            out.ok()
+        } else {
+            out.error(Self.wrongPassword)
+        }
+    }
+
+    private func hello(
+        _ words: [[UInt8]], _ credentials: Credentials?, _ client: Client, _ out: inout ReplyWriter
+    ) {
+        let versions: [String: RESPVersion] = ["2": .v2, "3": .v3]
+        guard let version = words.count > 1 ? versions[Self.keyword(words[1])] : client.version else {
+            return out.error("NOPROTO unsupported protocol version")
+        }
+        var name = client.name
+        var rest = words.dropFirst(2)
+        while let option = rest.popFirst().map(Self.keyword) {
+            if option == "auth", rest.count >= 2 {
+                rest.removeFirst(2)
+            } else if option == "setname", let given = rest.popFirst() {
+                name = given
+            } else {
+                return out.error("ERR Syntax error in HELLO option")
+            }
+        }
+        if let credentials, !logIn(client, credentials, isVerified: client.verdict != nil) {
+            return out.error(Self.wrongPassword)
+        }
+        guard client.isAuthenticated else {
+            return out.error("NOAUTH HELLO needs its AUTH option or an earlier AUTH")
+        }
+        guard rename(client, to: name) else { return out.error(Self.badName) }
+        // The watching connection would answer EXEC in the old protocol.
+        if version != client.version { client.watch?.isBroken = true }
+        client.version = version
+        out.version = version
+        out.map(7)
+        for text in ["server", "redis", "version", Self.redisVersion, "proto"] { out.bulk(text) }
+        out.integer(version == .v2 ? 2 : 3)
+        out.bulk("id" as StaticString)
+        out.integer(client.id)
+        for text in ["mode", "standalone", "role", "master", "modules"] { out.bulk(text) }
+        out.emptyArray()
+    }
+
+    private var memcachedStatistics: String {
+        let lines = [
+            "pid \(ProcessReport.processID)", "version \(MemcachedProtocol.version)",
+            "threads \(options.cpus?.count ?? 1)",
+            "curr_connections \(context.clientCount.load(ordering: .relaxed))",
+            "total_connections \(context.connectionsReceived.load(ordering: .relaxed))",
+        ]
+        return lines.map { "STAT \($0)\r\n" }.joined() + "END\r\n"
+    }
+}

@@ -1,0 +1,56 @@
+import Reactor
+import Service
+import Synchronization
+import Etcd
+import Wire
+
+extension ProxyContext {
+    /// The reply to INFO, which the metrics are made from too.
+    /// - Parameter uncounted: The calling thread's commands that it has not added to `commandsProcessed` yet.
+    func info(sections wanted: [String], map: SlotMap, uncounted: Int = 0) -> String {
+        let time = ProcessReport.processTime
+        let covered = map.primaries.filter { !$0.failed }.flatMap { $0.slots }.reduce(0) { $0 + $1.count }
+        let sections: KeyValuePairs<String, [String]> = [
+            "Server": [
+                "redis_version:\(Router.redisVersion)", "coronet_version:\(options.version)",
+                "redis_mode:standalone",
+                "process_id:\(ProcessReport.processID)", "tcp_port:\(options.port)",
+                "server_time_usec:\(SystemClock.wallNanos / 1000)",
+                "uptime_in_seconds:\(SystemClock.monotonic.nanoseconds(since: startedAt) / 1_000_000_000)",
+            ],
+            "Clients": [
+                "connected_clients:\(clientCount.load(ordering: .relaxed))",
+                "maxclients:\(options.clientsMax)",
+            ],
+            "Memory": [
+                "used_memory_rss:\(ProcessReport.residentBytes)",
+                "mem_clients_normal:\(clientBufferBytes.load(ordering: .relaxed))",
+            ],
+            "Persistence": ["loading:0"],
+            "Stats": [
+                "total_connections_received:\(connectionsReceived.load(ordering: .relaxed))",
+                "total_commands_processed:\(commandsProcessed.load(ordering: .relaxed) + uncounted)",
+                "evicted_clients:\(evictedClients.load(ordering: .relaxed))",
+            ],
+            "Replication": ["role:master"],
+            "CPU": ["used_cpu_sys:\(Self.seconds(time.system))", "used_cpu_user:\(Self.seconds(time.user))"],
+            "Cluster": ["cluster_enabled:0"],
+            "Proxy": [
+                "proxy_epoch:\(map.topology.epoch)", "proxy_primaries:\(map.primaries.count)",
+                "proxy_redirects:\(redirects.load(ordering: .relaxed))",
+                "proxy_held_requests:\(heldRequests.load(ordering: .relaxed))",
+                "proxy_hot_keys:\(hotKeyCount.load(ordering: .relaxed))",
+                "proxy_hot_key_hits:\(hotKeyHits.load(ordering: .relaxed))",
+                "proxy_slots_uncovered:\(Slot.count - covered)",
+            ],
+        ]
+        let wantsAll = wanted.isEmpty || wanted.contains { ["all", "everything", "default"].contains($0) }
+        let shown = sections.filter { wantsAll || wanted.contains($0.key.lowercased()) }
+        return shown.map { "# \($0.key)\r\n\($0.value.joined(separator: "\r\n"))\r\n" }.joined(
+            separator: "\r\n")
+    }
+
+    private static func seconds(_ micros: Int64) -> String {
+        "\(micros / 1_000_000).\(String(1_000_000 + micros % 1_000_000).dropFirst())"
+    }
+}

@@ -1,0 +1,106 @@
+import Commands
+import Logging
+import Reactor
+import Synchronization
+import Etcd
+import Wire
+
+/// The state of one proxy thread.
+final class Router {
+    let context: ProxyContext
+    let options: ProxyOptions
+    let commands = CommandIndex()
+    var now = Instant.past
+    var nextTick = Instant.past
+    var map = SlotMap()
+    var clients: [Int: Client] = [:]
+    var backends: [Backend.Key: Backend] = [:]
+    /// Shared backends by endpoint index and RESP version, which saves hashing a key per request.
+    var backendCache: [Backend?] = []
+    /// At most one per client, until the next tick.
+    var logins: [Credentials: Login] = [:]
+    var loginCount = 0
+    /// Requests that wait for another attempt. Bounded by the clients' pipelines.
+    var held: [Request] = []
+    var spareRequests: [Request] = []
+    var argumentRanges: [ArgumentRange] = []
+    var commandCount = 0
+    /// This thread's part of `ProxyContext.clientBufferBytes`.
+    var reportedBufferBytes = 0
+    /// Nil without `--hot-keys`.
+    let hotCopies: HotCopies?
+
+    // Work for the end of the turn.
+    var scheduled: [Connection] = []
+    var undialled: [Backend] = []
+    var resumable: [Client] = []
+
+    private let log: Logger
+    private var mapVersion = 0
+    private var nextWarning = Instant.past
+    private var reportedHeld = 0
+
+    init(_ context: ProxyContext, log: Logger) {
+        self.context = context
+        self.log = log
+        options = context.options
+        hotCopies = options.copiesHotKeys ? HotCopies() : nil
+    }
+
+    var timeoutNanos: UInt64 { UInt64(options.timeoutSeconds) * 1_000_000_000 }
+
+    func schedule(_ connection: Connection) {
+        guard !connection.isScheduled else { return }
+        connection.isScheduled = true
+        scheduled.append(connection)
+    }
+
+    /// Logs at most one line per second.
+    func warn(_ text: String) {
+        guard now >= nextWarning else { return }
+        nextWarning = now.advanced(byMillis: 1000)
+        log.warning("\(text)")
+    }
+
+    func tick() {
+        nextTick = now.advanced(byMillis: 50)
+        context.commandsProcessed.add(exchange(&commandCount, with: 0), ordering: .relaxed)
+        context.heldRequests.add(held.count - reportedHeld, ordering: .relaxed)
+        reportedHeld = held.count
+        for backend in backends.values where !backend.requests.isEmpty {
+            if backend.isReady, keepWaiting(on: backend) { continue }
+            let limit = backend.isReady ? timeoutNanos : min(timeoutNanos, Backend.connectNanosMax)
+            if now.nanoseconds(since: backend.lastProgress) > limit { close(backend, because: "timed out") }
+        }
+        limitClientMemory()
+        retryHeldRequests()
+        if let hotCopies { reviewHotKeys(hotCopies) }
+        forgetUnusedLogins()
+    }
+
+    func adoptLatestMap() {
+        let version = context.mapVersion.load(ordering: .acquiring)
+        guard version != mapVersion else { return }
+        let old = exchange(&map, with: context.map.withLock { $0 })
+        (mapVersion, backendCache) = (version, [])
+        for login in logins.values { login.backendCache = [] }
+        let refusing = map.refusedLogins.filter { old.refusedLogins[$0.key] == nil }.values
+        let failed = Set(map.topology.nodes.filter { $0.failed }.map { $0.id })
+        for backend in backends.values {
+            backend.nodeID = map.nodeIDs[backend.endpoint] ?? backend.nodeID
+            if refusing.contains(backend.endpoint.host) {
+                close(backend, because: "the password has changed")
+            } else if let id = backend.nodeID, failed.contains(id) {
+                close(backend, because: "the node has failed")
+            } else if map.nodeIDs[backend.endpoint] == nil, backend.requests.isEmpty, backend.owner == nil {
+                close(backend, because: "the node has left")
+            }
+        }
+        if old.primaries.map({ $0.id }) != map.primaries.map({ $0.id }) {
+            for client in clients.values
+            where client.subscriptions.keys.contains(where: { $0.isNotification }) {
+                close(client)
+            }
+        }
+    }
+}

@@ -1,0 +1,95 @@
+import Reactor
+import Etcd
+import Wire
+
+struct Endpoint: Hashable, CustomStringConvertible {
+    /// Numeric, so connecting never waits for a resolver.
+    let host: String
+    let port: UInt16
+
+    init?(host: String, port: UInt16) {
+        guard RemoteAddress.isNumeric(host), port != 0 else { return nil }
+        self.host = host
+        self.port = port
+    }
+
+    var description: String { "\(host):\(port)" }
+}
+
+/// A topology prepared for routing. Each thread has a copy, which it corrects when a node answers MOVED.
+struct SlotMap: Sendable {
+    let topology: ClusterTopology
+    /// Includes live primaries without slots, which may be importing keys.
+    let primaries: [ClusterTopology.Member]
+    /// A hash of which node owns which slots, the same in every proxy.
+    let fingerprint: UInt16
+    var refusedLogins: [String: String] = [:]
+
+    private(set) var endpoints: [Endpoint] = []
+    private(set) var nodeIDs: [Endpoint: String] = [:]
+    /// For each endpoint, the endpoints of its live replicas.
+    private(set) var replicas: [[Int]] = []
+    private var indices: [Endpoint: Int] = [:]
+    private var owners = [Int32](repeating: -1, count: Slot.count)
+    private var publishedOwners: [Int32] = []
+
+    init(_ topology: ClusterTopology = ClusterTopology(epoch: 0, nodes: [])) {
+        self.topology = topology
+        primaries = topology.nodes.filter { !$0.slots.isEmpty || $0.primary == nil && !$0.failed }
+        let ownership = Array(primaries.map { $0.id + $0.slots.map { " \($0)" }.joined() }.joined().utf8)
+        fingerprint = Slot.checksum(ownership.span.raw)
+        for node in primaries {
+            let followers = topology.nodes.filter { $0.primary == node.id && !$0.failed }.compactMap {
+                add($0, port: $0.port)
+            }
+            for core in [ClusterTopology.CorePort(port: node.port, slots: node.slots)] + node.cores {
+                guard let index = add(node, port: core.port) else { continue }
+                replicas[index] = followers
+                for slot in core.slots.joined() { owners[slot] = Int32(index) }
+            }
+        }
+        publishedOwners = owners
+    }
+
+    /// An index into `endpoints`.
+    func owner(of slot: Slot) -> Int? {
+        let index = Int(owners[Int(slot.rawValue)])
+        return index < 0 ? nil : index
+    }
+
+    mutating func move(_ slot: Slot, to endpoint: Int) { owners[Int(slot.rawValue)] = Int32(endpoint) }
+
+    mutating func forgetMoves() { owners = publishedOwners }
+
+    /// The index of an endpoint that the topology lists. A redirect is followed to no other.
+    func member(at endpoint: Endpoint) -> Int? { nodeIDs[endpoint] == nil ? nil : indices[endpoint] }
+
+    /// The index of the main port of the node that has this core port.
+    func mainPort(behind endpoint: Endpoint) -> Int? {
+        guard let id = nodeIDs[endpoint], let node = topology[id], node.port != endpoint.port else {
+            return nil
+        }
+        return Endpoint(host: node.host, port: node.port).flatMap(member(at:))
+    }
+
+    mutating func index(of endpoint: Endpoint) -> Int {
+        if let index = indices[endpoint] { return index }
+        indices[endpoint] = endpoints.count
+        endpoints.append(endpoint)
+        replicas.append([])
+        return endpoints.count - 1
+    }
+
+    /// The primary itself, or the replica that has taken its place.
+    func successor(of node: ClusterTopology.Member) -> ClusterTopology.Member? {
+        if let same = primaries.first(where: { $0.id == node.id }) { return same }
+        guard let slot = node.slots.first?.lowerBound else { return nil }
+        return primaries.first { $0.slots.contains { $0.contains(slot) } }
+    }
+
+    private mutating func add(_ node: ClusterTopology.Member, port: UInt16) -> Int? {
+        guard let endpoint = Endpoint(host: node.host, port: port) else { return nil }
+        nodeIDs[endpoint] = node.id
+        return index(of: endpoint)
+    }
+}
