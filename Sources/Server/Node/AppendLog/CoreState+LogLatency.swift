@@ -1,4 +1,5 @@
 import Durability
+import Hooks
 import Reactor
 
 // How long the log's steps take, for LATENCY, under Redis's names. There is no `aof-rewrite-diff-write`: as in Redis 7,

@@ -1,5 +1,6 @@
 import Access
 import Commands
+import Hooks
 import Wire
 
 // Who the client is, and which dialect it wants. On the connection's core.

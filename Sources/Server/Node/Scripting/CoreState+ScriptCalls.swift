@@ -1,4 +1,5 @@
 import Access
+import Admin
 import CacheTables
 import ClusterProtocol
 import Commands

@@ -1,3 +1,5 @@
+import Hooks
+
 extension InfoText {
     mutating func writeServer() {
         let facts = report.facts

@@ -1,3 +1,4 @@
+import Hooks
 import Service
 
 /// Writes INFO: a pure function of a report. Redis's fields stand in Redis's order, since tools read them by place as
@@ -49,6 +50,9 @@ struct InfoText {
 
     /// Fields of features that are not there.
     mutating func zeros(_ names: String...) { for name in names { field(name, 0) } }
+
+    /// The lines of a feature.
+    mutating func append(_ lines: InfoLines) { for line in lines.lines { field(line.name, line.value) } }
 
     /// A number of bytes, and the same for people.
     mutating func bytes(_ name: String, _ value: Int) {

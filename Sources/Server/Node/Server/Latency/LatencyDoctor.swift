@@ -1,3 +1,5 @@
+import Hooks
+
 /// What LATENCY DOCTOR says. Pure: findings in, prose out.
 struct LatencyDoctor {
     var isWatching: Bool

@@ -1,38 +1,4 @@
-/// What can be late.
-enum LatencyEvent: Int, CaseIterable, Sendable {
-    case command, fastCommand, expireCycle, evictionCycle, evictionDel, activeDefragCycle
-    case aofWrite, aofWritePendingFsync, aofWriteActiveChild, aofWriteAlone, aofFsyncAlways, aofFstat,
-        aofRename
-    /// The shards agreeing on the instant of a snapshot: what a fork is elsewhere.
-    case fork
-    /// A slice of walking, encoding and handing over.
-    case snapshotSlice
-    case rdbUnlinkTempFile
-
-    /// What LATENCY calls it.
-    var name: String {
-        switch self {
-        case .command: "command"
-        case .fastCommand: "fast-command"
-        case .expireCycle: "expire-cycle"
-        case .evictionCycle: "eviction-cycle"
-        case .evictionDel: "eviction-del"
-        case .activeDefragCycle: "active-defrag-cycle"
-        case .aofWrite: "aof-write"
-        case .aofWritePendingFsync: "aof-write-pending-fsync"
-        case .aofWriteActiveChild: "aof-write-active-child"
-        case .aofWriteAlone: "aof-write-alone"
-        case .aofFsyncAlways: "aof-fsync-always"
-        case .aofFstat: "aof-fstat"
-        case .aofRename: "aof-rename"
-        case .fork: "fork"
-        case .snapshotSlice: "snapshot-slice"
-        case .rdbUnlinkTempFile: "rdb-unlink-temp-file"
-        }
-    }
-
-    static func named(_ name: String) -> LatencyEvent? { allCases.first { $0.name == name } }
-}
+import Hooks
 
 /// The delays of one event: one a second, the worst of it.
 struct LatencySeries: Sendable, Equatable {

@@ -1,3 +1,4 @@
+import Admin
 import Commands
 import Hooks
 import Service

@@ -1,3 +1,4 @@
+import Admin
 import Wire
 
 /// A command that took too long.

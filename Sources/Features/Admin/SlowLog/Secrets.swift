@@ -3,12 +3,12 @@ import Configuration
 import Wire
 
 /// Which arguments of a request nobody may read later: passwords.
-struct Secrets: Equatable {
+package struct Secrets: Equatable {
     private var indices: Set<Int> = []
     /// All arguments from this one on are secret.
     private var first = Int.max
 
-    init(of command: CommandID, _ arguments: Arguments) {
+    package init(of command: CommandID, _ arguments: Arguments) {
         switch command {
         case .auth: first = 1
         case .hello: indices = Set(Self.passwords(ofHello: arguments))
@@ -47,7 +47,7 @@ struct Secrets: Equatable {
         return found
     }
 
-    func contains(_ index: Int) -> Bool { index >= first || indices.contains(index) }
+    package func contains(_ index: Int) -> Bool { index >= first || indices.contains(index) }
 
     private static func spells(_ argument: RawSpan, _ word: String) -> Bool {
         guard argument.byteCount == word.utf8.count else { return false }
