@@ -1,3 +1,4 @@
+import Hooks
 import Reactor
 import Testing
 import Wire

@@ -1,5 +1,6 @@
 import Access
 import Commands
+import Hooks
 import Wire
 
 /// The class of a client, as CLIENT LIST TYPE and CLIENT KILL TYPE name it. Monitors are normal.

@@ -60,7 +60,7 @@ final class ClusterContext: Sendable {
                     "\(path): line \(error.line): \(error.reason). Repair the file, or move it away to start as a new node"
             )
         }
-        if let error = Self.write(text, to: path, on: disk) {
+        if let error = disk.replaceFile(path, with: text) {
             throw Failure(message: "cannot write \(path): \(error)")
         }
         (self.path, initialText, stripeWidth, self.seed) = (path, text, settings.cluster.stripeWidth, seed)
@@ -94,18 +94,6 @@ final class ClusterContext: Sendable {
         } catch {
             guard error == .notFound else { throw Failure(message: "cannot read \(path): \(error)") }
             return ""
-        }
-    }
-
-    /// Replaces the file atomically and durably. Blocks.
-    static func write(_ text: String, to path: String, on disk: any Disk) -> DiskError? {
-        do throws(DiskError) {
-            try disk.write(path + ".tmp", Array(text.utf8))
-            try disk.rename(path + ".tmp", to: path)
-            try disk.syncFolder(parentFolder(of: path))
-            return nil
-        } catch {
-            return error
         }
     }
 }

@@ -1,4 +1,5 @@
 import Commands
+import Hooks
 import Wire
 
 // A cluster of one node, in which every core is an endpoint: any cluster client then sends each key to its very
@@ -61,17 +62,5 @@ extension CoreState {
         if !announced.isEmpty { return announced }
         guard !connections[slot].flags.contains(.unixSocket) else { return "127.0.0.1" }
         return SocketAddress.host(of: SocketAddress.local(of: connections[slot].descriptor))
-    }
-}
-
-extension SocketAddress {
-    /// The address without the port: `127.0.0.1`, `::1`.
-    static func host(of address: String) -> String {
-        guard let colon = address.lastIndex(of: ":") else { return "127.0.0.1" }
-        var host = address[..<colon]
-        if host.hasPrefix("["), host.hasSuffix("]") { host = host.dropFirst().dropLast() }
-        // An IPv4 client at an IPv6 socket.
-        if host.hasPrefix("::ffff:"), host.contains(".") { host = host.dropFirst(7) }
-        return String(host)
     }
 }

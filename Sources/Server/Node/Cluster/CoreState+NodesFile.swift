@@ -1,6 +1,7 @@
 import ClusterProtocol
 import Hooks
 import Reactor
+import Service
 import Synchronization
 import Wire
 
@@ -15,7 +16,7 @@ extension CoreState {
         let (text, version) = (bus.machine.fileText, bus.machine.fileVersion)
         let (path, disk) = (bus.context.path, node.disk)
         onDiskThread(using: node.nodesFileThread) {
-            ClusterContext.write(text, to: path, on: disk)
+            disk.replaceFile(path, with: text)
         } then: { state, error in
             state.savedNodesFile(version: version, error: error)
         }

@@ -1,6 +1,7 @@
 import Glibc
 import BasicContainers
 import Commands
+import Hooks
 import Keyspace
 import Reactor
 import Wire

@@ -1,6 +1,7 @@
 import Access
 import Commands
 import Configuration
+import Hooks
 import Monitoring
 import Synchronization
 import Wire

@@ -3,6 +3,7 @@ import Commands
 import Logging
 import Reactor
 import Regions
+import Service
 import Synchronization
 import Wire
 
@@ -57,7 +58,7 @@ extension CoreState {
             refusal = "ERR this node knows no such region"
         } else if role != current, role.epoch <= current.epoch || role.epoch > 1 << 62 {
             refusal = "ERR the epoch must be above \(current.epoch)"
-        } else if let error = ClusterContext.write(role.file, to: context.path, on: node.disk) {
+        } else if let error = node.disk.replaceFile(context.path, with: role.file) {
             refusal = "ERR cannot write \(context.path): \(error)"
         }
         if let refusal {
@@ -78,7 +79,7 @@ extension CoreState {
         let role = context.identity.role(current, hearing: other)
         guard role != current else { return }
         if role.epoch > current.epoch,
-            let error = ClusterContext.write(role.file, to: context.path, on: node.disk)
+            let error = node.disk.replaceFile(context.path, with: role.file)
         {
             node.logger.error(
                 "cannot write \(context.path): \(error); after a restart this node learns its role from \(peer) again"

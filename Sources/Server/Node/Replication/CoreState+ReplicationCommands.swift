@@ -1,3 +1,4 @@
+import Hooks
 import ReplicationProtocol
 import Commands
 import Wire
