@@ -5,47 +5,6 @@ import Logging
 import Reactor
 import Synchronization
 
-/// A rewrite of the log: a snapshot job whose file becomes the base, and the increment that begins at its
-/// instant. Shared; written by the first core before any other hears of it.
-///
-///     first core            every core, in one ordered step
-///     create the increment
-///                           begin the shard's snapshot
-///     while all are held: go on in the new increment
-///     the base is whole: it takes the place of the old base and of all earlier increments
-final class LogRewrite: Sendable {
-    let base: String
-    let sequence: Int64
-    /// The base is one of commands (`aof-use-rdb-preamble no`).
-    let writesRecords: Bool
-    /// The log was off: it counts only once this base is whole.
-    let begins: Bool
-    /// Nil until it is created.
-    private let created = Mutex<LogFolder.Increment?>(nil)
-
-    init(base: String, sequence: Int64, writesRecords: Bool, begins: Bool) {
-        self.base = base
-        self.writesRecords = writesRecords
-        self.sequence = sequence
-        self.begins = begins
-    }
-
-    /// Creates the increment that begins with it. Blocks for some syncs.
-    func makeIncrement(in folder: LogFolder, hasChecksums: Bool) throws(DiskError) {
-        let increment = try folder.beginIncrement(hasChecksums: hasChecksums, isProvisional: begins)
-        created.withLock { $0 = increment }
-    }
-
-    /// The increment that begins with it; what is before that is in the new base.
-    var increment: LogFolder.Increment {
-        guard let increment = created.withLock({ $0 }) else {
-            preconditionFailure("a rewrite's increment is created before its snapshot point")
-        }
-        return increment
-    }
-
-}
-
 extension CoreState {
     /// BGREWRITEAOF
     mutating func bgrewriteaof(_ slot: Int) -> Progress {
@@ -113,15 +72,15 @@ extension CoreState {
         }
     }
 
-    private func nextRewrite(begins: Bool) -> LogRewrite {
+    private func nextRewrite(begins: Bool) -> AOFRewrite {
         let isSnapshot = node.settings.log.usesSnapshotBase
         let base = node.logFolder.nextBase(isSnapshot: isSnapshot)
-        return LogRewrite(
+        return AOFRewrite(
             base: base.name, sequence: base.sequence, writesRecords: !isSnapshot, begins: begins)
     }
 
     /// The log is off: its folder may have changed since, and its files do not count yet.
-    private mutating func beginLogAnew() throws(DiskError) -> LogRewrite {
+    private mutating func beginLogAnew() throws(DiskError) -> AOFRewrite {
         do throws(DiskError) {
             try node.logFolder.takeFromDisk()
             node.settleCommitMethod(node.settings.log, logger)
@@ -143,7 +102,7 @@ extension CoreState {
     }
 
     /// At the snapshot point: later writes go to the new increment.
-    mutating func joinRewrite(_ rewrite: LogRewrite, of job: SnapshotJob) {
+    mutating func joinRewrite(_ rewrite: AOFRewrite, of job: SnapshotJob) {
         // Its files would go on behind the old base, without what has been changed since.
         guard rewrite.begins || log.isOn && !log.isEnding else {
             return job.fail("the log has been switched off")
@@ -159,7 +118,7 @@ extension CoreState {
     /// The base has its name: the manifest follows, and what it does not name any more goes. On the first core.
     /// - Parameter goOn: is given the files that are to be removed, or why the manifest is still the old one.
     mutating func finishRewrite(
-        _ rewrite: LogRewrite,
+        _ rewrite: AOFRewrite,
         then goOn: @escaping @Sendable (inout CoreState, Result<[String], DiskError>) -> Void
     ) {
         let folder = node.logFolder
@@ -195,7 +154,7 @@ extension CoreState {
     }
 
     /// The rewrite is over, well or badly.
-    mutating func noteEnd(of rewrite: LogRewrite, _ job: SnapshotJob) {
+    mutating func noteEnd(of rewrite: AOFRewrite, _ job: SnapshotJob) {
         let figures = node.logFigures
         figures.lastDurationSeconds.store(
             Int64(instant.nanoseconds(since: job.startedAt) / 1_000_000_000), ordering: .relaxed)

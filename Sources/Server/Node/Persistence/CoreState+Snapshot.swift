@@ -1,6 +1,7 @@
 import Journal
 import Durability
 import Keyspace
+import Persistence
 import Reactor
 
 /// What a core keeps of snapshots. Lives on one core.

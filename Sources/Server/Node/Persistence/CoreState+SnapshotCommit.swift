@@ -1,4 +1,5 @@
 import Glibc
+import Persistence
 import Reactor
 
 // From the last bytes of a snapshot's file to its name, on the first core. Each step is asked of the ring when the one before

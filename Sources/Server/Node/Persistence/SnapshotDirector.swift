@@ -3,6 +3,7 @@ import Glibc
 import Hooks
 import Keyspace
 import Logging
+import Persistence
 import Reactor
 import Wire
 
@@ -139,7 +140,7 @@ extension CoreState {
     }
 
     /// From now on there is a job under way. Its first step is to open its file.
-    mutating func beginJob(isInBackground: Bool, rewrite: LogRewrite? = nil, sync: OutgoingSnapshot? = nil)
+    mutating func beginJob(isInBackground: Bool, rewrite: AOFRewrite? = nil, sync: OutgoingSnapshot? = nil)
         -> SnapshotJob
     {
         precondition(id == Self.director && snapshots.director.job == nil, "one snapshot at a time")

@@ -32,7 +32,7 @@ final class SnapshotJob: Sendable {
     let syncsOnTheWay: Bool
     let isInBackground: Bool
     /// The rewrite of the log that this is the base of.
-    let rewrite: LogRewrite?
+    let rewrite: AOFRewrite?
     /// The full sync that this is for.
     let sync: OutgoingSnapshot?
     /// Microseconds to wait for each key: for tests that want a snapshot to take its time.
@@ -92,7 +92,7 @@ final class SnapshotJob: Sendable {
 
     init(
         settings: Settings, isInBackground: Bool, startedAt: Instant, dataBytes: Int, names: Names? = nil,
-        rewrite: LogRewrite? = nil, sync: OutgoingSnapshot? = nil
+        rewrite: AOFRewrite? = nil, sync: OutgoingSnapshot? = nil
     ) {
         self.rewrite = rewrite
         self.sync = sync
