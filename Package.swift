@@ -109,7 +109,9 @@ let package = Package(
         module("Platform/Access", ["COpenSSL", "Commands", "Wire"]),
         module("Platform/Configuration", ["Access", "Commands", "Durability", "Keyspace", "Wire"]),
         module("Platform/Service", ["CShims", "Commands", "Configuration", "Reactor", containers, logging]),
-        module("Platform/Hooks", ["CShims", "ClusterProtocol", "Commands", "Keyspace", "Reactor", "Wire"]),
+        module(
+            "Platform/Hooks",
+            ["CShims", "ClusterProtocol", "Commands", "Durability", "Journal", "Keyspace", "Reactor", "Wire"]),
 
         module("Features/Admin", belowFeatures),
         module("Features/Caching", belowFeatures),

@@ -19,6 +19,11 @@ extension CoreState {
         loading = LoadShare(job, coreCount: coreCount)
     }
 
+    /// The same for the load that `SnapshotStatus.registerLoad` has announced.
+    mutating func beginRegisteredLoad() {
+        if let job = node.persistence.load.withLock({ $0 }) { beginLoading(job) }
+    }
+
     /// Items between two looks at the clock: to store, and to find the owners of.
     private static var itemsPerStore: Int { 128 }
     private static var itemsPerSplit: Int { 4096 }
@@ -173,9 +178,9 @@ extension CoreState {
                 "\(job.path): skipped \(outcome.moduleRecordsSkipped) module AUX record(s); modules are not supported, and new snapshots omit them"
             )
         }
-        if job.incoming != nil { return fullSyncLoaded(job, outcome) }
+        if job.incoming != nil { return fullSyncLoaded(outcome.summary) }
         let logger = node.sink.logger(core: id.index)
-        node.persistence.end(job, nowSeconds: now.rawValue / 1000)
+        node.persistence.endLoad(nowSeconds: now.rawValue / 1000)
         if let failure = outcome.failure {
             let list =
                 failure.error.isFirstOfMany
@@ -189,7 +194,7 @@ extension CoreState {
         }
         noteLoaded(job, outcome, logger)
         guard let waiter = job.waiter else {
-            notePosition(ofLoaded: outcome)
+            notePosition(ofLoaded: outcome.summary)
             return continueStart()
         }
         beginServing()
@@ -234,15 +239,5 @@ extension CoreState {
         node.sink.logger(core: id.index).notice(
             "Loading \(job.path): \(FixedText.decimals(figures.percent, 2)) %, \(figures.secondsLeft) s to go"
         )
-    }
-}
-
-extension LoadFigures {
-    init(_ job: LoadJob, nowSeconds: Int64) {
-        self.init(
-            startedSeconds: job.startedSeconds, bytesTotal: job.size, bytesLoaded: job.bytesLoaded,
-            nowSeconds: nowSeconds)
-        usedMemory = job.usedMemory.load(ordering: .relaxed)
-        (keysLoaded, keysExpired) = (job.keysLoaded, job.keysExpired)
     }
 }

@@ -39,6 +39,14 @@ struct SnapshotsOfCore {
     /// The jobs; used on the first core only.
     var director = SnapshotDirector()
 
+    /// Whether a job is under way. On the first core.
+    var isSaving: Bool { director.job != nil }
+
+    /// Fails the job under way if it is for replicas. On the first core.
+    func cancelSyncSnapshot(because reason: String) {
+        if let job = director.job, job.sync != nil { job.fail(reason) }
+    }
+
     /// On the core's thread, before it has clients: what the first snapshot would else keep them waiting for. The chunks take no memory
     /// until they are used.
     mutating func warmUp() {
@@ -82,7 +90,7 @@ extension CoreState {
         guard snapshots.share?.job === job else { return }
         snapshots.share?.mayWalk = true
         // The first core has it open already.
-        if id != Self.director, job.diskless == nil { openSnapshotFile(of: job, .write) }
+        if id != Self.director, job.pipe == nil { openSnapshotFile(of: job, .write) }
     }
 
     // MARK: A slice
@@ -112,7 +120,7 @@ extension CoreState {
     private mutating func walk(_ share: inout SnapshotShare) {
         guard share.mayWalk, !share.isWalkDone else { return }
         if instant < share.restsUntil { return }
-        if share.job.diskless?.pipe.isFull == true { return share.restsUntil = instant.advanced(byMillis: 1) }
+        if share.job.pipe?.isFull == true { return share.restsUntil = instant.advanced(byMillis: 1) }
         // Whoever asks something now waits for the slice, and through a hop for those of two cores.
         let isAsked =
             statistics.counters.receives != share.receivesSeen
@@ -128,7 +136,7 @@ extension CoreState {
             if !shard.continueSnapshot(atMost: step) {
                 share.isWalkDone = true
                 share.encoder.finish()
-                if share.encoder.hasFieldTTLs { share.job.sync?.hasFieldTTLs.store(true, ordering: .relaxed) }
+                if share.encoder.hasFieldTTLs { share.job.hasFieldTTLs.store(true, ordering: .relaxed) }
                 break
             }
             if share.job.delayMicros > 0 {
@@ -140,7 +148,7 @@ extension CoreState {
         if share.job.delayMicros == 0, instant < share.askedAt.advanced(byMicros: SnapshotShare.askedMicros) {
             // From the beginning of the turn: what it did for others is rest as well.
             let took = min(UInt64(Cycles.micros(Cycles.now() &- began)), SnapshotShare.workMicrosMax)
-            let rest = share.job.diskless == nil ? SnapshotShare.restPerWork : SnapshotShare.restPerWorkOfSync
+            let rest = share.job.pipe == nil ? SnapshotShare.restPerWork : SnapshotShare.restPerWorkOfSync
             // A core that has the output to itself works in place of all.
             let cores = UInt64(share.isInsideEntry ? coreCount : 1)
             share.restsUntil = instant.advanced(byMicros: max(1, rest / cores) * took)
@@ -152,7 +160,7 @@ extension CoreState {
 
     /// Chunks that are full go to the kernel, a few at a time.
     private mutating func write(_ share: inout SnapshotShare) {
-        if let sync = share.job.diskless { return send(&share, to: sync) }
+        if let pipe = share.job.pipe { return send(&share, to: pipe) }
         guard share.mayWalk, snapshots.file != nil, !share.job.isFailed.load(ordering: .relaxed) else {
             return
         }
@@ -175,6 +183,20 @@ extension CoreState {
         }
         syncOnTheWay(&share)
         allocateAhead(&share)
+    }
+
+    /// On every core: hands on the chunks that are ready, and lets the walk wait for the slowest replica.
+    func send(_ share: inout SnapshotShare, to pipe: SnapshotPipe) {
+        guard share.mayWalk, !share.job.isFailed.load(ordering: .relaxed) else { return }
+        let (job, encoder) = (share.job, share.encoder)
+        for _ in 0..<SnapshotShare.sendsMax {
+            let isSent = share.placeChunk(core: id.index, of: coreCount) { chunk in
+                job.send(chunk.content, to: pipe)
+                encoder.recycle(chunk)
+            }
+            if !isSent { break }
+        }
+        if !pipe.hasReaders { share.job.fail("all of its replicas have disconnected") }
     }
 
     private mutating func allocateAhead(_ share: inout SnapshotShare) {
@@ -264,7 +286,7 @@ extension CoreState {
         guard let share = snapshots.share, !share.hasEnded else { return false }
         if share.job.isFailed.load(ordering: .relaxed) { return true }
         guard share.mayWalk else { return false }
-        let mayWrite = share.job.diskless != nil || snapshots.file != nil && share.freeTag != nil
+        let mayWrite = share.job.pipe != nil || snapshots.file != nil && share.freeTag != nil
         if mayWrite, share.encoder.hasChunk, !share.isHeldUp { return true }
         if !share.isWalkDone, share.encoder.pendingBytes < SnapshotEncoder.walkLimit {
             return instant >= share.restsUntil

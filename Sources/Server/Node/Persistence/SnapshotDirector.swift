@@ -7,26 +7,6 @@ import Persistence
 import Reactor
 import Wire
 
-/// Who waits for a snapshot, and what for.
-struct SaveWaiter: Sendable {
-    enum Purpose: Sendable, Equatable {
-        /// SAVE.
-        case save
-        /// BGSAVE, which waits for the beginning only.
-        case begin
-        /// SHUTDOWN, or the signal to stop; `isForced`: also without a good snapshot.
-        case stop(isForced: Bool)
-        /// DEBUG RELOAD.
-        case reload
-    }
-
-    let purpose: Purpose
-    /// Where the answer goes; nil for the signal.
-    let asker: (core: CoreID, socket: SocketID, ticket: UInt32, version: RESPVersion)?
-
-    var wantsStop: Bool { if case .stop = purpose { true } else { false } }
-}
-
 /// Runs the snapshot jobs, one at a time. Lives on the first core.
 struct SnapshotDirector {
     var job: SnapshotJob?
@@ -140,13 +120,13 @@ extension CoreState {
     }
 
     /// From now on there is a job under way. Its first step is to open its file.
-    mutating func beginJob(isInBackground: Bool, rewrite: AOFRewrite? = nil, sync: OutgoingSnapshot? = nil)
+    mutating func beginJob(isInBackground: Bool, rewrite: AOFRewrite? = nil, sync: SyncTarget? = nil)
         -> SnapshotJob
     {
         precondition(id == Self.director && snapshots.director.job == nil, "one snapshot at a time")
         let folder = node.logFolder
         let job = SnapshotJob(
-            settings: node.settings, isInBackground: isInBackground, startedAt: instant,
+            settings: SnapshotSettings(node.settings), isInBackground: isInBackground, startedAt: instant,
             dataBytes: node.usedBytes,
             names: rewrite.map {
                 SnapshotJob.Names(
@@ -161,6 +141,12 @@ extension CoreState {
         node.persistence.temporaryPath.withLock { $0 = job.temporaryPath }
         tellAllCores { $0.prepareShare() }
         return job
+    }
+
+    /// Begins the snapshot of a full sync. No job may be under way.
+    mutating func beginSyncSnapshot(_ target: SyncTarget) {
+        let job = beginJob(isInBackground: true, sync: target)
+        if target.isDiskless { fixSnapshotPoint(of: job) } else { openSnapshotFile(of: job, .replace) }
     }
 
     /// Has the ring open the file here.
@@ -202,8 +188,9 @@ extension CoreState {
     mutating func snapshotPointReached(_ job: SnapshotJob) {
         job.libraries.withLock { [node] in $0 = node.scripting.libraries }
         if let rewrite = job.rewrite { joinRewrite(rewrite, of: job) }
-        if let sync = job.sync { startFeeds(of: sync) }
-        let fields = positionFields()
+        let forSync = job.sync == nil ? [] : startFeeds()
+        let fields =
+            positionFields().filter { field in !forSync.contains { $0.name == field.name } } + forSync
         job.positionFields.withLock { $0 = fields }
     }
 
@@ -219,14 +206,10 @@ extension CoreState {
             ("ctime", "\(now.rawValue / 1000)"),
             ("used-mem", "\(node.usedBytes)"), ("aof-base", job.rewrite == nil ? "0" : "1"),
         ]
-        let forSync = job.sync?.auxiliaryFields.withLock { $0 } ?? []
-        let position = job.positionFields.withLock { $0 }.filter { field in
-            !forSync.contains { $0.name == field.name }
-        }
-        let bytes = job.header(facts: facts + position + forSync)
+        let bytes = job.header(facts: facts + job.positionFields.withLock { $0 })
         node.persistence.keysTotal.store(job.keys, ordering: .relaxed)
-        if let sync = job.diskless {
-            sync.write(SnapshotChunk(bytes).content, of: job)
+        if let pipe = job.pipe {
+            job.send(SnapshotChunk(bytes).content, to: pipe)
             return tellAllCores { $0.startWalking(for: job) }
         }
         guard var share = snapshots.share else { return }
@@ -247,7 +230,7 @@ extension CoreState {
         guard snapshots.director.job === job else { return }
         snapshots.director.coresAwaited -= 1
         guard snapshots.director.coresAwaited == 0 else { return }
-        if job.isFailed.load(ordering: .acquiring) || job.diskless != nil { return endJob(job) }
+        if job.isFailed.load(ordering: .acquiring) || job.pipe != nil { return endJob(job) }
         let end = job.end()
         let chunk = SnapshotChunk(end.bytes)
         chunk.offset = end.offset
@@ -260,7 +243,7 @@ extension CoreState {
         if let file = snapshots.file { snapshots.steps.append(.close(file)) }
         snapshots.file = nil
         snapshots.share = nil
-        if job.failure == nil || job.diskless != nil { return concludeJob(job) }
+        if job.failure == nil || job.pipe != nil { return concludeJob(job) }
         snapshots.steps.append(.remove(path: isBaseOfNothing(job) ? job.path : job.temporaryPath))
     }
 
@@ -303,7 +286,7 @@ extension CoreState {
         persistence.keysDone.store(0, ordering: .relaxed)
         persistence.keysTotal.store(0, ordering: .relaxed)
         persistence.temporaryPath.withLock { $0 = nil }
-        if let sync = job.sync { return conclude(sync, of: job) }
+        if job.sync != nil { return syncSnapshotEnded(job.syncOutcome) }
         if job.failure == nil { logger.notice("\(SnapshotSummary(job, until: instant))") }
         if let rewrite = job.rewrite { return noteEnd(of: rewrite, job) }
         persistence.startedSeconds.store(-1, ordering: .relaxed)

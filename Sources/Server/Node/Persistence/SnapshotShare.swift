@@ -1,3 +1,4 @@
+import Persistence
 import Durability
 import Reactor
 
@@ -77,7 +78,7 @@ struct SnapshotShare {
     mutating func placeChunk(core: Int, of coreCount: Int, _ place: (SnapshotChunk) -> Void) -> Bool {
         guard let continues = encoder.nextChunkContinues else { return false }
         isHeldUp =
-            continues && job.diskless?.pipe.isFull == true
+            continues && job.pipe?.isFull == true
             || !job.order.withLock { $0.begin(core: core, of: coreCount, continues: continues) }
         guard !isHeldUp, let chunk = encoder.takeChunk() else { return false }
         place(chunk)

@@ -1,3 +1,4 @@
+import Persistence
 import Durability
 import Hooks
 import Keyspace
@@ -93,16 +94,16 @@ extension CoreState {
     }
 
     /// The snapshot that the node starts from has been loaded.
-    func notePosition(ofLoaded outcome: LoadJob.Outcome) {
-        var saved = SavedPosition(auxiliaryFields: outcome.facts)
+    func notePosition(ofLoaded outcome: LoadedSnapshot) {
+        var saved = SavedPosition(auxiliaryFields: outcome.auxiliaryFields)
         if outcome.keysExpired > 0 { saved?.position.isExact = false }
         replication.coordinator.snapshotPosition = saved
-        replication.coordinator.isSnapshotRepaired = SavedPosition.isRevoked(in: outcome.facts)
+        replication.coordinator.isSnapshotRepaired = SavedPosition.isRevoked(in: outcome.auxiliaryFields)
     }
 
     /// The snapshot of a full sync has been loaded. A Coronet primary's names the ancestors of its ID.
-    mutating func takePosition(ofSynced outcome: LoadJob.Outcome) {
-        guard var position = SavedPosition(auxiliaryFields: outcome.facts)?.position else { return }
+    mutating func takePosition(ofSynced outcome: LoadedSnapshot) {
+        guard var position = SavedPosition(auxiliaryFields: outcome.auxiliaryFields)?.position else { return }
         position.isExact = false
         setHistory(to: position)
     }

@@ -1,3 +1,4 @@
+import Persistence
 import Hooks
 import Journal
 import Durability

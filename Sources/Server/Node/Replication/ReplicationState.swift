@@ -93,6 +93,8 @@ final class ReplicationCoordinator {
     var downSince: Int64?
 
     /// Replicas that wait for a snapshot to begin. Bounded by `maxclients`.
+    /// The snapshot for replicas that is under way.
+    var outgoing: OutgoingSnapshot?
     var syncRequests: [SyncRequest] = []
     var snapshotFiles: [SnapshotFileSender] = []
     var pingedAt: Int64 = 0

@@ -48,13 +48,6 @@ final class SnapshotReceiver {
     }
 }
 
-/// Where the cores find the snapshot of a full sync: its first bytes in the job's file, the others in a pipe.
-struct IncomingSnapshot: Sendable {
-    let fileBytes: Int
-    let pipe: SnapshotPipe
-    let reader: Journal.Cursor
-}
-
 extension CoreState {
     private var snapshotReceiver: SnapshotReceiver? {
         if case .fullSync(let receiver) = replication.coordinator.session?.stage { receiver } else { nil }
@@ -144,21 +137,17 @@ extension CoreState {
 
     /// Not while a snapshot is taken: it could show half of the new data.
     private mutating func beginLoadIfPossible(_ receiver: SnapshotReceiver) {
-        if let job = snapshots.director.job, job.sync != nil {
-            job.fail("this node needs a full sync itself")
-        }
-        guard !receiver.isWritingFile, !replication.coordinator.isBusy, snapshots.director.job == nil,
+        snapshots.cancelSyncSnapshot(because: "this node needs a full sync itself")
+        guard !receiver.isWritingFile, !replication.coordinator.isBusy, !snapshots.isSaving,
             !pause.isForGood,
-            node.persistence.load.withLock({ $0 == nil })
+            !node.persistence.isLoading
         else { return }
         let reader = receiver.pipe.openReader(at: receiver.fileBytes)
         receiver.pipe.close(receiver.holder)
-        let job = LoadJob(
-            path: receiver.path, size: receiver.transfer.totalBytes ?? 0, coreCount: coreCount,
-            startedSeconds: now.rawValue / 1000,
-            waiter: nil, startedAt: instant,
-            incoming: IncomingSnapshot(fileBytes: receiver.fileBytes, pipe: receiver.pipe, reader: reader))
-        node.persistence.load.withLock { $0 = job }
+        let incoming = IncomingSnapshot(
+            path: receiver.path, totalBytes: receiver.transfer.totalBytes ?? 0, fileBytes: receiver.fileBytes,
+            pipe: receiver.pipe, reader: reader)
+        node.persistence.registerLoad(of: incoming, coreCount: coreCount, at: moment)
         receiver.stage = .loading
         conditions.formUnion([.loading, .fullSync])
         forgetHistory()
@@ -170,17 +159,17 @@ extension CoreState {
             state.shard.emptyForFullSync()
             // Expired keys are loaded too: the stream may still prolong them.
             state.shard.isReplaying = true
-            state.beginLoading(job)
+            state.beginRegisteredLoad()
         } finish: { _ in
         }
     }
 
     /// All cores are done with the primary's snapshot. Nothing of a damaged or incomplete one is kept.
-    mutating func fullSyncLoaded(_ job: LoadJob, _ outcome: LoadJob.Outcome) {
-        let database = max(0, outcome.facts["repl-stream-db"].flatMap { Int($0) } ?? 0)
+    mutating func fullSyncLoaded(_ outcome: LoadedSnapshot) {
+        let database = max(0, outcome.auxiliaryFields["repl-stream-db"].flatMap { Int($0) } ?? 0)
         let failure =
             outcome.failure.map {
-                "cannot load the primary's snapshot: at offset \($0.offset) \($0.error.sentence)"
+                "cannot load the primary's snapshot: \($0)"
             }
             ?? (database < tuning.databases
                 ? nil : "the primary uses database \(database); raise 'databases'")
@@ -189,7 +178,7 @@ extension CoreState {
             state.shard.isReplaying = false
             state.conditions.subtract([.loading, .fullSync])
         } finish: { state in
-            state.node.persistence.end(job, nowSeconds: state.now.rawValue / 1000)
+            state.node.persistence.endLoad(nowSeconds: state.now.rawValue / 1000)
             if let failure {
                 state.snapshotReceiver?.stage = .failed(failure)
             } else {

@@ -1,3 +1,4 @@
+import Persistence
 import Commands
 import Service
 import Keyspace

@@ -1,9 +1,9 @@
 import Durability
 import Configuration
-import Persistence
+import Hooks
 import Service
 import Glibc
-import Keyspace
+import Journal
 import Reactor
 import Synchronization
 
@@ -16,43 +16,45 @@ import Synchronization
 ///     write the header ─────▶ walk, encode, write chunks; writes hand out what they change first
 ///          ◀── ended ──────── nothing left, all written
 ///     write the end, sync, rename, sync the folder
-final class SnapshotJob: Sendable {
+package final class SnapshotJob: Sendable {
     /// Where it is written.
-    let temporaryPath: String
+    package let temporaryPath: String
     /// Its folder as it was when the job began: `dir` may change meanwhile.
-    let folder: String
+    package let folder: String
     /// What it is called when it is whole.
-    let path: String
-    let options: SnapshotOptions
-    let isSummed: Bool
+    package let path: String
+    package let options: SnapshotOptions
+    package let isSummed: Bool
     /// Whether it is written past the page cache. For a large one that saves copying it all once more, and the worker
     /// threads that the kernel needs for buffered writes; the price is some padding, and a disk that is waited for.
-    let isDirect: Bool
+    package let isDirect: Bool
     /// Whether to force what has been written to the disk on the way, so that the end does not have it all to do.
-    let syncsOnTheWay: Bool
-    let isInBackground: Bool
+    package let syncsOnTheWay: Bool
+    package let isInBackground: Bool
     /// The rewrite of the log that this is the base of.
-    let rewrite: AOFRewrite?
+    package let rewrite: AOFRewrite?
     /// The full sync that this is for.
-    let sync: OutgoingSnapshot?
+    package let sync: SyncTarget?
     /// Microseconds to wait for each key: for tests that want a snapshot to take its time.
-    let delayMicros: UInt64
-    let startedAt: Instant
+    package let delayMicros: UInt64
+    package let startedAt: Instant
 
     /// Where the next chunk goes. 0 until the header has its place: no chunk is written before.
-    let offset = Atomic<Int>(0)
-    let order = Mutex(SnapshotOutputOrder())
+    package let offset = Atomic<Int>(0)
+    package let order = Mutex(SnapshotOutputOrder())
     /// Writes of all shards at the instant of the snapshot.
-    let changes = Atomic<UInt64>(0)
+    package let changes = Atomic<UInt64>(0)
     /// The most that the cores held at their worst, added up.
-    let bytesHeld = Atomic<Int>(0)
-    let isFailed = Atomic<Bool>(false)
+    package let bytesHeld = Atomic<Int>(0)
+    package let isFailed = Atomic<Bool>(false)
     /// It failed because it was not wanted any more.
     private let wasGivenUp = Atomic<Bool>(false)
     /// The code of the function libraries at the snapshot point.
-    let libraries = Mutex<[[UInt8]]>([])
+    package let libraries = Mutex<[[UInt8]]>([])
     /// The AUX fields with the replication ID and offset at the snapshot point.
-    let positionFields = Mutex<[(name: String, value: String)]>([])
+    package let positionFields = Mutex<[(name: String, value: String)]>([])
+    /// Whether any core has met hash fields that expire.
+    package let hasFieldTTLs = Atomic<Bool>(false)
     private let shared = Mutex(Shared())
 
     private struct Shared {
@@ -63,65 +65,83 @@ final class SnapshotJob: Sendable {
     }
 
     /// What went wrong.
-    struct Failure: CustomStringConvertible {
+    package struct Failure: CustomStringConvertible {
         let step: String
         /// What the disk said, if it was the disk.
         let error: DiskError?
 
-        init(_ step: String, _ error: DiskError? = nil) { (self.step, self.error) = (step, error) }
+        package init(_ step: String, _ error: DiskError? = nil) { (self.step, self.error) = (step, error) }
 
-        var description: String { error.map { "\(step): \($0)" } ?? step }
+        package var description: String { error.map { "\(step): \($0)" } ?? step }
         /// For clients whose writes are refused because of it.
-        var errno: Int32 { error?.errno ?? EIO }
-    }
-
-    /// What a snapshot says about the use of keys: what the eviction policy goes by, as in Redis.
-    private static func usage(under policy: EvictionPolicy) -> SnapshotOptions.Usage {
-        switch policy {
-        case .allKeysLRU, .volatileLRU: .idleTime
-        default: policy.tracksFrequency ? .frequency : .none
-        }
+        package var errno: Int32 { error?.errno ?? EIO }
     }
 
     /// Where a snapshot goes that is not `dbfilename` in `dir`.
-    struct Names {
+    package struct Names {
         let folder: String
         let temporary: String
         let final: String
+
+        package init(folder: String, temporary: String, final: String) {
+            (self.folder, self.temporary, self.final) = (folder, temporary, final)
+        }
     }
 
-    init(
-        settings: Settings, isInBackground: Bool, startedAt: Instant, dataBytes: Int, names: Names? = nil,
-        rewrite: AOFRewrite? = nil, sync: OutgoingSnapshot? = nil
+    package init(
+        settings: SnapshotSettings, isInBackground: Bool, startedAt: Instant, dataBytes: Int,
+        names: Names? = nil,
+        rewrite: AOFRewrite? = nil, sync: SyncTarget? = nil
     ) {
         self.rewrite = rewrite
         self.sync = sync
         folder = names?.folder ?? workingFolder()
         temporaryPath = "\(folder)/\(names?.temporary ?? SnapshotRemains.name(of: ProcessReport.processID))"
         path =
-            "\(folder)/\(names?.final ?? (sync == nil ? settings.snapshotFile : SnapshotRemains.syncName()))"
+            "\(folder)/\(names?.final ?? (sync == nil ? settings.fileName : SnapshotRemains.syncName()))"
         var options = SnapshotOptions()
-        options.compresses = settings.snapshotCompresses
-        options.usage = Self.usage(under: settings.maxMemoryPolicy)
+        options.compresses = settings.compresses
+        options.usage = settings.usage
         options.writesRecords = rewrite?.writesRecords ?? false
-        options.sumsRecords = settings.log.hasChecksums
-        isDirect = sync == nil && !options.writesRecords && dataBytes >= settings.snapshotDirectBytesMin
+        options.sumsRecords = settings.hasRecordChecksums
+        isDirect = sync == nil && !options.writesRecords && dataBytes >= settings.directBytesMin
         options.fillsPages = isDirect
-        options.dialect = sync?.requests.first?.dialect ?? .compatible
+        options.dialect = sync?.dialect ?? .compatible
         self.options = options
-        isSummed = settings.snapshotSums
+        isSummed = settings.hasChecksum
         // What goes past the page cache leaves nothing to do there.
-        syncsOnTheWay = settings.snapshotSyncsOnTheWay && !isDirect
-        delayMicros = UInt64(max(0, settings.keySaveDelayMicros))
+        syncsOnTheWay = settings.syncsIncrementally && !isDirect
+        delayMicros = settings.keyDelayMicros
         self.isInBackground = isInBackground
         self.startedAt = startedAt
     }
 
+    /// The replicas' pipe, if this job writes no file.
+    package var pipe: SnapshotPipe? { sync?.isDiskless == true ? sync?.pipe : nil }
+
+    /// Bytes of the line `$EOF:<mark> CR LF` at the start of that pipe.
+    private static let framingBytes = 47
+
+    /// Adds a chunk to that pipe, from any core.
+    package func send(_ content: borrowing SnapshotContent, to pipe: SnapshotPipe) {
+        let start = pipe.write(content.bytes.bytes) - Self.framingBytes
+        add(SummedPiece(offset: start, length: content.bytes.count, sum: content.sum.value))
+    }
+
+    /// The result for Replication, once the job is over.
+    package var syncOutcome: SyncOutcome {
+        if let failure { return .failed("\(failure)") }
+        let hasFieldTTLs = hasFieldTTLs.load(ordering: .relaxed)
+        return pipe == nil
+            ? .written(path: path, length: length, hasFieldTTLs: hasFieldTTLs)
+            : .streamed(end: end().bytes, hasFieldTTLs: hasFieldTTLs)
+    }
+
     /// A piece of the file has been written.
-    func add(_ piece: SummedPiece) { shared.withLock { $0.pieces.add(piece) } }
+    package func add(_ piece: SummedPiece) { shared.withLock { $0.pieces.add(piece) } }
 
     /// A shard's share of a database.
-    func add(database: Int, keys: Int, expiring: Int) {
+    package func add(database: Int, keys: Int, expiring: Int) {
         shared.withLock {
             let known = $0.databases[database] ?? (0, 0)
             $0.databases[database] = (known.keys + keys, known.expiring + expiring)
@@ -129,30 +149,30 @@ final class SnapshotJob: Sendable {
     }
 
     /// Something went wrong; the first reason is kept. The job is over: everybody winds up.
-    func fail(_ failure: Failure) {
+    package func fail(_ failure: Failure) {
         shared.withLock { if $0.failure == nil { $0.failure = failure } }
         isFailed.store(true, ordering: .releasing)
     }
 
     /// The same, by its parts.
-    func fail(_ step: String, _ error: DiskError? = nil) { fail(Failure(step, error)) }
+    package func fail(_ step: String, _ error: DiskError? = nil) { fail(Failure(step, error)) }
 
     /// The node is to stop, and what it writes last has all of this and more.
-    func giveUp() {
+    package func giveUp() {
         wasGivenUp.store(true, ordering: .relaxed)
         fail("cancelled in favour of the shutdown snapshot")
     }
 
-    var isGivenUp: Bool { wasGivenUp.load(ordering: .relaxed) }
+    package var isGivenUp: Bool { wasGivenUp.load(ordering: .relaxed) }
 
     /// What went wrong first.
-    var failure: Failure? { shared.withLock { $0.failure } }
+    package var failure: Failure? { shared.withLock { $0.failure } }
 
     /// Keys of all databases at the instant of the snapshot.
-    var keys: Int { shared.withLock { $0.databases.values.reduce(0) { $0 + $1.keys } } }
+    package var keys: Int { shared.withLock { $0.databases.values.reduce(0) { $0 + $1.keys } } }
 
     /// The first bytes of the file.
-    func header(facts: [(name: String, value: String)]) -> [UInt8] {
+    package func header(facts: [(name: String, value: String)]) -> [UInt8] {
         let libraries = libraries.withLock { $0 }
         if options.writesRecords {
             return SnapshotLayout.headerOfRecords(summed: options.sumsRecords)
@@ -169,13 +189,13 @@ final class SnapshotJob: Sendable {
     }
 
     /// Bytes of the whole file, once all pieces are known.
-    var length: Int {
+    package var length: Int {
         let end = end()
         return end.offset + end.bytes.count
     }
 
     /// The last bytes of the file, and where they go.
-    func end() -> (bytes: [UInt8], offset: Int) {
+    package func end() -> (bytes: [UInt8], offset: Int) {
         let pieces = shared.withLock { $0.pieces }
         if options.writesRecords {
             return SnapshotLayout.endOfRecords(after: pieces, summed: options.sumsRecords)

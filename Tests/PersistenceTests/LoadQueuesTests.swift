@@ -2,7 +2,7 @@ import Hooks
 import Reactor
 import Testing
 
-@testable import Node
+@testable import Persistence
 
 @Suite struct LoadQueuesTests {
     /// Cores take steps in a random order, and one that waits moves only when it is woken.
