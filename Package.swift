@@ -108,10 +108,12 @@ let package = Package(
         module("Platform/TLS", ["COpenSSL", "Reactor", "Wire"]),
         module("Platform/Access", ["COpenSSL", "Commands", "Wire"]),
         module("Platform/Configuration", ["Access", "Commands", "Durability", "Keyspace", "Wire"]),
-        module("Platform/Service", ["CShims", "Commands", "Configuration", "Reactor", containers, logging]),
         module(
             "Platform/Hooks",
             ["CShims", "ClusterProtocol", "Commands", "Durability", "Journal", "Keyspace", "Reactor", "Wire"]),
+        module(
+            "Platform/Service",
+            ["CShims", "Commands", "Configuration", "Keyspace", "Reactor", "TLS", containers, logging]),
 
         module("Features/Admin", belowFeatures),
         module("Features/Caching", belowFeatures),
@@ -129,8 +131,10 @@ let package = Package(
 
         module("Tools/Etcd", ["CCurl", "Wire"]),
         module("Tools/ClusterAdmin", ["TLS", "Etcd", "Configuration", "Reactor", "Service", "Wire"]),
-        module("Tools/Monitoring", ["CMicroHTTP", "Access", "ClusterAdmin", "Reactor", "Service", "Wire"]),
-        module("Tools/Doctor", ["Configuration", "Service", "Node", "NodeProgram", "Reactor"]),
+        module(
+            "Tools/Monitoring",
+            ["CMicroHTTP", "Access", "ClusterAdmin", "Configuration", "Reactor", "Service", "Wire"]),
+        module("Tools/Doctor", ["Configuration", "Service", "Reactor"]),
         module(
             "Tools/Proxy",
             [
@@ -163,7 +167,7 @@ let package = Package(
         .executableTarget(
             name: "coronet",
             dependencies: [
-                "Node", "NodeProgram", "Doctor", "Bench", "ClusterAdmin", "Configuration", "Persistence",
+                "NodeProgram", "Doctor", "Bench", "ClusterAdmin", "Configuration", "Persistence",
                 "Service",
                 "Etcd", "Proxy", "Monitoring", "TLS",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),

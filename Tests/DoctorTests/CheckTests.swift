@@ -1,6 +1,6 @@
-import Node
-@testable import Configuration
+import Service
 import Testing
+@testable import Configuration
 
 @testable import Doctor
 

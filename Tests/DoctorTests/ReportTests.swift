@@ -1,4 +1,3 @@
-import Node
 import Testing
 
 @testable import Doctor

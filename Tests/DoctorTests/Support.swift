@@ -1,4 +1,4 @@
-import Node
+import Configuration
 @testable import Configuration
 
 @testable import Doctor

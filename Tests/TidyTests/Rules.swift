@@ -105,7 +105,7 @@ enum Rules {
         "Node/Program/Semaphore.swift": "a semaphore of the C library must not move",
         "Service/Process/ProcessReport.swift": "getrusage(2), getrlimit(2) and their like fill structs",
         "Node/Cluster/ClusterContext.swift": "open(2) of the lock file",
-        "Node/Program/Doors.swift": "unlink(2) of the Unix socket",
+        "NodeProgram/NodeListeners.swift": "unlink(2) of the Unix socket",
         "Node/Core/Core+Flush.swift": "a reply buffer is lent to the ring until its send is over",
         "Node/Connections/ZeroCopyReplies.swift": "a reply buffer is registered with the ring by address",
         "Node/AppendLog/Core+WriteLog.swift": "a batch is lent to the ring until it is written",

@@ -21,6 +21,6 @@
 //   Cluster/      cluster mode's wiring and routing; one node's cores as a cluster (core-ports)
 //   Server/       INFO, CONFIG, DEBUG, SLOWLOG, LATENCY, MEMORY, SHUTDOWN
 //   Statistics/   counting commands and errors for them
-//   Program/      from settings to running threads and back
+//   Facade/       what NodeProgram and perf/many-cores see of a node
 //
 // In names `log` is the append-only file. What the operator is to read is reported, through a `logger`.

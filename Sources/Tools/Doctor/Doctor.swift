@@ -3,8 +3,8 @@
 ///
 /// `Surroundings` is what was found, `Doctor.checks` is the one list of what is looked at, a `Finding` is the verdict:
 /// its state, why it matters, and the command that would change it.
-import Node
 import Configuration
+import Service
 
 /// Examines a machine on behalf of a node with given settings.
 public enum Doctor {

@@ -1,4 +1,3 @@
-import Node
 import Configuration
 
 /// What a doctor hands over: the findings, for people or for programs.

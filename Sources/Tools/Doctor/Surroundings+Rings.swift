@@ -1,6 +1,6 @@
 import Configuration
-import Node
 import Reactor
+import Service
 
 extension Surroundings {
     /// Finds out whether a node's rings fit this process's locked memory limit, if that is below their size. Kernels

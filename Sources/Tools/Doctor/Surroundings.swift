@@ -1,6 +1,5 @@
-import Node
-import Service
 import Configuration
+import Service
 
 /// What the machine and this process's place in it look like. A plain value: read once, or made up by a test.
 ///

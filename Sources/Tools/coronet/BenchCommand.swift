@@ -1,7 +1,6 @@
 import ArgumentParser
-import Configuration
 import Bench
-import Node
+import Configuration
 
 /// What a run does that is told nothing.
 private let defaults = BenchOptions()

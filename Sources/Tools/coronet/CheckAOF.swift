@@ -1,6 +1,5 @@
 import ArgumentParser
 import Persistence
-import Node
 
 /// `coronet check aof MANIFEST|FILE [--fix]`
 struct CheckAOFCommand: ParsableCommand {

@@ -1,6 +1,5 @@
 import ArgumentParser
 import Persistence
-import Node
 
 /// `coronet check`: looks at the files that a node leaves behind, while no node uses them.
 struct CheckCommand: ParsableCommand {

@@ -2,7 +2,6 @@ import ArgumentParser
 import Configuration
 import Doctor
 import Glibc
-import Node
 
 /// `coronet doctor`: whether this machine is fit for a node, and what would make it so.
 struct DoctorCommand: ParsableCommand {

@@ -1,8 +1,8 @@
 import ArgumentParser
-import Service
 import Configuration
 import Logging
-import Node
+import NodeProgram
+import Service
 
 /// `coronet node`: one server. Its options are the configuration's directives, read with Redis's rules, so they pass
 /// through ArgumentParser untouched.
@@ -24,7 +24,7 @@ struct NodeCommand: ParsableCommand {
             let line = try CommandLineOptions(arguments)
             Terminal.hideSecrets()
             if line.switches.contains(.help) { return Terminal.say(DirectiveHelp.text) }
-            if line.switches.contains(.version) { return Terminal.say("coronet \(NodeProgram.version)") }
+            if line.switches.contains(.version) { return Terminal.say("coronet \(coronetVersion)") }
             if line.switches.contains(.describe) { return Terminal.say(DirectiveDescription.json) }
             store = try ConfigLoad.run(line)
             if line.switches.contains(.checkConfig) {

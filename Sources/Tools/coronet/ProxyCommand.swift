@@ -2,7 +2,6 @@ import ArgumentParser
 import ClusterAdmin
 import Configuration
 import Etcd
-import Node
 import Proxy
 import Service
 
@@ -117,7 +116,7 @@ struct ProxyCommand: ParsableCommand {
         (options.timeoutSeconds, options.clientsMax) = (timeout, maxclients)
         options.clientBytesMax = clientBufferMb << 20
         options.totalBytesMax = totalBufferMb << 20
-        options.version = "\(NodeProgram.version)"
+        options.version = "\(coronetVersion)"
         ClusterCommand.perform {
             options.etcd = try etcd.map {
                 try EtcdOptions(urls: $0, key: etcdKey, variable: ServiceManager.environment)

@@ -1,6 +1,5 @@
-import Glibc
 import Configuration
-import Node
+import Glibc
 
 /// What a command says to whoever started it, where there is no log.
 enum Terminal {

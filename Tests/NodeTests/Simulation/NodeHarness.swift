@@ -1,12 +1,13 @@
 import BasicContainers
+import Hooks
+import Keyspace
+import Service
+import Testing
+import Wire
 @testable import Persistence
 @testable import Service
 @testable import Configuration
-import Hooks
-import Keyspace
 @testable import Reactor
-import Testing
-import Wire
 
 @testable import Node
 

@@ -1,9 +1,10 @@
-import Glibc
 import BasicContainers
 import Commands
+import Glibc
 import Hooks
 import Keyspace
 import Reactor
+import Service
 import Wire
 
 extension Core where Ring: ~Copyable {

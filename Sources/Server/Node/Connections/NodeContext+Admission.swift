@@ -29,3 +29,16 @@ extension NodeContext {
         }
     }
 }
+
+extension NodeContext {
+    /// Makes a successor wait. Must come before the listeners are shut.
+    func lockForShutdown() {
+        guard disk is SystemDisk else { return }
+        do {
+            try shutdownLock.acquire(port: settings.port)
+        } catch {
+            logger.warning(
+                "cannot lock the data directory (\(error)): do not restart before this process has exited")
+        }
+    }
+}

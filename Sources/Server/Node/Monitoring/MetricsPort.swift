@@ -1,5 +1,6 @@
 import Configuration
 import Glibc
+import Hooks
 import Monitoring
 import Reactor
 

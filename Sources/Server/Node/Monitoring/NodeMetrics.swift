@@ -1,6 +1,7 @@
 import CacheTables
 import ClusterProtocol
 import Commands
+import Hooks
 import Monitoring
 import Reactor
 import Service

@@ -1,5 +1,6 @@
 import Commands
 import Reactor
+import Service
 import Wire
 
 // Commands of the server that need a few lines each.
@@ -26,6 +27,6 @@ extension CoreState {
         }
         let sizes = numbers.dropFirst(isVersioned ? 1 : 0).compactMap { $0 }.map { Int(clamping: $0) }
         let drawing = Skyline(columns: sizes.first ?? 60, rows: sizes.dropFirst().first ?? 12)
-        connections[slot].reply.verbatim(drawing.text + "Coronet \(NodeProgram.version)\n")
+        connections[slot].reply.verbatim(drawing.text + "Coronet \(coronetVersion)\n")
     }
 }

@@ -1,6 +1,5 @@
-import Node
-import Service
 import Configuration
+import Service
 
 extension Doctor {
     static let limitChecks: [Check] = [

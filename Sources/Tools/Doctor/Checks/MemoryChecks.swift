@@ -1,5 +1,5 @@
-import Node
 import Configuration
+import Service
 
 extension Doctor {
     static let memoryChecks: [Check] = [

@@ -1,13 +1,15 @@
 import CMicroHTTP
+import Configuration
 import Glibc
 import Reactor
+import Service
 
 /// A read-only HTTP server: libmicrohttpd, driven by one unpinned thread. Started and stopped by the main thread.
 package final class HTTPServer {
     package struct Failure: Error, CustomStringConvertible { package let description: String }
 
     /// Per listener. Further connections wait in its queue until one ends; those over the limit for one peer are closed.
-    package static let connectionsMax: UInt32 = 128
+    private static let connectionsMax = Settings.metricsConnectionsMax
     private static let connectionsPerPeerMax: UInt32 = 32
     private static let idleSeconds: UInt32 = 10
 

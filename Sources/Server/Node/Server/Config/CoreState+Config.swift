@@ -1,9 +1,9 @@
 import Commands
-import Hooks
-import Service
 import Configuration
+import Hooks
 import Logging
 import Reactor
+import Service
 import Wire
 
 extension CoreState {

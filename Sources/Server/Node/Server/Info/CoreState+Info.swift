@@ -1,11 +1,11 @@
 import Access
 import Commands
-import PubSub
-import Persistence
-import Service
 import Configuration
 import Keyspace
+import Persistence
+import PubSub
 import Reactor
+import Service
 import Wire
 
 extension CoreState {

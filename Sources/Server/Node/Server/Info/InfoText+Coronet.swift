@@ -4,7 +4,7 @@ import Service
 // What only Coronet has. Tools find fields of Redis by searching the text, so no name here may contain one of theirs.
 extension InfoText {
     mutating func writeCoronet() {
-        field("coronet_version", NodeProgram.version)
+        field("coronet_version", coronetVersion)
         field("kernel_interface", report.cores.first?.ringFeatures ?? "")
         field("cores", report.cores.count)
         if !report.facts.corePorts.isEmpty {

@@ -1,9 +1,9 @@
 import Access
+import Configuration
 import Hooks
 import Keyspace
-import Service
-import Configuration
 import Reactor
+import Service
 
 /// All that INFO shows: what the cores said, and what belongs to the whole process. A plain value, so that the text is
 /// a pure function of it.

@@ -7,13 +7,14 @@ extension NodeProgram {
     /// Opens the listeners once no earlier node with this port and directory is still shutting down. Loading before then
     /// would serve an old snapshot, and later overwrite the new one.
     /// - Returns: nil if a signal ended the wait.
-    static func openListeners(_ settings: Settings, coreCount: Int, _ sink: LogSink) throws(Doors.Failure)
-        -> Doors?
+    static func openListeners(_ settings: Settings, coreCount: Int, _ sink: LogSink) throws(NodeListeners
+        .Failure)
+        -> NodeListeners?
     {
         while waitForPredecessor(port: settings.port, sink) {
             // The earlier node may begin its shutdown while the ports are being bound.
             do {
-                let listeners = try Doors.open(settings, coreCount: coreCount)
+                let listeners = try NodeListeners.open(settings, coreCount: coreCount)
                 if !ShutdownLock.isHeld(port: settings.port) { return listeners }
                 listeners.close()
             } catch {
@@ -35,18 +36,5 @@ extension NodeProgram {
             }
         }
         return true
-    }
-}
-
-extension NodeContext {
-    /// Makes a successor wait. Must come before the listeners are shut.
-    func lockForShutdown() {
-        guard disk is SystemDisk else { return }
-        do {
-            try shutdownLock.acquire(port: settings.port)
-        } catch {
-            logger.warning(
-                "cannot lock the data directory (\(error)): do not restart before this process has exited")
-        }
     }
 }

@@ -1,8 +1,7 @@
 import Configuration
-import Hooks
 import TLS
 
-enum TLSUse: Hashable, Sendable {
+package enum TLSUse: Hashable, Sendable {
     /// `tls-port`, its core ports, and `memcached-port`.
     case clients
     /// Accepted connections of the cluster bus, which always need a certificate.
@@ -12,16 +11,16 @@ enum TLSUse: Hashable, Sendable {
 }
 
 /// A directive whose value does not work.
-struct ConfigProblem: Error {
-    let directive: String
-    let reason: String
+package struct ConfigProblem: Error {
+    package let directive: String
+    package let reason: String
 }
 
 /// The contexts that a node's settings ask for: all of them, or an error. Without TLS no file is read.
-struct TLSContexts {
+package struct TLSContexts {
     private(set) var byUse: [TLSUse: TLSContext] = [:]
 
-    init(_ store: SettingsStore) throws(ConfigProblem) {
+    package init(_ store: SettingsStore) throws(ConfigProblem) {
         let settings = TLSSettings(store)
         var options = Self.serverOptions(store)
         let hasAuthority = !options.caFile.isEmpty || !options.caDirectory.isEmpty
@@ -48,7 +47,7 @@ struct TLSContexts {
     }
 
     /// For CONFIG SET: nil if it names no TLS directive. Setting one to the same value reads the files again.
-    static func reloaded(by words: [String], from store: SettingsStore) throws(ConfigCommand.SetError)
+    package static func reloaded(by words: [String], from store: SettingsStore) throws(ConfigCommand.SetError)
         -> Self?
     {
         guard let name = directive(among: words) else { return nil }
@@ -61,7 +60,7 @@ struct TLSContexts {
     }
 
     /// The first TLS directive among CONFIG SET's names and values.
-    static func directive(among words: [String]) -> String? {
+    package static func directive(among words: [String]) -> String? {
         stride(from: 0, to: words.count, by: 2).map { words[$0] }.first { $0.lowercased().hasPrefix("tls-") }
     }
 

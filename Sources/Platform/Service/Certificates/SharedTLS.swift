@@ -1,12 +1,11 @@
 import Configuration
 import Logging
 import Reactor
-import Service
 import Synchronization
 import TLS
 
 /// A node's certificates, as sources of sessions. Shared by all cores.
-final class SharedTLS: Sendable {
+package final class SharedTLS: Sendable {
     private struct State {
         var sources: [TLSUse: TLSSource] = [:]
         var workers: HandshakeWorkers?
@@ -19,11 +18,13 @@ final class SharedTLS: Sendable {
 
     private let state = Mutex(State())
 
+    package init() {}
+
     /// On the main thread, before the cores start.
     /// - Parameters:
     ///   - listenerCount: TLS listeners over all cores.
     ///   - descriptorCount: What the node needs without handshakes, which must not take any of those.
-    func start(
+    package func start(
         _ contexts: TLSContexts, cpus: [CPU], logger: Logger, listenerCount: Int, descriptorCount: UInt
     ) {
         var room = 0
@@ -38,7 +39,7 @@ final class SharedTLS: Sendable {
     }
 
     /// New connections use these contexts.
-    func install(_ contexts: TLSContexts) {
+    package func install(_ contexts: TLSContexts) {
         state.withLock { state in
             guard let workers = state.workers, let logger = state.logger else { return }
             for (use, context) in contexts.byUse {
@@ -49,11 +50,22 @@ final class SharedTLS: Sendable {
         }
     }
 
+    /// Reads the certificate files again. A failure is logged, and the old certificates stay.
+    package func reload(from store: SettingsStore, logger: Logger) {
+        do throws(ConfigProblem) {
+            let contexts = try TLSContexts(store)
+            install(contexts)
+            if !contexts.byUse.isEmpty { logger.notice("reloaded the TLS certificates") }
+        } catch {
+            logger.warning("keeping the old TLS certificates: \(error.directive): \(error.reason)")
+        }
+    }
+
     /// Nil if the settings have never asked for it.
-    func source(for use: TLSUse) -> TLSSource? { state.withLock { $0.sources[use] } }
+    package func source(for use: TLSUse) -> TLSSource? { state.withLock { $0.sources[use] } }
 
     /// Nil on a node without TLS.
-    var report: TLSReport? {
+    package var report: TLSReport? {
         let sources = state.withLock { Array($0.sources.values) }
         guard !sources.isEmpty else { return nil }
         return TLSReport(
@@ -63,7 +75,7 @@ final class SharedTLS: Sendable {
     }
 
     /// Makes a ring encrypt the connections of a listener. Returns 0, or an errno value.
-    func secure(listener number: Int, on ring: inout IORing) -> Int32 {
+    package func secure(listener number: Int, on ring: inout IORing) -> Int32 {
         guard let source = source(for: ListenerIndex(listener: number) == .bus ? .bus : .clients) else {
             preconditionFailure("certificates are loaded before a TLS port is opened")
         }
@@ -71,36 +83,10 @@ final class SharedTLS: Sendable {
     }
 }
 
-extension NodeContext {
-    /// Reads the certificate files again. A failure is logged, and the old certificates stay.
-    func reloadCertificates() {
-        configuration.withLock { store in
-            do throws(ConfigProblem) {
-                let contexts = try TLSContexts(store)
-                tls.install(contexts)
-                if !contexts.byUse.isEmpty { logger.notice("reloaded the TLS certificates") }
-            } catch {
-                logger.warning("keeping the old TLS certificates: \(error.directive): \(error.reason)")
-            }
-        }
-    }
-}
-
-extension Connection.Flags {
-    /// It came through a TLS port.
-    static let tls = Self(rawValue: 1 << 34)
-}
-
-extension CoreState {
-    /// The core ports that a client is told of: those of its own transport, if there are any.
-    func corePorts(for connection: Int) -> [UInt16] {
-        let base = tuning.tls.corePortBase
-        guard base != 0, connections[connection].flags.contains(.tls) else { return node.corePorts }
-        return (0..<coreCount).map { base + UInt16($0) }
-    }
-
-    /// Whether a client uses TLS and the cluster bus does not, or the reverse.
-    func usesOtherPort(_ connection: Int) -> Bool {
-        connections[connection].flags.contains(.tls) != tuning.tls.coversCluster
-    }
+/// What INFO says about TLS.
+package struct TLSReport: Sendable {
+    package var handshakeCount = 0
+    package var failureCount = 0
+    /// When the first of the node's own certificates expires, in Unix seconds.
+    package var expirySeconds: Int?
 }

@@ -1,10 +1,9 @@
-import Hooks
 import Reactor
 import Synchronization
 
 /// Makes all cores use one I/O backend, which they need to wake each other. io_uring may fail on only some of them, for
 /// example when the locked-memory limit runs out. Shared; used at start only.
-final class BackendAgreement: Sendable {
+package final class BackendAgreement: Sendable {
     private let coreCount: Int
     private let state = Mutex<(reported: Set<Int>, failure: RingError?)>(([], nil))
     private let complete = Semaphore()
@@ -12,10 +11,10 @@ final class BackendAgreement: Sendable {
     init(coreCount: Int) { self.coreCount = coreCount }
 
     /// Why `io-backend auto` fell back to epoll.
-    var failure: RingError? { state.withLock { $0.failure } }
+    package var failure: RingError? { state.withLock { $0.failure } }
 
     /// Makes the calling core's ring. With `.auto`, waits until every core has tried io_uring.
-    func makeRing(_ configuration: RingConfiguration, _ backend: IOBackend, for core: CoreID)
+    package func makeRing(_ configuration: RingConfiguration, _ backend: IOBackend, for core: CoreID)
         throws(RingError) -> IORing
     {
         guard backend == .auto else { return try IORing.make(configuration, backend: backend) }

@@ -1,10 +1,11 @@
-import Glibc
 import Configuration
+import Glibc
 import Hooks
 import Reactor
+import Service
 
 /// The listening sockets of a node: its port on every core, each core's own port, the Unix socket. Main thread.
-struct Doors {
+struct NodeListeners {
     /// A listening socket and the number by which its connections are told apart.
     struct Opened: Sendable {
         let number: Int
@@ -13,7 +14,7 @@ struct Doors {
 
     /// Per core: its listeners.
     private var byCore: [[Opened]]
-    /// Where clients can come in, for the banner.
+    /// The addresses that clients can connect to, for the banner.
     private(set) var endpoints: [String] = []
     /// The port of each core, a plain one unless there are only TLS ports; empty without `core-ports`.
     private(set) var corePorts: [UInt16] = []
@@ -21,40 +22,42 @@ struct Doors {
     private(set) var missing: Set<String> = []
     private var unixPath = ""
 
-    /// A door that cannot be opened, and the directive that asks for it.
+    /// A listener that cannot be opened, and the directive that asks for it.
     struct Failure: Error {
         let directive: String
         let cause: Listener.Failure
     }
 
     /// Opens all of them.
-    static func open(_ settings: Settings, coreCount: Int) throws(Failure) -> Doors {
-        var doors = Doors(coreCount: coreCount)
+    static func open(_ settings: Settings, coreCount: Int) throws(Failure) -> NodeListeners {
+        var listeners = NodeListeners(coreCount: coreCount)
         var directive = "port"
         do throws(Listener.Failure) {
-            if settings.port != 0 { try doors.openMain(settings.port, isTLS: false, settings) }
+            if settings.port != 0 { try listeners.openMain(settings.port, isTLS: false, settings) }
             directive = "tls-port"
-            if settings.tls.port != 0 { try doors.openMain(settings.tls.port, isTLS: true, settings) }
+            if settings.tls.port != 0 { try listeners.openMain(settings.tls.port, isTLS: true, settings) }
             directive = settings.corePortBase == settings.port &+ 1 ? "core-ports" : "core-port-base"
             if settings.corePorts, settings.tls.allowsPlainCorePorts {
-                doors.corePorts = try doors.openCorePorts(from: settings.corePortBase, isTLS: false, settings)
+                listeners.corePorts = try listeners.openCorePorts(
+                    from: settings.corePortBase, isTLS: false, settings)
             }
             directive = "tls-core-port-base"
             if settings.tls.corePortBase != 0 {
-                let ports = try doors.openCorePorts(from: settings.tls.corePortBase, isTLS: true, settings)
-                if doors.corePorts.isEmpty { doors.corePorts = ports }
+                let ports = try listeners.openCorePorts(
+                    from: settings.tls.corePortBase, isTLS: true, settings)
+                if listeners.corePorts.isEmpty { listeners.corePorts = ports }
             }
             directive = "cluster-port"
             if settings.cluster.isOn, let port = settings.cluster.busPort {
-                try doors.openBus(port, settings)
+                try listeners.openBus(port, settings)
             }
             directive = "memcached-port"
-            if settings.memcachedPort != 0 { try doors.openMemcached(settings) }
+            if settings.memcachedPort != 0 { try listeners.openMemcached(settings) }
             directive = "unixsocket"
-            if !settings.unixSocket.isEmpty { try doors.openUnix(settings) }
-            return doors
+            if !settings.unixSocket.isEmpty { try listeners.openUnix(settings) }
+            return listeners
         } catch {
-            doors.close()
+            listeners.close()
             // An address that is none, or not this machine's.
             let isAddress =
                 ["port", "tls-port"].contains(directive) && [0, EADDRNOTAVAIL].contains(error.errno)
@@ -78,7 +81,7 @@ struct Doors {
 
     var tlsListenerCount: Int { byCore.joined().count { ListenerIndex.isTLS($0.number) } }
 
-    /// Nobody comes in any more.
+    /// Refuses new connections.
     func shut() { for listener in byCore.joined() { Listener.shut(listener.descriptor) } }
 
     func close() {
@@ -104,7 +107,7 @@ struct Doors {
         }
     }
 
-    /// Whether the node starts without an address. Never where somebody else has the port: clients would come to him.
+    /// Whether the node starts without an address. Never if another process has the port: clients would reach that one.
     private mutating func mayGoWithout(_ address: Settings.BindAddress, _ failure: Listener.Failure) -> Bool {
         switch failure.errno {
         case EAFNOSUPPORT, EPFNOSUPPORT, EPROTONOSUPPORT, ESOCKTNOSUPPORT, ENOPROTOOPT:
@@ -209,16 +212,17 @@ struct Doors {
     }
 
     private mutating func add(
-        _ door: ListenerIndex, _ descriptor: Int32, to core: Int, isTLS: Bool = false
+        _ kind: ListenerIndex, _ descriptor: Int32, to core: Int, isTLS: Bool = false
     ) throws(Listener.Failure) {
-        let number = door.listener(
+        let number = kind.listener(
             address: byCore[core].count {
-                ListenerIndex(listener: $0.number) == door && ListenerIndex.isTLS($0.number) == isTLS
+                ListenerIndex(listener: $0.number) == kind && ListenerIndex.isTLS($0.number) == isTLS
             })
         guard number < ListenerIndex.firstTLS else {
             throw Listener.Failure(
                 address: "bind", errno: 0,
-                reason: "a node listens on \(ListenerIndex.firstTLS / ListenerIndex.doors) addresses at most")
+                reason:
+                    "a node listens on \(ListenerIndex.firstTLS / ListenerIndex.kindCount) addresses at most")
         }
         byCore[core].append(
             Opened(number: number + (isTLS ? ListenerIndex.firstTLS : 0), descriptor: descriptor))
@@ -231,51 +235,4 @@ struct Doors {
             host: host, port: port, backlog: settings.tcpBacklog, reusePort: true,
             keepAliveSeconds: settings.tcpKeepaliveSeconds)
     }
-}
-
-extension Settings.BindAddress {
-    /// What the resolver understands: `*` and `::*` are all addresses of their family.
-    var host: String {
-        switch address {
-        case "*": "0.0.0.0"
-        case "::*": "::"
-        default: address
-        }
-    }
-}
-
-/// Through which door a connection came.
-struct ListenerIndex: Hashable, Sendable {
-    let rawValue: Int
-
-    private init(rawValue: Int) { self.rawValue = rawValue }
-
-    /// The door of a listener by the number it was given: a door has a listener for each address.
-    init(listener: Int) {
-        let listener = listener % Self.firstTLS
-        let door = listener % Self.doors
-        rawValue = door == Self.unix.rawValue && listener != door ? Self.bus.rawValue : door
-    }
-
-    /// How many doors there are.
-    static let doors = 4
-
-    /// A TLS listener has the number of a plain one plus this.
-    static let firstTLS = Listeners.limit / 2
-
-    static func isTLS(_ listener: Int) -> Bool { listener >= firstTLS }
-
-    /// The number of the door's listener for the `address`-th address.
-    func listener(address: Int) -> Int { address * Self.doors + rawValue }
-
-    /// The node's port, open on every core.
-    static let main = ListenerIndex(rawValue: 0)
-    /// The port of this very core (`core-ports yes`).
-    static let corePort = ListenerIndex(rawValue: 1)
-    /// The Unix socket.
-    static let unix = ListenerIndex(rawValue: 2)
-    /// The cluster bus. It has the numbers that the Unix socket, with its single address, leaves unused.
-    static let bus = ListenerIndex(rawValue: 6)
-    /// `memcached-port`, open on every core.
-    static let memcached = ListenerIndex(rawValue: 3)
 }

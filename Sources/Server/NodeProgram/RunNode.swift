@@ -1,31 +1,27 @@
 import CShims
-import Hooks
-import Service
 import Configuration
 import Glibc
+import Hooks
 import Keyspace
 import Logging
 import Monitoring
+import Node
 import Reactor
+import Service
 import Wire
 
 /// From settings to a running node, and back to an exit code. Main thread only.
-public enum NodeProgram {
-    /// What the node calls itself.
-    public static let version = "0.1.0"
-    /// So long the cores wait for what the node starts from; what takes longer clients are told to wait for.
-    private static let patienceMillis = 200
-
+package enum NodeProgram {
     /// Works in the folder of `dir` from now on: what has a relative path (the log, the snapshot) lies there. Why not, if
     /// it cannot.
-    public static func enterFolder(_ store: inout SettingsStore) -> String? {
+    package static func enterFolder(_ store: inout SettingsStore) -> String? {
         let folder = Settings(store).folder
         return folder.isEmpty ? nil : ProcessReport.enterFolder(folder, of: &store)
     }
 
     /// Why no node with these settings can start on this machine: its cores' threads cannot be bound to their CPUs. Nil if they
     /// can, or need not be.
-    public static func obstacle(to store: SettingsStore) -> String? {
+    package static func obstacle(to store: SettingsStore) -> String? {
         let settings = Settings(store)
         let allowed = Affinity.pinnableCPUs()
         let missing = chosenCPUs(settings).filter { !allowed.contains($0) }.map(\.number)
@@ -41,7 +37,7 @@ public enum NodeProgram {
     /// - Parameters:
     ///   - store: the directives as given, for CONFIG.
     ///   - sink: where log lines go.
-    public static func run(_ store: SettingsStore, sink: LogSink) -> Int32 {
+    package static func run(_ store: SettingsStore, sink: LogSink) -> Int32 {
         giveBackLargeBuffers()
         let logger = sink.logger()
         let cpus = chosenCPUs(Settings(store))
@@ -58,65 +54,44 @@ public enum NodeProgram {
             logger.critical("\(store.complaint(about: error.directive, error.reason))")
             return 1
         }
-        let doors: Doors
+        let listeners: NodeListeners
         do {
             guard let opened = try openListeners(settings, coreCount: cpus.count, sink) else { return 0 }
-            doors = opened
+            listeners = opened
         } catch {
             logger.critical("\(store.complaint(about: error.directive, "\(error.cause)"))")
             return 1
         }
-        for address in doors.missing.sorted() { logger.warning("\(address)") }
-        let cluster: ClusterContext?
+        for address in listeners.missing.sorted() { logger.warning("\(address)") }
+        let node: NodeHandle
         do {
-            cluster = try ClusterContext.open(settings)
+            node = try NodeHandle(
+                store, settings, coreCount: cpus.count, sink: sink, corePorts: listeners.corePorts,
+                listeners: listeners.tcpListeners)
         } catch {
             logger.critical("\(error.message)")
-            doors.close()
+            listeners.close()
             return 1
         }
-        let region: RegionContext?
-        do {
-            region = try RegionContext.open(settings)
-        } catch {
-            logger.critical("\(error.message)")
-            doors.close()
-            return 1
-        }
-        let node = NodeContext(
-            coreCount: cpus.count, identity: .new(coreCount: cpus.count), store: store,
-            sink: sink, corePorts: doors.corePorts, listeners: doors.tcpListeners, cluster: cluster,
-            region: region)
         node.tls.start(
             certificates, cpus: workerCPUs(beside: cpus), logger: logger,
-            listenerCount: doors.tlsListenerCount,
+            listenerCount: listeners.tlsListenerCount,
             descriptorCount: settings.descriptorsNeeded(coreCount: cpus.count))
         let gate = StartGate(coreCount: cpus.count)
         let metrics: HTTPServer?
         do {
-            metrics = try MetricsPort.open(node, settings, gate)
+            metrics = try node.openMetricsPort(settings, gate)
         } catch {
             logger.critical("\(error.message)")
-            doors.close()
+            listeners.close()
             return 1
         }
         defer { metrics?.stop() }
-        let preparation = StartPreparation(node, settings, gate)
-        do throws(PinnedThread.Failure) {
-            try node.diskThread.begin()
-            if node.cluster != nil { try node.nodesFileThread.begin(name: "nodes-file") }
-            try node.resolver.begin()
-            try preparation.begin()
-        } catch {
-            logger.critical("\(error.description)")
-            doors.close()
+        guard node.prepareStart(settings, gate) else {
+            listeners.close()
             return 1
         }
-        if preparation.isRefused(withinMillis: patienceMillis) {
-            doors.close()
-            return 1
-        }
-        let threads = Self.start(node, settings, doors, cpus, gate)
+        let threads = Self.start(node, settings, sink, listeners, cpus, gate)
         if let failure = gate.open() {
             logger.critical("\(failure)")
             threads.joinAll()
@@ -125,22 +100,22 @@ public enum NodeProgram {
         if let failure = gate.backend.failure {
             logger.warning("using epoll because \(failure.cause). To use io_uring: \(failure.remedy)")
         }
-        for line in banner(settings, cpus, doors, gate).lines { logger.notice("\(line)") }
-        var voice = ServiceVoice(manager: ServiceManager(), node: node, logger: logger)
-        voice.beat()
-        serve(node, gate, sink, logger, &voice)
-        voice.stopping()
+        for line in banner(settings, cpus, listeners, gate).lines { logger.notice("\(line)") }
+        var notifier = ServiceNotifier(manager: ServiceManager(), node: node, logger: logger)
+        notifier.beat()
+        serve(node, gate, sink, logger, &notifier)
+        notifier.stopping()
         metrics?.stop()
         node.lockForShutdown()
-        doors.shut()
-        stop(node, gate)
+        listeners.shut()
+        node.stop()
+        gate.wakeAll()
         threads.joinAll()
-        // A snapshot that was under way is not finished any more.
-        if let path = node.persistence.temporaryPath.withLock({ $0 }) { try? SystemDisk().remove(path) }
-        doors.close()
-        voice.close()
+        node.removeUnfinishedSnapshot()
+        listeners.close()
+        notifier.close()
         logger.notice("stopped")
-        return node.exitCode.load(ordering: .acquiring)
+        return node.exitCode
     }
 
     /// Buffers of long values go back to the kernel when they are free. By itself the C library keeps those of each size that it has
@@ -150,48 +125,41 @@ public enum NodeProgram {
         _ = mallopt(M_TRIM_THRESHOLD, 8 << 20)
     }
 
-    /// Sits until somebody wants the node to stop.
+    /// Handles signals until the node is to stop.
     private static func serve(
-        _ node: NodeContext, _ gate: StartGate, _ sink: LogSink, _ logger: Logger,
-        _ voice: inout ServiceVoice
+        _ node: NodeHandle, _ gate: StartGate, _ sink: LogSink, _ logger: Logger,
+        _ notifier: inout ServiceNotifier
     ) {
         while true {
-            switch Signals.next(withinNanos: voice.intervalNanos) {
+            switch Signals.next(withinNanos: notifier.intervalNanos) {
             case .nothing: break
             case .reopenLog:
                 sink.reopen()
                 node.reloadCertificates()
             case .stop(let isInterrupt):
-                if isInterrupt, node.persistence.isAskedToStop.load(ordering: .relaxed) {
+                if isInterrupt, node.isSavingBeforeStop {
                     logger.warning("interrupted again: exiting without saving")
-                    return node.exitCode.store(1, ordering: .releasing)
+                    return node.exitWithFailure()
                 }
                 let saves = node.settings.savesBeforeStop(isInterrupt: isInterrupt)
-                guard !saves, !node.isBeginningLog else {
+                guard !saves, !node.isWritingFirstAOFBase else {
                     logger.notice("shutdown requested: saving data first")
-                    node.refuseClients()
-                    node.persistence.savesBeforeStop.store(saves, ordering: .relaxed)
-                    node.persistence.isAskedToStop.store(true, ordering: .sequentiallyConsistent)
+                    node.saveAndStop(takesSnapshot: saves)
                     gate.wakeAll()
                     break
                 }
                 logger.notice("shutdown requested: finishing pending requests")
                 return
             // Anybody may send that signal.
-            case .coreEnded: if node.isStopping.load(ordering: .sequentiallyConsistent) { return }
+            case .coreEnded: if node.isStopping { return }
             }
-            voice.beat()
+            notifier.beat()
         }
     }
 
-    /// Tells every core.
-    private static func stop(_ node: NodeContext, _ gate: StartGate) {
-        node.isStopping.store(true, ordering: .sequentiallyConsistent)
-        gate.wakeAll()
-    }
-
     private static func start(
-        _ node: NodeContext, _ settings: Settings, _ doors: Doors, _ cpus: [CPU], _ gate: StartGate
+        _ node: NodeHandle, _ settings: Settings, _ sink: LogSink, _ listeners: NodeListeners, _ cpus: [CPU],
+        _ gate: StartGate
     ) -> CoreThreads {
         var threads = CoreThreads()
         let seed = (UInt64.random(in: 0 ... .max), UInt64.random(in: 0 ... .max))
@@ -199,7 +167,8 @@ public enum NodeProgram {
         for (index, cpu) in cpus.enumerated() {
             let core = CoreThread(
                 id: CoreID(index), cpu: cpu, workerCPUs: workerCPUs, node: node, settings: settings,
-                listeners: doors.listeners(of: CoreID(index)), hashSeed: seed, gate: gate)
+                sink: sink,
+                listeners: listeners.listeners(of: CoreID(index)), hashSeed: seed, gate: gate)
             do throws(PinnedThread.Failure) {
                 threads.append(
                     try PinnedThread(name: "core-\(index)") {
@@ -244,15 +213,16 @@ public enum NodeProgram {
     }
 
     private static func banner(
-        _ settings: Settings, _ cpus: [CPU], _ doors: Doors, _ gate: StartGate
+        _ settings: Settings, _ cpus: [CPU], _ listeners: NodeListeners, _ gate: StartGate
     ) -> Banner {
         Banner(
-            version: version, kernel: gate.features?.kernel ?? "",
+            version: coronetVersion, kernel: gate.features?.kernel ?? "",
             ringFeatures: gate.features?.names ?? "",
             cores: cpus.map { ($0.number, $0.numaNode) }, machineBytes: MachineMemory.bytes,
             maxMemoryBytes: settings.maxMemoryBytes, hugePages: settings.hugePages,
-            endpoints: doors.endpoints,
-            corePorts: doors.corePorts, processID: getpid(), backend: gate.features?.backend.rawValue ?? "")
+            endpoints: listeners.endpoints,
+            corePorts: listeners.corePorts, processID: getpid(),
+            backend: gate.features?.backend.rawValue ?? "")
     }
 }
 

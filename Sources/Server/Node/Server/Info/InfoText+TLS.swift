@@ -1,10 +1,4 @@
-/// What INFO says about TLS.
-struct TLSReport: Sendable {
-    var handshakeCount = 0
-    var failureCount = 0
-    /// When the first of the node's own certificates expires, in Unix seconds.
-    var expirySeconds: Int?
-}
+import Service
 
 extension InfoText {
     mutating func writeTLS() {

@@ -1,25 +1,26 @@
 import Glibc
-import Service
 import Logging
+import Node
 import Reactor
+import Service
 
 /// Keeps the service manager informed while a node runs. Main thread only; silent where there is no manager.
-struct ServiceVoice {
+struct ServiceNotifier {
     private let manager: ServiceManager?
-    private let node: NodeContext
+    private let node: NodeHandle
     private let logger: Logger
     private var report: ServiceReport
     private var hasFailed = false
-    /// It has been said that clients are served.
+    /// The manager has received READY=1.
     private var isReady = false
-    /// When it was last said that the data is still being loaded, or written before the end.
-    private var excuse: (status: String, nanos: UInt64)?
+    /// The last request to extend the timeout, while data is loaded or saved.
+    private var lastExtension: (status: String, nanos: UInt64)?
 
-    /// While the data is being loaded: how often to look whether it is there, and to ask for patience.
+    /// While the data is being loaded: how often to look whether it is there, and to extend the timeout.
     private static let lookNanos: UInt64 = 50_000_000
-    private static let excuseNanos: UInt64 = 10_000_000_000
+    private static let extensionNanos: UInt64 = 10_000_000_000
 
-    init(manager: ServiceManager?, node: NodeContext, logger: Logger) {
+    init(manager: ServiceManager?, node: NodeHandle, logger: Logger) {
         self.manager = manager
         self.node = node
         self.logger = logger
@@ -35,27 +36,27 @@ struct ServiceVoice {
         return isReady ? report.intervalNanos : Self.lookNanos
     }
 
-    /// Whatever is due. Once the data is there: that clients are served from now on.
+    /// Sends what is due: the status, the watchdog ping, and READY=1 once the data is loaded.
     mutating func beat() {
         guard manager != nil else { return }
-        if node.persistence.isAskedToStop.load(ordering: .relaxed) {
-            askForPatience("saving data before shutdown")
+        if node.isSavingBeforeStop {
+            extendTimeout("saving data before shutdown")
         }
         if isReady {
             tell(due())
             return
         }
-        guard node.isServing.load(ordering: .acquiring) else { return askForPatience("loading the data") }
-        // Said again until the manager has heard it: it may be behind, and waits for nothing else.
+        guard node.isServing else { return extendTimeout("loading the data") }
+        // Repeated until the manager has received it: it may be behind, and waits for nothing else.
         isReady = tell(["READY=1", "MAINPID=\(getpid())"] + due())
         if !isReady { report.forgetStatus() }
     }
 
     /// Loading may take longer than the manager would wait for a start, and the last snapshot longer than for an end.
-    private mutating func askForPatience(_ status: String) {
+    private mutating func extendTimeout(_ status: String) {
         let now = SystemClock.monotonic.nanoseconds
-        if let excuse, excuse.status == status, now - excuse.nanos < Self.excuseNanos { return }
-        excuse = (status, now)
+        if let last = lastExtension, last.status == status, now - last.nanos < Self.extensionNanos { return }
+        lastExtension = (status, now)
         report.forgetStatus()
         tell(["STATUS=\(status)", "EXTEND_TIMEOUT_USEC=30000000"])
     }
@@ -66,11 +67,7 @@ struct ServiceVoice {
     func close() { manager?.close() }
 
     private mutating func due() -> [String] {
-        let vitals = ServiceReport.Vitals(
-            connections: node.connections,
-            keys: node.cores.reduce(0) { $0 + $1.keys.load(ordering: .relaxed) },
-            rounds: node.cores.map { $0.rounds.load(ordering: .relaxed) })
-        return report.lines(vitals, nowNanos: SystemClock.monotonic.nanoseconds)
+        report.lines(node.vitals, nowNanos: SystemClock.monotonic.nanoseconds)
     }
 
     /// Returns whether the manager has heard it. One that cannot be reached is worth one line.

@@ -1,7 +1,7 @@
 import Testing
 @testable import Configuration
 
-@testable import Node
+@testable import Service
 
 /// How much a core's shard may hold, and the address space for it.
 @Suite struct ShardSizeTests {

@@ -1,0 +1,39 @@
+import Reactor
+
+extension Core where Ring: ~Copyable {
+    /// Turns until the node stops, then until what is in flight is finished.
+    mutating func loop() {
+        let node = state.node
+        while !node.isStopping.load(ordering: .relaxed) { turn() }
+        drain()
+    }
+
+    /// Accepts nothing more, answers what has been asked, closes everybody, within `shutdown-timeout`. A core whose own
+    /// clients have gone stays until all have: those of the others may be waiting for what it owns. And until no write over
+    /// several shards is under way, whether or not its client is still there: half of it would come back at the next start.
+    private mutating func drain() {
+        for index in state.listenerNumbers { ring.stopListening(index: index) }
+        // While data is loaded nobody is served, and behind a load that has failed some would wait for ever.
+        let patience = state.tuning.shutdownSeconds
+        let seconds = state.conditions.contains(.loading) ? min(1, patience) : patience
+        let end = ring.now().advanced(byMillis: UInt64(seconds) * 1000)
+        state.isStopping = true
+        state.holdExpiry(true)
+        state.panel.keys.store(state.shard.keyCount, ordering: .relaxed)
+        while ring.now() < end {
+            turn()
+            // It may never end, and none of its writes is in the journal.
+            if state.node.scripting.running.busyError != nil { break }
+            state.closeIdleConnections()
+            let isDrained = state.connectionCount == 0 && state.outbox.isEmpty
+            state.panel.keys.store(state.shard.keyCount, ordering: .relaxed)
+            state.panel.isDrained.store(isDrained, ordering: .releasing)
+            if isDrained, state.node.isDrained, state.node.multiWrites.areDone, state.replicasHaveCaughtUp {
+                break
+            }
+        }
+        finishLog()
+        // One turn more: what the last one asked for still has to reach the kernel.
+        turn()
+    }
+}

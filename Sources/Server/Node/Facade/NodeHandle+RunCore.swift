@@ -1,0 +1,36 @@
+import Configuration
+import Hooks
+import Keyspace
+import Reactor
+import Scripting
+import Wire
+
+extension NodeHandle {
+    /// Runs a core on the calling thread until the node has stopped.
+    ///
+    /// `Core<IORing>` is instantiated here because the compiler specialises the loop only inside this module.
+    package func runCore(
+        _ id: CoreID, ring: consuming IORing, shard: consuming Shard, settings: Settings,
+        listeners: [(number: Int, descriptor: Int32)], gate: StartGate
+    ) {
+        context.usedBytesAtStart.add(shard.usedBytes, ordering: .relaxed)
+        var core = Core(
+            ring: ring, state: CoreState(id: id, node: context, shard: shard, tuning: CoreTuning(settings)))
+        if let buffers = core.ring.zeroCopy {
+            core.state.zeroCopy = ZeroCopyReplies(buffers)
+            core.state.zeroCopyBytesMin = max(settings.io.zeroCopyBytesMin, ByteBuffer.markableMin)
+        }
+        core.state.snapshots.warmUp()
+        core.state.openScriptClient(on: core.ring.reserveSocket())
+        gate.report(id, .running(core.ring.wakeHandle, core.ring.features))
+        guard gate.waitForAll(id) else { return }
+        core.state.diagnostics.ringFeatures = core.ring.features
+        core.state.listenerNumbers = listeners.map(\.number)
+        core.state.peers = gate.wakeHandles
+        for listener in listeners { core.ring.listen(on: listener.descriptor, index: listener.number) }
+        core.state.awaitsStart = true
+        core.state.beginStartIfPrepared()
+        core.loop()
+        core.state.abandonZeroCopyBuffers()
+    }
+}

@@ -1,0 +1,93 @@
+import Configuration
+import Hooks
+import Logging
+import Monitoring
+import Reactor
+import Service
+
+/// A node as the program around it sees it: how to start it, watch it and stop it. Shared by all threads.
+package struct NodeHandle: Sendable {
+    package struct Failure: Error { package let message: String }
+
+    /// How long the start waits for the data files to be examined. After that the cores start, and reply LOADING.
+    private static let preparationMillisMax = 200
+
+    let context: NodeContext
+
+    /// Makes what the cores share. Reads the files that hold the node's place in a cluster and its region's role.
+    package init(
+        _ store: SettingsStore, _ settings: Settings, coreCount: Int, sink: LogSink, corePorts: [UInt16],
+        listeners: [Int32]
+    ) throws(Failure) {
+        let cluster: ClusterContext?
+        do { cluster = try ClusterContext.open(settings) } catch { throw Failure(message: error.message) }
+        let region: RegionContext?
+        do { region = try RegionContext.open(settings) } catch { throw Failure(message: error.message) }
+        context = NodeContext(
+            coreCount: coreCount, identity: .new(coreCount: coreCount), store: store, sink: sink,
+            corePorts: corePorts, listeners: listeners, cluster: cluster, region: region)
+    }
+
+    package func openMetricsPort(_ settings: Settings, _ gate: StartGate) throws(Failure) -> HTTPServer? {
+        do { return try MetricsPort.open(context, settings, gate) } catch {
+            throw Failure(message: error.message)
+        }
+    }
+
+    /// Starts the threads that do blocking work, and begins to examine the data files.
+    /// - Returns: false if the node must not start. The reason has been logged.
+    package func prepareStart(_ settings: Settings, _ gate: StartGate) -> Bool {
+        let preparation = StartPreparation(context, settings, gate)
+        do throws(PinnedThread.Failure) {
+            try context.diskThread.begin()
+            if context.cluster != nil { try context.nodesFileThread.begin(name: "nodes-file") }
+            try context.resolver.begin()
+            try preparation.begin()
+        } catch {
+            context.logger.critical("\(error.description)")
+            return false
+        }
+        return !preparation.isRefused(withinMillis: Self.preparationMillisMax)
+    }
+
+    package var coreCount: Int { context.coreCount }
+    package var tls: SharedTLS { context.tls }
+    /// The directives in force. Takes a lock.
+    package var settings: Settings { context.settings }
+    /// The data has been loaded.
+    package var isServing: Bool { context.isServing.load(ordering: .acquiring) }
+    package var isStopping: Bool { context.isStopping.load(ordering: .sequentiallyConsistent) }
+    package var isSavingBeforeStop: Bool { context.persistence.isAskedToStop.load(ordering: .relaxed) }
+    /// A node that stopped in this state would lose writes that it has acknowledged.
+    package var isWritingFirstAOFBase: Bool { context.isBeginningLog }
+    package var exitCode: Int32 { context.exitCode.load(ordering: .acquiring) }
+
+    package var vitals: ServiceReport.Vitals {
+        ServiceReport.Vitals(
+            connections: context.connections,
+            keys: context.cores.reduce(0) { $0 + $1.keys.load(ordering: .relaxed) },
+            rounds: context.cores.map { $0.rounds.load(ordering: .relaxed) })
+    }
+
+    package func reloadCertificates() { context.reloadCertificates() }
+
+    /// Makes a successor wait. Must come before the listeners are shut.
+    package func lockForShutdown() { context.lockForShutdown() }
+
+    /// Refuses new clients, and has the first core stop the node once its data is on disk. The caller wakes the cores.
+    package func saveAndStop(takesSnapshot: Bool) {
+        context.refuseClients()
+        context.persistence.savesBeforeStop.store(takesSnapshot, ordering: .relaxed)
+        context.persistence.isAskedToStop.store(true, ordering: .sequentiallyConsistent)
+    }
+
+    /// Has the cores finish what is in flight and end. The caller wakes them.
+    package func stop() { context.isStopping.store(true, ordering: .sequentiallyConsistent) }
+
+    package func exitWithFailure() { context.exitCode.store(1, ordering: .releasing) }
+
+    /// For after the cores have ended.
+    package func removeUnfinishedSnapshot() {
+        if let path = context.persistence.temporaryPath.withLock({ $0 }) { try? SystemDisk().remove(path) }
+    }
+}

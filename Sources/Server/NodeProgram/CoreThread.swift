@@ -1,0 +1,98 @@
+import Configuration
+import Hooks
+import Keyspace
+import Logging
+import Node
+import Reactor
+import Service
+
+/// Runs one core on its thread, from making the ring to the last connection.
+struct CoreThread: Sendable {
+    let id: CoreID
+    let cpu: CPU
+    /// Where the kernel does what would hold up the core.
+    let workerCPUs: [CPU]
+    let node: NodeHandle
+    let settings: Settings
+    let sink: LogSink
+    /// The listening sockets of this core.
+    let listeners: [NodeListeners.Opened]
+    let hashSeed: (UInt64, UInt64)
+    let gate: StartGate
+
+    /// The body of the thread.
+    func run() {
+        // First of all, so that the memory it touches is near.
+        let refusal = settings.cpuPinning ? Affinity.pinThisThread(to: cpu) : 0
+        guard refusal == 0 else {
+            return gate.report(id, .failed(CoreFailure.notBound(cpu, errno: refusal).description))
+        }
+        if settings.realtime == .yes {
+            // Only to know that it may: it does so once it has been seen to rest.
+            let refusal = Affinity.runThisThreadFirst()
+            guard refusal == 0 else {
+                return gate.report(id, .failed(CoreFailure.notRealtime(errno: refusal).description))
+            }
+            Affinity.shareProcessorOfThisThread()
+        } else {
+            Affinity.shortenSliceOfThisThread()
+        }
+        do {
+            var ring = try makeRing()
+            let shard = try makeShard()
+            enableOptions(on: &ring)
+            node.runCore(
+                id, ring: ring, shard: shard, settings: settings,
+                listeners: listeners.map { ($0.number, $0.descriptor) }, gate: gate)
+        } catch {
+            gate.report(id, .failed(error.description))
+        }
+    }
+
+    private func makeRing() throws(CoreFailure) -> IORing {
+        var ring: IORing
+        do {
+            ring = try gate.backend.makeRing(settings.ringConfiguration, settings.ioBackend, for: id)
+        } catch {
+            throw .noRing(error)
+        }
+        for listener in listeners where ListenerIndex.isTLS(listener.number) {
+            let failure = node.tls.secure(listener: listener.number, on: &ring)
+            guard failure == 0 else { throw .noTLS(errno: failure) }
+        }
+        let refusal = settings.cpuPinning ? ring.placeWorkers(on: workerCPUs) : 0
+        if refusal != 0 {
+            sink.logger(core: id.index).notice(
+                "cannot move io_uring's worker threads off CPU \(cpu.number): \(errorName(refusal))")
+        }
+        return ring
+    }
+
+    private func makeShard() throws(CoreFailure) -> Shard {
+        let memory = settings.shardConfiguration(seed: hashSeed, coreCount: node.coreCount, cpu: cpu)
+        guard let shard = Shard(memory) else { throw CoreFailure.noAddressSpace(bytes: memory.arenaBytes) }
+        return shard
+    }
+}
+
+/// Why a core could not be made.
+enum CoreFailure: Error, CustomStringConvertible {
+    case noRing(RingError)
+    case noAddressSpace(bytes: Int)
+    case notBound(CPU, errno: Int32)
+    case notRealtime(errno: Int32)
+    case noTLS(errno: Int32)
+
+    var description: String {
+        switch self {
+        case .noRing(let error): error.description
+        case .notBound(let cpu, let errno):
+            "a core cannot be bound to CPU \(cpu.number): \(errorName(errno)); choose other cpus, or set cpu-pinning no"
+        case .notRealtime(let errno):
+            "core-realtime yes: \(errorName(errno)); the node needs CAP_SYS_NICE, or ulimit -r 1"
+        case .noTLS(let errno): "a core cannot prepare for TLS: \(errorName(errno))"
+        case .noAddressSpace(let bytes):
+            "a shard cannot reserve \(bytes) bytes of address space; lower shard-reserve or raise ulimit -v"
+        }
+    }
+}
