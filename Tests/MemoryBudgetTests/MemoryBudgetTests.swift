@@ -1,1 +1,102 @@
-// Tests of MemoryBudget.
+import Hooks
+import Keyspace
+import Reactor
+import TestSupport
+import Testing
+import Wire
+
+@testable import MemoryBudget
+
+/// Drives `CoreMemory` by hand, as Node does.
+struct MemoryBudgetTests {
+    private struct AllLocked: KeyLocks {
+        var isIdle: Bool { false }
+        func isLocked(hash: UInt64) -> Bool { true }
+    }
+
+    private let moment = Moment(now: start, instant: Instant(nanoseconds: 1_000_000_000))
+
+    private func filledShard(keys: Int = 1000) -> Shard {
+        var shard = makeShard()
+        shard.setEvictionRules(EvictionRules(policy: .allKeysRandom))
+        let value = [UInt8](repeating: 7, count: 1000)
+        for number in 0..<keys {
+            let key = Array("key:\(number)".utf8)
+            _ = shard.store(
+                key.span.raw, shard.hash(key.span.raw), in: DatabaseIndex(number: 0), value: value.span.raw,
+                encoding: .raw, expiry: .keep, at: start)
+        }
+        return shard
+    }
+
+    private func core(
+        _ index: Int = 0, of node: NodeMemory = NodeMemory(coreCount: 1), limit: Int,
+        policy: EvictionPolicy = .allKeysRandom
+    ) -> CoreMemory {
+        var memory = CoreMemory(id: CoreID(index), node: node)
+        memory.start(with: MemorySettings(limit: limit, policy: policy))
+        return memory
+    }
+
+    @Test func aCoreWithoutALimitOnlyPublishes() {
+        let node = NodeMemory(coreCount: 2)
+        let shard = filledShard()
+        var memory = core(of: node, limit: 0)
+        memory.setClientBytes(500, spare: 0, at: moment.instant)
+        memory.publish(shard)
+        let used = shard.usedBytes + 500
+        #expect(!memory.isInUse && memory.deadline(at: moment.instant, isPaused: false) == nil)
+        #expect(node.usedBytes == used && node.updatePeak() == used)
+    }
+
+    @Test func aWriteAboveTheLimitEvictsWhatItBrings() {
+        var shard = filledShard()
+        let before = shard.usedBytes
+        var memory = core(limit: before / 2)
+        let room = memory.makeRoom(5000, on: &shard, locks: NoLocks(), at: moment)
+        let freed = before - shard.usedBytes
+        #expect(room == .made && (5000..<10_000).contains(freed))
+        guard case .request(.evicted) = memory.actions.next() else {
+            Issue.record("the time of the eviction is not reported")
+            return
+        }
+    }
+
+    @Test func aWriteIsRefusedWithoutEvictionAndWaitsForLockedKeys() {
+        var shard = filledShard()
+        var (refusing, evicting) = (core(limit: 1000, policy: .noEviction), core(limit: 1000))
+        let refused = refusing.makeRoom(100, on: &shard, locks: NoLocks(), at: moment)
+        let postponed = evicting.makeRoom(100, on: &shard, locks: AllLocked(), at: moment)
+        let keys = shard.keyCount
+        #expect(refused == .none && postponed == .later && keys == 1000)
+    }
+
+    @Test func aCoreWithoutKeysHasAnotherEvict() {
+        let node = NodeMemory(coreCount: 2)
+        var empty = filledShard(keys: 0)
+        var full = filledShard()
+        let limit = empty.usedBytes + full.usedBytes / 2
+        var (writer, holder) = (core(0, of: node, limit: limit), core(1, of: node, limit: limit))
+        writer.publish(empty)
+        holder.publish(full)
+        writer.readTotals()
+        let first = writer.makeRoom(100_000, on: &empty, locks: NoLocks(), at: moment)
+        #expect(first == .later && writer.debtors == [CoreID(1)])
+        #expect(holder.deadline(at: moment.instant, isPaused: false) == .past)
+        #expect(holder.deadline(at: moment.instant, isPaused: true) == nil)
+
+        holder.readTotals()
+        holder.evictAhead(on: &full, locks: NoLocks(), at: moment)
+        let keys = full.keyCount
+        #expect(keys < 900)
+    }
+
+    @Test func clientsAreCountedAgainAfterAWhileOrAClose() {
+        var memory = core(limit: 1000)
+        memory.setClientBytes(1, spare: 0, at: moment.instant)
+        #expect(!memory.needsClientCount(at: moment.instant.advanced(byMillis: 10)))
+        #expect(memory.needsClientCount(at: moment.instant.advanced(byMillis: 11)))
+        memory.clientClosed()
+        #expect(memory.needsClientCount(at: moment.instant))
+    }
+}

@@ -1,5 +1,6 @@
 import Configuration
 import Keyspace
+import MemoryBudget
 import Reactor
 import Testing
 
@@ -80,7 +81,7 @@ import Testing
         #expect(round < 100)
         #expect(harness.node.usedBytes > limit)
         // The last write that is let in may cross the limit.
-        #expect(used(harness) <= limit + limit / MemoryTotals.precision + (16 << 10))
+        #expect(used(harness) <= limit + limit / NodeMemory.precision + (16 << 10))
         #expect(harness.ask(writers[0].peer, ["FLUSHALL", "SYNC"]) == "+OK\r\n")
         harness.world.advance(byMillis: 1)
         harness.settle()

@@ -88,7 +88,7 @@ extension CoreState {
     private mutating func pauseChanged() {
         shard.keepsExpired = pause.isTimed || replication.isReplica || replication.holdsExpiry
         // Nothing has been evicted meanwhile: that is no reason to refuse a write.
-        eviction.forgetParts()
+        memory.restartEviction()
         letPausedGo()
     }
 

@@ -252,7 +252,7 @@ extension CoreState {
         forgetTransaction(slot)
         holdZeroCopyBuffer(slot)
         connections[slot] = Connection(socket: .none, id: 0, now: 0)
-        eviction.clientBytesAreStale = true
+        memory.clientClosed()
     }
 
     /// Gives up the places behind the last connection when most places are free: they count toward `maxmemory`.

@@ -4,8 +4,6 @@ import Synchronization
 /// the owner's writes off the cache lines of other objects and of what other cores write.
 final class CorePanel: Sendable {
     private let paddingBefore = SIMD8<UInt64>()
-    /// Bytes that count toward `maxmemory`: the shard's, and the connections'. Exact, unlike `MemoryTotals`.
-    let usedBytes = Atomic<Int>(0)
     /// Bytes of its largest client that `maxmemory-clients` may evict, or more.
     let largestClientBytes = Atomic<Int>(0)
     let keys = Atomic<Int>(0)
@@ -14,10 +12,5 @@ final class CorePanel: Sendable {
     let changes = Atomic<UInt64>(0)
     /// The node stops, and this core has no client left and nothing to say.
     let isDrained = Atomic<Bool>(false)
-    private let paddingBetween = SIMD8<UInt64>()
-    /// Bytes that eviction could free here, as in `MemoryTotals`.
-    let evictableBytes = Atomic<Int>(0)
-    /// Bytes that other cores want this one to free; the one figure here that all write.
-    let evictionDebt = Atomic<Int>(0)
     private let paddingAfter = SIMD8<UInt64>()
 }

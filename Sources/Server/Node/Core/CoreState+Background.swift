@@ -11,12 +11,6 @@ struct BackgroundState {
     static let expiriesPerSlice = 128
     /// Table segments merged in one slice.
     static let mergesPerSlice = 8
-    /// What this core used when the node's peak was looked at last, and by how much more it is looked at again before a round
-    /// is over: large values come and go within a second.
-    var usedBytesNoted = 0
-    static let growthWorthNoting = 1 << 20
-    /// What `CorePanel.usedBytes` says.
-    var usedBytesOnPanel = 0
     /// Work is left over: the next turn must not sleep.
     var isBehind = false
     /// The millisecond in which the shard was looked after last: a busy core has many turns in one.
@@ -36,6 +30,7 @@ extension CoreState {
         }
         if links.isResolving { links.finishLookups() }
         if !active.isEmpty { runFeatures() }
+        publishUsedBytes()
     }
 
     /// Once a millisecond: what others may have said about snapshots.
@@ -106,7 +101,7 @@ extension CoreState {
             flushIfDue()
         }
         panel.rounds.add(1, ordering: .relaxed)
-        notePeak()
+        memory.updatePeak()
         reportWarnings()
         reportUse()
         visitConnections()

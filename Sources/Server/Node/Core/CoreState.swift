@@ -1,5 +1,6 @@
 import BasicContainers
 import Hooks
+import MemoryBudget
 import Service
 import Commands
 import Keyspace
@@ -101,9 +102,8 @@ struct CoreState: ~Copyable {
     var monitors: [Monitor] = []
     var monitorFeeds: MonitorFeeds
     var background = BackgroundState()
-    var eviction = EvictionWork()
+    var memory: CoreMemory
     var clientBudget = ClientBudget()
-    var compaction = CompactionWork()
     /// This core's writes that are not in the journal yet.
     var effects = EffectLog.batch(isOn: false)
     var journaling = JournalingState()
@@ -120,10 +120,6 @@ struct CoreState: ~Copyable {
     /// An errno value while the log cannot be written: writes are refused. 0: they are not.
     var logRefusal: Int32 = 0
     var diagnostics = Diagnostics()
-    /// What `panel` says of this core's memory.
-    var memoryShown = MemoryFigures()
-    /// Bytes used by the other cores' shards, as of the start of the turn.
-    var usedBytesOfOthers = 0
     /// The node is stopping: connections go as soon as they are answered.
     var isStopping = false
 
@@ -138,6 +134,7 @@ struct CoreState: ~Copyable {
         cluster = ClusterState(core: id, node: node)
         slice = TurnSlice(length: tuning.sliceCycles)
         statistics = CoreStatistics()
+        memory = CoreMemory(id: id, node: node.memory)
         outbox = Outbox(id: id, coreCount: node.coreCount)
         monitorFeeds = MonitorFeeds(coreCount: node.coreCount)
         office = PostOffice(id: id, grid: node.mail)
@@ -148,6 +145,7 @@ struct CoreState: ~Copyable {
         self.shard.packingLimits = tuning.values.packing
         self.shard.eventClasses = tuning.keyEvents
         takeConfiguredRole()
+        memory.start(with: self.tuning.memory)
         if cluster.isOn { prepareCluster() }
         if let region = node.region { prepareRegion(region) }
     }

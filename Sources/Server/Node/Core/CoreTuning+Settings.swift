@@ -2,6 +2,7 @@ import Commands
 import Configuration
 import Hooks
 import Keyspace
+import MemoryBudget
 import Reactor
 import Service
 import Wire

@@ -1,6 +1,7 @@
 import Commands
 import Configuration
 import Keyspace
+import MemoryBudget
 import Wire
 
 /// The settings that a core reads while it works: a copy of its own, replaced as a whole by CONFIG SET. Lives on

@@ -1,6 +1,7 @@
 import Access
 import Commands
 import Hooks
+import MemoryBudget
 import PubSub
 import Durability
 import Journal
@@ -21,7 +22,7 @@ final class NodeContext: Sendable {
     let mail: MailGrid
     let renames: CommandRenames
     let multiWrites: MultiWrites
-    let memory = MemoryTotals()
+    let memory: NodeMemory
     let clientMemory = ClientMemory()
     let journal = Journal()
     let replication = SharedReplication()
@@ -72,11 +73,6 @@ final class NodeContext: Sendable {
     let clientCount = PaddedCounter()
     private let clientIDs = PaddedCounter()
     private let slowLogIDs = PaddedCounter()
-    /// Bytes that the shards used when they were new, and the most they ever used.
-    let usedBytesAtStart = Atomic<Int>(0)
-    let usedBytesPeak = Atomic<Int>(0)
-    /// Bytes of values on their way between two cores (RENAME), which both have for a moment.
-    let usedBytesTwice = Atomic<Int>(0)
     /// The Unix time at which a delayed `flush_all` is due; 0 if there is none.
     let flushDueMillis = Atomic<Int64>(0)
 
@@ -101,6 +97,7 @@ final class NodeContext: Sendable {
         configuration = Mutex(store)
         renames = store.renames
         mail = MailGrid(coreCount: coreCount)
+        memory = NodeMemory(coreCount: coreCount)
         multiWrites = MultiWrites(coreCount: coreCount)
         aofStatus = AOFStatus(coreCount: coreCount)
         cores = (0..<coreCount).map { _ in CorePanel() }
@@ -124,17 +121,10 @@ final class NodeContext: Sendable {
     }
 
     /// Bytes used by the shards of all cores, as of their last turns. Reads every core's panel: not for the data path.
-    var usedBytes: Int { cores.reduce(0) { $0 + $1.usedBytes.load(ordering: .relaxed) } }
+    var usedBytes: Int { memory.usedBytes }
 
     /// Writes of all shards, as of their last rounds.
     var changes: UInt64 { cores.reduce(0) { $0 &+ $1.changes.load(ordering: .relaxed) } }
-
-    /// Raises the peak to what is used now. Returns it.
-    @discardableResult
-    func noteUsedBytes() -> Int {
-        let used = usedBytes
-        return max(used, usedBytesPeak.max(used, ordering: .relaxed).newValue)
-    }
 
     /// What core `core` shows.
     func panel(of core: CoreID) -> CorePanel { cores[core.index] }

@@ -1,5 +1,6 @@
 import Commands
 import Hooks
+import MemoryBudget
 import Service
 import Keyspace
 import Reactor
@@ -116,7 +117,7 @@ extension CoreState {
             return removeOverwrittenItem(slot, command, arguments) ?? refuseForMemory(slot, command)
         }
         let keys = command.keyIndices(in: arguments).count
-        return switch makeRoom(for: EvictionWork.bytesBrought(byteCount: arguments.byteCount, keys: keys)) {
+        return switch makeRoom(for: WriteCost.bytesBrought(byteCount: arguments.byteCount, keys: keys)) {
         case .made: nil
         case .none: removeOverwrittenItem(slot, command, arguments) ?? refuseForMemory(slot, command)
         case .later: postpone(slot)

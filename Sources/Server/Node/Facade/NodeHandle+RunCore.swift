@@ -13,7 +13,7 @@ extension NodeHandle {
         _ id: CoreID, ring: consuming IORing, shard: consuming Shard, settings: Settings,
         listeners: [(number: Int, descriptor: Int32)], gate: StartGate
     ) {
-        context.usedBytesAtStart.add(shard.usedBytes, ordering: .relaxed)
+        context.memory.addStartupBytes(shard.usedBytes)
         var core = Core(
             ring: ring, state: CoreState(id: id, node: context, shard: shard, tuning: CoreTuning(settings)))
         if let buffers = core.ring.zeroCopy {

@@ -1,38 +1,104 @@
 import Hooks
+import Keyspace
+import MemoryBudget
 import Reactor
 
 extension CoreState {
-    var isMemoryInUse: Bool { true }
+    var isMemoryInUse: Bool { memory.isInUse }
 
     mutating func runMemoryFeature() {
+        assert(memory.settings == tuning.memory, "settings have changed without applyMemorySettings")
         if tuning.maxMemory > 0 {
-            followMemory()
-            // What is being loaded was within its limit once; as in Redis it comes in whole, and goes afterwards.
-            // And where clients are paused, nothing changes.
-            if !conditions.contains(.loading), !pause.isTimed { relieveMemory() }
+            memory.readTotals()
+            // As in Redis, data is loaded whole and evicted afterwards. And while clients are paused, no key changes.
+            if !conditions.contains(.loading), !pause.isTimed {
+                if pressure.isEvicting, memory.needsClientCount(at: instant) { countClientBytes() }
+                memory.evictAhead(on: &shard, locks: ordering.locks, at: moment)
+            }
         }
-        compactIfDue()
-        showMemory()
+        memory.compactIfDue(&shard, at: instant)
+        memory.publish(shard)
+        performMemoryActions()
     }
 
     mutating func memoryFeatureDeadline() -> Instant? {
-        if mustEvict { return .past }
-        var deadline = Instant?.none
-        if mayEvict, let deal = eviction.nextDeal { deadline = max(deal, instant.advanced(byMillis: 1)) }
-        if compaction.effort > 0 { deadline = earlier(deadline, compaction.nextSlice) }
-        return deadline
+        memory.deadline(at: instant, isPaused: pause.isTimed)
     }
 
-    /// Eviction is behind, here or for others. Not where nothing is evicted any more: who has not heard of that yet may still
-    /// hand over debts.
-    private var mustEvict: Bool {
-        guard mayEvict else { return false }
-        return eviction.isBehind
-            || coreCount > 1
-                && panel.evictionDebt.load(ordering: .relaxed) >= debtWorthWaking
+    mutating func applyMemorySettings() {
+        memory.apply(tuning.memory, on: &shard, at: instant)
+        performMemoryActions()
     }
 
-    var mayEvict: Bool {
-        tuning.maxMemory > 0 && tuning.eviction.policy != .noEviction && !pause.isTimed
+    /// Once a millisecond, whether or not the feature is in use.
+    mutating func limitSpareMemory() {
+        memory.limitSpareMemory(of: &shard)
+        if memory.isCompactionDue(at: instant) { active.insert(.memory) }
     }
+
+    /// Once a turn, whether or not the feature is in use.
+    @inline(__always)
+    mutating func publishUsedBytes() {
+        if shard.usedBytes + memory.clientBytes != memory.publishedBytes { memory.publish(shard) }
+    }
+
+    /// How near the node is to the limit. The other cores' part is as of the start of the turn.
+    @inline(__always)
+    var pressure: MemoryPressure {
+        MemoryPressure(
+            limit: tuning.maxMemory, used: memory.usedBytesOfOthers + shard.usedBytes + memory.clientBytes)
+    }
+
+    var mayEvict: Bool { memory.mayEvict(isPaused: pause.isTimed) }
+
+    /// Before a write that may bring so many bytes to a node that is above its limit.
+    @inline(never)
+    mutating func makeRoom(for bytes: Int) -> Room {
+        if memory.needsClientCount(at: instant) { countClientBytes() }
+        defer { performMemoryActions() }
+        return memory.makeRoom(bytes, on: &shard, locks: ordering.locks, at: moment)
+    }
+
+    @inline(__always)
+    mutating func noteMove(of bytes: Int) { if bytes > 0 { memory.beginMove(of: bytes) } }
+
+    mutating func evictBetweenCalls() {
+        guard mayEvict, !conditions.contains(.loading) else { return }
+        memory.evictBetweenCalls(on: &shard, at: now)
+        performMemoryActions()
+    }
+
+    /// Cores that have to be woken to evict.
+    mutating func takeSleepingDebtors() -> [CoreID] {
+        guard !memory.debtors.isEmpty else { return [] }
+        defer { memory.debtors.removeAll(keepingCapacity: true) }
+        return memory.debtors.filter { office.mustWake($0) }
+    }
+
+    private mutating func performMemoryActions() {
+        active.insert(.memory)
+        while let action = memory.actions.next() {
+            switch perform(action, deliver: { _, _ in }) {
+            case .evicted(let cycles):
+                statistics.counters.evictionCycles &+= cycles
+                noteLatency(cycles, of: .evictionCycle)
+            case .slowDeletion(let cycles): noteLatency(cycles, of: .evictionDel)
+            case .slowCompaction(let cycles): noteLatency(cycles, of: .activeDefragCycle)
+            case .notice(let line): node.sink.logger(core: id.index).notice("\(line)")
+            case nil: break
+            }
+        }
+    }
+}
+
+extension CoreTuning {
+    var memory: MemorySettings {
+        MemorySettings(
+            limit: maxMemory, policy: eviction.policy, evictionCycles: evictionCycles,
+            latencyCycles: latencyCycles, compaction: compaction)
+    }
+}
+
+extension LockTable: KeyLocks {
+    func isLocked(hash: UInt64) -> Bool { !isIdle && isLocked(Key(hash: hash)) }
 }

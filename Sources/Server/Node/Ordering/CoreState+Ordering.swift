@@ -288,7 +288,7 @@ extension CoreState {
         call.partsAwaited -= 1
         guard call.partsAwaited == 0 else { return }
         let moved = call.parts.reduce(0) { $0 + $1.bytesMoved }
-        if moved > 0 { node.usedBytesTwice.subtract(moved, ordering: .relaxed) }
+        if moved > 0 { node.memory.endMove(of: moved) }
         finish(call)
         if call.hasBlock { tell(call, .release) }
     }

@@ -4,6 +4,7 @@ import ClusterProtocol
 import Commands
 import Hooks
 import Keyspace
+import MemoryBudget
 import Reactor
 import Scripting
 import Service
@@ -229,7 +230,7 @@ extension CoreState {
         guard isOverMemory, !flags.contains(.allowOOM), !pause.isTimed else { return nil }
         let isInTransaction = call.flags.contains(.holdsKeys)
         switch makeRoom(
-            for: EvictionWork.bytesBrought(byteCount: call.arguments.byteCount, keys: request.keyCount))
+            for: WriteCost.bytesBrought(byteCount: call.arguments.byteCount, keys: request.keyCount))
         {
         case .made: return nil
         case .later: return isInTransaction ? nil : postpone(index)

@@ -1,6 +1,7 @@
 import Commands
 import Hooks
 import Keyspace
+import MemoryBudget
 import Reactor
 import Wire
 
@@ -145,7 +146,7 @@ final class Transaction: @unchecked Sendable {
         case .set, .setex, .psetex, .setnx, .getset, .mset, .msetnx, .incr, .incrby, .decr, .decrby,
             .incrbyfloat:
             growthBytesMax? +=
-                2 * call.arguments.bytes.byteCount + EvictionWork.bytesPerKey * call.arguments.count
+                2 * call.arguments.bytes.byteCount + WriteCost.bytesPerKey * call.arguments.count
         default: growthBytesMax = nil
         }
     }

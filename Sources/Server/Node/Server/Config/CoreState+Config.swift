@@ -183,16 +183,12 @@ extension CoreState {
         bufferPool.limit(to: new.pooledBytesMax)
         countClientBytes()
         for socket in blocking.waiters.keys where isCurrent(socket) { updateAccount(Int(socket.slot)) }
-        if new.maxMemory > 0 { followMemory() }
-        if new.maxMemory == 0 { eviction.noteExceeding(false, at: instant) }
-        if new.maxMemory == 0, !new.compaction.isActive { shard.limitSpare(to: .max, ahead: .max) }
         shard.setEvictionRules(new.eviction)
         shard.sharesNumbers = new.sharesNumbers
         shard.packingLimits = new.values.packing
         shard.eventClasses = new.keyEvents
         tuneCaching()
-        if new.maxMemory != old.maxMemory { eviction.forgetParts() }
-        reconsiderCompaction()
+        applyMemorySettings()
         cluster.bus?.configure(from: node)
         updateConditions()
         diagnostics.slowLog.trim(to: new.slowLogEntriesMax)

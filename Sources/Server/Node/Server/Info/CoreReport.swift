@@ -120,8 +120,8 @@ extension CoreState {
 
     private func addClients(to report: inout CoreReport) {
         report.clients = connectionCount
-        report.scriptBytes = eviction.scriptBytes
-        (report.clientBytes, report.spareBufferBytes) = (eviction.clientBytes, eviction.spareBufferBytes)
+        report.scriptBytes = memory.scriptBytes
+        (report.clientBytes, report.spareBufferBytes) = (memory.clientBytes, memory.spareBufferBytes)
         report.clientsBlocked =
             logWaits.count + blocking.waiters.count + caching.leaseWaits.count + replication.waits.count
         report.clientsTimed = blocking.timed.count + caching.leaseWaits.count
@@ -137,12 +137,12 @@ extension CoreState {
 
     private func addCompaction(to report: inout CoreReport) {
         report.compaction = shard.compactionCounts
-        report.compactionEffort = compaction.effort
-        if compaction.effort > 0 {
-            report.compactionMillisNow =
-                (instant.nanoseconds &- compaction.beganAt.nanoseconds) / 1_000_000
-        }
-        report.compactionMillis = compaction.nanos / 1_000_000 + report.compactionMillisNow
+        let budget = memory.report(at: instant)
+        (report.compactionEffort, report.compactionMillis) = (
+            budget.compactionEffort, budget.compactionMillis
+        )
+        report.compactionMillisNow = budget.compactionMillisNow
+        (report.exceededMillis, report.exceededMillisNow) = (budget.exceededMillis, budget.exceededMillisNow)
     }
 
     private func addShard(to report: inout CoreReport) {
@@ -169,7 +169,5 @@ extension CoreState {
         report.expired = shard.expired &- statistics.shardAtReset.expired
         report.expiredFields = shard.expiredFields &- statistics.expiredFieldsAtReset
         report.evicted = shard.evicted &- statistics.shardAtReset.evicted
-        report.exceededMillis = eviction.exceededMillis(at: instant)
-        report.exceededMillisNow = eviction.exceededMillisNow(at: instant)
     }
 }

@@ -46,8 +46,8 @@ extension CoreState {
         facts.tls = node.tls.report
         facts.residentBytes = ProcessReport.residentBytes
         facts.machineBytes = Int(clamping: MachineMemory.bytes)
-        facts.usedBytesPeak = node.noteUsedBytes()
-        facts.usedBytesAtStart = node.usedBytesAtStart.load(ordering: .relaxed)
+        facts.usedBytesPeak = node.memory.updatePeak()
+        facts.usedBytesAtStart = node.memory.startupBytes
         facts.processTime = ProcessReport.processTime
         facts.childrenTime = ProcessReport.childrenTime
         facts.persistence = PersistenceFigures(node.persistence, nowSeconds: facts.nowMicros / 1_000_000)
@@ -82,12 +82,11 @@ extension CoreState {
         statistics.rates.restart()
         statistics.shardAtReset = (shard.hits, shard.misses, shard.expired, shard.evicted)
         statistics.expiredFieldsAtReset = shard.expiredFields
-        eviction.resetStatistics()
+        memory.resetStatistics()
         shard.resetCompactionCounts()
         shard.resetLazyFreeCount()
         shard.itemCounts = ItemCounts()
         resetCachingStatistics()
-        (compaction.cycles, compaction.nanos) = (0, 0)
         log.stream.delayedSyncs = 0
         guard id == Self.director else { return }
         resetReplicationStatistics()

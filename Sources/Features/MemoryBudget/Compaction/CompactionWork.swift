@@ -12,8 +12,6 @@ struct CompactionWork {
     var beganAt = Instant(nanoseconds: 0)
     /// Memory behind the other cores' shards, as of the last millisecond.
     var committedBytesOfOthers = 0
-    /// Cycles spent in slices.
-    var cycles: UInt64 = 0
     /// Nanoseconds that passes took, pauses between slices included.
     var nanos: UInt64 = 0
     /// When the log is to say how far the pass under way is, and whether it has.
@@ -30,8 +28,8 @@ struct CompactionWork {
     /// A pass that ended is not followed by another for so long: what it left will not have changed.
     static let pauseMillis: UInt64 = 100
 
-    /// The log says nothing of passes that are shorter; of longer ones it says so often how far they are. As long after
-    /// one that it told of it tells of the next: where much is written, one follows the other.
+    /// The shortest pass that is logged, the time between its progress lines, and the time before another pass is logged: under
+    /// many writes one pass follows the other.
     static let reportMillisMin: UInt64 = 1000
     static let reportMillis: UInt64 = 10_000
     static let reportPauseMillis: UInt64 = 60_000

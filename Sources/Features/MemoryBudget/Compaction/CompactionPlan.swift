@@ -1,15 +1,24 @@
 /// When memory is worth compacting, and how hard: the directives of `activedefrag`. Pure.
-struct CompactionPlan: Sendable, Equatable {
+package struct CompactionPlan: Sendable, Equatable {
     /// `activedefrag`.
-    var isActive = false
+    package var isActive: Bool
     /// `active-defrag-ignore-bytes`, of the whole node.
-    var ignoredBytes = 10 << 20
+    var ignoredBytes: Int
     /// `active-defrag-threshold-lower` and `-upper`: percent of waste.
-    var percentMin = 10
-    var percentMax = 100
+    var percentMin: Int
+    var percentMax: Int
     /// `active-defrag-cycle-min` and `-max`: percent of the core's time.
-    var effortMin = 1
-    var effortMax = 25
+    var effortMin: Int
+    var effortMax: Int
+
+    package init(
+        isActive: Bool = false, ignoredBytes: Int = 10 << 20, percentMin: Int = 10, percentMax: Int = 100,
+        effortMin: Int = 1, effortMax: Int = 25
+    ) {
+        (self.isActive, self.ignoredBytes) = (isActive, ignoredBytes)
+        (self.percentMin, self.percentMax) = (percentMin, percentMax)
+        (self.effortMin, self.effortMax) = (effortMin, effortMax)
+    }
 
     /// Waste as far as moving blocks could win it back.
     struct Waste {

@@ -1,4 +1,3 @@
-import Hooks
 import Reactor
 
 /// What one core has to do and has done to keep the node below `maxmemory`. Lives on one core.
@@ -11,24 +10,11 @@ struct EvictionWork {
     /// Bytes evicted since then, and the time that took.
     var freedThisTurn = 0
     var cyclesThisTurn: UInt64 = 0
-    /// When something came in last for which something has to go.
+    /// When the debt last grew.
     var owedAt = Instant(nanoseconds: 0)
     /// Work is left over: the next turn must not sleep.
     var isBehind = false
     var rotation = DebtRotation()
-    /// Debts handed to cores that may sleep over them.
-    var debtors: [CoreID] = []
-    /// Bytes of the connections and their buffers, as of the last count.
-    var clientBytes = 0
-    /// Those of them that no connection uses.
-    var spareBufferBytes = 0
-    /// Those of them that scripts and functions take.
-    var scriptBytes = 0
-    /// Connections have gone since.
-    var clientBytesAreStale = false
-
-    /// When the bytes were counted.
-    var countedAt = Instant(nanoseconds: 0)
 
     /// While the node is above the limit: what this core may keep of what it could evict, and how near to the limit the node has
     /// come, and when.
@@ -43,30 +29,21 @@ struct EvictionWork {
 
     /// How long a debt counts when nothing more comes in.
     static let debtNanos: UInt64 = 10_000_000
-    /// Where keys are evicted, the clients' bytes are counted so often at least.
-    static let countNanos: UInt64 = 10_000_000
     /// What writes may spend on eviction in one turn, before those that follow wait for the next.
     static let microsPerTurn: Int64 = 1000
     /// How long writes wait at most for other cores that evict nothing.
     static let waitMillisMax: UInt64 = 5000
     /// When the cores have come no nearer to the limit for so long, their parts are dealt out anew.
     static let dealNanos: UInt64 = 20_000_000
-    /// Of a core's address space so much is kept free: one part in so many.
+    /// One part in so many of a core's address space is kept free.
     static let spareShare = 8
     /// Keys evicted between two looks at the clock.
     static let keysPerLook = 8
-    /// After so many keys that somebody holds eviction rests.
-    static let heldMax = 32
-    /// What a key takes beside its bytes: header, links of an expiry, its share of the table.
-    static let bytesPerKey = 64
+    /// A run of eviction ends after it has skipped so many keys.
+    static let skippedMax = 32
 
-    /// What a write may bring: its arguments in blocks, which are up to an eighth larger, and what each of its keys takes.
-    static func bytesBrought(byteCount: Int, keys: Int) -> Int {
-        byteCount + byteCount / 8 + max(1, keys) * bytesPerKey
-    }
-
-    /// The node is so many bytes above the limit, or is not. What this core has to free of that: its part when it began, however
-    /// much faster it is than the others. Else it would take over their parts as well, one after the other.
+    /// What this core has to free of the bytes above the limit: the part that it had when it began, however much faster it is than
+    /// the others. Otherwise it would take over their parts as well, one after the other.
     mutating func part(of excess: Int, evictable: Int, of all: Int, at now: Instant) -> Int {
         if excess < leastExcess { (leastExcess, leastAt, dealtAt) = (excess, now, now) }
         if now.nanoseconds(since: dealtAt) > Self.dealNanos { (floor, dealtAt) = (nil, now) }
@@ -85,13 +62,13 @@ struct EvictionWork {
         leastExcess == .max ? 0 : (now.nanoseconds &- leastAt.nanoseconds) / 1_000_000
     }
 
-    /// Nothing has to go any more.
+    /// Drops the debt, and keeps what was freed beyond it.
     mutating func forgetDebt() { debt = min(debt, 0) }
 
-    /// The limit is another one, or is kept.
+    /// The limit has changed or is met, or eviction has been paused.
     mutating func forgetParts() { (floor, leastExcess) = (nil, .max) }
 
-    /// The node is above the limit, or is not.
+    /// Keeps the time that the node spends above the limit.
     mutating func noteExceeding(_ isOver: Bool, at now: Instant) {
         if !isOver { forgetParts() }
         if isOver, exceededSince == nil { exceededSince = now }
@@ -101,7 +78,7 @@ struct EvictionWork {
         }
     }
 
-    /// Milliseconds above the limit without end so far.
+    /// Milliseconds above the limit without interruption until now.
     func exceededMillisNow(at now: Instant) -> UInt64 {
         guard let since = exceededSince else { return 0 }
         return (now.nanoseconds &- since.nanoseconds) / 1_000_000
@@ -109,7 +86,4 @@ struct EvictionWork {
 
     /// All milliseconds above the limit.
     func exceededMillis(at now: Instant) -> UInt64 { exceededNanos / 1_000_000 + exceededMillisNow(at: now) }
-
-    /// Statistics start again (CONFIG RESETSTAT).
-    mutating func resetStatistics() { exceededNanos = 0 }
 }

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Node
+@testable import MemoryBudget
 
 struct MemoryPressureTests {
     @Test func growthIsPaidForMoreAndMoreAboveNineteenTwentieths() {

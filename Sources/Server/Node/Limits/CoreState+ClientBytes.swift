@@ -1,28 +1,23 @@
 import CacheTables
+import Commands
+import MemoryBudget
 import PubSub
 import Scripting
+import Wire
 
 // What the connections and their scripts take: it counts toward `maxmemory`, as in Redis, so that the process stays within it.
 extension CoreState {
     /// Counts the connections' memory. Looks at every connection: once a second, and when some have gone.
     mutating func countClientBytes() {
         // What a running script works with has its own limit, and no key is evicted for it.
-        if scripting.suspended == nil, !timeStands { eviction.scriptBytes = scriptBytes }
-        (eviction.clientBytes, eviction.spareBufferBytes) = (clientBytes, bufferPool.bytes)
-        eviction.clientBytesAreStale = false
-        eviction.countedAt = instant
-    }
-
-    /// What clients have sent faster than it is executed is there for some milliseconds only: no key has to go for it longer.
-    mutating func countClientBytesIfStale() {
-        let isOld = instant.nanoseconds(since: eviction.countedAt) > EvictionWork.countNanos
-        if eviction.clientBytesAreStale || isOld { countClientBytes() }
+        if scripting.suspended == nil, !timeStands { memory.scriptBytes = scriptBytes }
+        memory.setClientBytes(clientBytes, spare: bufferPool.bytes, at: instant)
     }
 
     /// Bytes of the table of connections, of their buffers, and of those that the next ones take.
     private var clientBytes: Int {
         var sum = connections.capacity * MemoryLayout<Connection>.stride + bufferPool.bytes + cachingBytes
-        sum += (zeroCopy?.heldBytes ?? 0) + eviction.scriptBytes
+        sum += (zeroCopy?.heldBytes ?? 0) + memory.scriptBytes
         // Beyond `maxmemory-clients` it is clients that go, not keys.
         if tuning.clientBytesMax > 0 {
             return sum + min(clientBudget.bytes + clientBudget.backlogBytes, tuning.clientBytesMax)
@@ -84,4 +79,13 @@ extension Connection {
     var outputCapacity: Int { reply.buffer.capacity + inFlight.capacity }
     /// Bytes of all that it has asked and is answered, also on the way to other cores.
     var bufferBytes: Int { inputCapacity + outputCapacity + order.bytesKept }
+}
+
+extension Arguments {
+    /// Bytes of all arguments.
+    var byteCount: Int {
+        var sum = 0
+        for index in 0..<ranges.count { sum += Int(ranges[index].length) }
+        return sum
+    }
 }

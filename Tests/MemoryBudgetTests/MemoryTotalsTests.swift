@@ -2,13 +2,13 @@ import Hooks
 import Reactor
 import Testing
 
-@testable import Node
+@testable import MemoryBudget
 
 @Suite struct MemoryTotalsTests {
     @Test(arguments: [0, 1, 100, 4096])
     func whatACoreShowsStaysWithinItsBounds(step: Int) {
         var random = SimulatedRandom(seed: UInt64(step))
-        var (actual, shown, changes) = (MemoryFigures(), MemoryFigures(), 0)
+        var (actual, shown, changes) = (MemoryUse(), MemoryUse(), 0)
         for _ in 0..<2000 {
             actual.used = max(0, actual.used + random.below(201) - 90)
             actual.evictable = max(0, actual.evictable + random.below(21) - 10)
@@ -24,7 +24,7 @@ import Testing
     @Test func nothingIsHeldBackNearTheLimit() {
         let limit = 1 << 30
         let steps = [limit / 100 * 99, limit - 1, limit * 2].map {
-            MemoryTotals.step(at: MemoryPressure(limit: limit, used: $0), coreCount: 128)
+            NodeMemory.step(at: MemoryPressure(limit: limit, used: $0), coreCount: 128)
         }
         #expect(steps == [8 << 10, 0, 0])
     }

@@ -7,13 +7,15 @@
 /// Eviction pays for growth, ahead of the limit: what a turn stored is freed again by the same turn's background slice, the
 /// nearer to the limit the more of it. So an idle node evicts nothing, and a busy one settles just below the limit
 /// and hardly ever has to evict while a write waits.
-struct MemoryPressure: Equatable {
+@usableFromInline @frozen package struct MemoryPressure {
     /// Bytes of `maxmemory`; more than 0.
-    let limit: Int
+    @usableFromInline package let limit: Int
     /// Bytes that count, of all cores.
-    let used: Int
+    @usableFromInline package let used: Int
 
-    var isOver: Bool { used > limit }
+    @inlinable package init(limit: Int, used: Int) { (self.limit, self.used) = (limit, used) }
+
+    @inlinable package var isOver: Bool { used > limit }
 
     /// Bytes above the limit.
     var excess: Int { max(0, used - limit) }
@@ -32,7 +34,7 @@ struct MemoryPressure: Equatable {
         return MemoryPressure(limit: limit, used: used + min(max(0, wasted), limit / 16))
     }
 
-    var isEvicting: Bool { used > Self.floor(of: limit) }
+    package var isEvicting: Bool { used > Self.floor(of: limit) }
 
     /// Bytes to free for so many that came in.
     func debt(forGrowth growth: Int) -> Int {
@@ -46,18 +48,5 @@ struct MemoryPressure: Equatable {
     static func share(of debt: Int, _ mine: Int, of all: Int) -> Int {
         guard all > 0, debt > 0 else { return 0 }
         return Int((Int128(debt) * Int128(mine) + Int128(all) - 1) / Int128(all))
-    }
-}
-
-/// `maxmemory-eviction-tenacity`: how long a slice of eviction may take. Pure.
-enum EvictionTenacity {
-    /// Microseconds a turn; nil for as long as it takes. 100 at the default of 10; in proportion below, 15 % more for each
-    /// step above, as in Redis (whose cycles are five times as long, and rarer).
-    static func micros(_ tenacity: Int) -> Int64? {
-        if tenacity >= 100 { return nil }
-        if tenacity <= 10 { return Int64(max(1, tenacity * 10)) }
-        var micros = 100.0
-        for _ in 10..<tenacity { micros *= 1.15 }
-        return Int64(micros)
     }
 }

@@ -1,0 +1,116 @@
+import Keyspace
+import Reactor
+import Service
+
+// Compaction in slices that take a set part of the core's time: Redis's active defragmentation.
+extension CoreMemory {
+    /// Whether a slice is due, or between passes another look at the waste. That is needed even without `maxmemory` and
+    /// `activedefrag`, since a shard whose address space runs out is compacted too.
+    package func isCompactionDue(at instant: Instant) -> Bool { instant >= compaction.nextSlice }
+
+    /// The turn's slice, if one is due.
+    package mutating func compactIfDue(_ shard: inout Shard, at instant: Instant) {
+        guard isCompactionDue(at: instant) else { return }
+        if compaction.effort == 0 { return beginCompactionIfWorthIt(on: &shard, at: instant) }
+        let slice = Cycles.ticks(micros: compaction.sliceMicros(at: instant))
+        let began = Cycles.now()
+        var isRunning = true
+        while isRunning, Cycles.now() &- began < slice {
+            isRunning = shard.compact(units: CompactionWork.unitsPerLook)
+        }
+        let spent = Cycles.now() &- began
+        if spent >= settings.latencyCycles { actions.request(.slowCompaction(cycles: spent)) }
+        compaction.slicedAt = instant
+        compaction.nextSlice = instant.advanced(byNanoseconds: CompactionWork.interval(at: compaction.effort))
+        if !isRunning { return endCompaction(of: shard, at: instant) }
+        if instant >= compaction.nextReport { reportProgress(of: shard, at: instant) }
+    }
+
+    /// After a change of settings: ends a pass that they do not ask for.
+    mutating func reconsiderCompaction(on shard: inout Shard, at instant: Instant) {
+        compaction.nextSlice = instant
+        guard compaction.effort > 0 else { return }
+        let effort = settings.compaction.effort(for: waste(in: shard))
+        if effort > 0 { return compaction.effort = effort }
+        shard.endCompaction()
+        endCompaction(of: shard, at: instant)
+    }
+
+    private mutating func beginCompactionIfWorthIt(on shard: inout Shard, at instant: Instant) {
+        let effort = settings.compaction.effort(for: waste(in: shard))
+        compaction.nextSlice = instant.advanced(byMillis: CompactionWork.pauseMillis)
+        guard effort > 0, shard.beginCompaction() else { return }
+        compaction.effort = effort
+        compaction.beganAt = instant
+        compaction.wastedBytesBefore = shard.wastedBytes
+        compaction.nextReport = max(
+            compaction.nextReport, instant.advanced(byMillis: CompactionWork.reportMillisMin))
+        compaction.slicedAt = instant
+        compaction.nextSlice = instant
+    }
+
+    private mutating func endCompaction(of shard: borrowing Shard, at instant: Instant) {
+        if compaction.isReported { reportEnd(of: shard, at: instant) }
+        compaction.nanos &+= instant.nanoseconds &- compaction.beganAt.nanoseconds
+        compaction.effort = 0
+        compaction.nextSlice = instant.advanced(byMillis: CompactionWork.pauseMillis)
+    }
+
+    private func waste(in shard: borrowing Shard) -> CompactionPlan.Waste {
+        let (limit, committed) = (settings.limit, committedBytesOfAll(with: shard))
+        let lacksAddressSpace = shard.roomBytes < shard.limitBytes / 32
+        return CompactionPlan.Waste(
+            bytes: shard.wastedBytes * coreCount, percent: shard.fragmentationPercent,
+            isOverLimit: lacksAddressSpace
+                || limit > 0 && committed > limit + MemoryPressure.waste(of: limit) / 4)
+    }
+
+    // MARK: Free pages
+
+    /// Memory that backs all shards; the others' part is a millisecond old.
+    func committedBytesOfAll(with shard: borrowing Shard) -> Int {
+        compaction.committedBytesOfOthers + shard.committedBytes
+    }
+
+    /// Keeps the pages that are ready for use within what `maxmemory` leaves, and few under `activedefrag`: free and preallocated
+    /// pages are resident too. Called once a millisecond.
+    package mutating func limitSpareMemory(of shard: inout Shard) {
+        guard settings.limit > 0 else {
+            guard settings.compaction.isActive else { return }
+            let spare = max(1 << 20, shard.usedBytes / 64)
+            return shard.limitSpare(to: spare, ahead: CompactionWork.bytesAhead)
+        }
+        compaction.committedBytesOfOthers = others.committed
+        let left = max(0, settings.limit - committedBytesOfAll(with: shard)) / coreCount
+        shard.limitSpare(to: max(1 << 20, settings.limit / 64 / coreCount), ahead: left)
+    }
+
+    // MARK: Log lines about a long pass
+
+    private mutating func reportProgress(of shard: borrowing Shard, at instant: Instant) {
+        compaction.isReported = true
+        compaction.nextReport = instant.advanced(byMillis: CompactionWork.reportMillis)
+        let (percent, waste, effort) = (
+            shard.compactionPercent, megabytes(shard.wastedBytes), compaction.effort
+        )
+        actions.request(
+            .notice(
+                "Compacting memory: \(percent) % of the keys, \(waste) of waste left, at \(effort) % of the time"
+            ))
+    }
+
+    private mutating func reportEnd(of shard: borrowing Shard, at instant: Instant) {
+        compaction.isReported = false
+        compaction.nextReport = instant.advanced(byMillis: CompactionWork.reportPauseMillis)
+        let seconds = FixedText.decimals(Double(instant.nanoseconds(since: compaction.beganAt)) / 1e9, 1)
+        let (before, after) = (megabytes(compaction.wastedBytesBefore), megabytes(shard.wastedBytes))
+        actions.request(.notice("Memory compacted in \(seconds) s: \(before) of waste before, \(after) now"))
+    }
+
+    private func megabytes(_ bytes: Int) -> String { "\(FixedText.decimals(Double(bytes) / 1e6, 1)) MB" }
+}
+
+extension Shard {
+    /// Bytes between the blocks.
+    fileprivate var wastedBytes: Int { heldBytes - usedBytes }
+}

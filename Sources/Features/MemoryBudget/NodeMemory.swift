@@ -1,0 +1,105 @@
+import Hooks
+import Synchronization
+
+/// One core's memory, or the sum over several, in bytes. The last two are kept only under `maxmemory`.
+struct MemoryUse: Equatable {
+    /// By the shard and the clients.
+    var used = 0
+    /// Backing the shard: in use, between blocks, or free but kept.
+    var committed = 0
+    /// The part of the shard that the policy allows to evict.
+    var evictable = 0
+
+    /// What a core should have in the totals when it has `actual` and these values are there.
+    ///
+    /// `used` is never above the actual value, so no write is refused early, and at most `step` below it. `evictable`
+    /// is within a 64th, so it is 0 only if the actual value is. With a step of 0 all are exact.
+    @inline(__always)
+    func following(_ actual: MemoryUse, step: Int) -> MemoryUse {
+        var next = actual
+        guard step > 0 else { return next }
+        next.used = used <= actual.used && actual.used - used <= step ? used : max(0, actual.used - step / 2)
+        if abs(actual.evictable - evictable) <= actual.evictable / 64 { next.evictable = evictable }
+        return next
+    }
+}
+
+/// What one core shows the others of its memory. The padding keeps the owner's writes off the cache lines of other objects
+/// and of what other cores write.
+final class MemoryPanel: Sendable {
+    private let paddingBefore = SIMD8<UInt64>()
+    /// Bytes that count toward `maxmemory`: the shard's, and the connections'. Exact, unlike the totals.
+    let usedBytes = Atomic<Int>(0)
+    private let paddingBetween = SIMD8<UInt64>()
+    /// Bytes that eviction could free here, as in the totals.
+    let evictableBytes = Atomic<Int>(0)
+    /// Bytes that other cores want this one to free; the one value here that all cores write.
+    let evictionDebt = Atomic<Int>(0)
+    private let paddingAfter = SIMD8<UInt64>()
+}
+
+/// The memory of all cores. Shared.
+///
+/// The totals lie on one cache line, so a turn reads three words however many cores there are. Each core adds its changes in
+/// steps, so the line is rarely written.
+package final class NodeMemory: Sendable {
+    let panels: [MemoryPanel]
+    private let paddingBefore = SIMD8<UInt64>()
+    private let used = Atomic<Int>(0)
+    private let committed = Atomic<Int>(0)
+    private let evictable = Atomic<Int>(0)
+    private let paddingBetween = SIMD8<UInt64>()
+    private let startup = Atomic<Int>(0)
+    private let peak = Atomic<Int>(0)
+    /// Bytes of values on their way between two cores (RENAME), which both hold for a moment.
+    let movingBytes = Atomic<Int>(0)
+    private let paddingAfter = SIMD8<UInt64>()
+
+    /// Under a limit, all cores together hold back at most one part in so many of it.
+    package static let precision = 1024
+    /// Bytes that a core holds back without a limit, where only the peak reads the totals.
+    static let stepWithoutLimit = 64 << 10
+
+    package init(coreCount: Int) { panels = (0..<coreCount).map { _ in MemoryPanel() } }
+
+    /// Bytes used by all cores, as of their last turns. Reads every core's panel: not for the data path.
+    package var usedBytes: Int { panels.reduce(0) { $0 + $1.usedBytes.load(ordering: .relaxed) } }
+
+    /// Bytes that the shards used when they were new.
+    package var startupBytes: Int { startup.load(ordering: .relaxed) }
+
+    package func addStartupBytes(_ bytes: Int) { startup.add(bytes, ordering: .relaxed) }
+
+    /// Raises the peak to the exact current use, and returns it.
+    package func updatePeak() -> Int { peak.max(usedBytes, ordering: .relaxed).newValue }
+
+    /// The source shard of a move has freed its copy of the value. See `CoreMemory.beginMove`.
+    package func endMove(of bytes: Int) { movingBytes.subtract(bytes, ordering: .relaxed) }
+
+    func raisePeak(to bytes: Int) {
+        if bytes > peak.load(ordering: .relaxed) { peak.max(bytes, ordering: .relaxed) }
+    }
+
+    /// Bytes by which a core's use may exceed what it has added: none near the limit, where the total decides on writes.
+    @inline(__always)
+    static func step(at pressure: MemoryPressure, coreCount: Int) -> Int {
+        let heldBackMax = pressure.limit / precision
+        return pressure.used >= pressure.limit - 2 * heldBackMax ? 0 : heldBackMax / coreCount
+    }
+
+    /// The totals without one core's part.
+    @inline(__always)
+    func totals(besides part: MemoryUse) -> MemoryUse {
+        MemoryUse(
+            used: used.load(ordering: .relaxed) - part.used,
+            committed: committed.load(ordering: .relaxed) - part.committed,
+            evictable: evictable.load(ordering: .relaxed) - part.evictable)
+    }
+
+    /// Replaces one core's part of the totals.
+    func replace(_ old: MemoryUse, with new: MemoryUse) {
+        if new.used != old.used { used.add(new.used - old.used, ordering: .relaxed) }
+        if new.committed != old.committed { committed.add(new.committed - old.committed, ordering: .relaxed) }
+        if new.evictable != old.evictable { evictable.add(new.evictable - old.evictable, ordering: .relaxed) }
+    }
+}
