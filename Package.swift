@@ -110,7 +110,10 @@ let package = Package(
         module("Platform/Configuration", ["Access", "Commands", "Durability", "Keyspace", "Wire"]),
         module(
             "Platform/Hooks",
-            ["CShims", "ClusterProtocol", "Commands", "Durability", "Journal", "Keyspace", "Reactor", "Wire"]),
+            [
+                "CLua", "CShims", "ClusterProtocol", "Commands", "Durability", "Journal", "Keyspace",
+                "Reactor", "Wire",
+            ]),
         module(
             "Platform/Service",
             ["CShims", "Commands", "Configuration", "Keyspace", "Reactor", "TLS", containers, logging]),

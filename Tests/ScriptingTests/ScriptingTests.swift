@@ -1,3 +1,4 @@
+import Hooks
 import Scripting
 import Testing
 import Wire

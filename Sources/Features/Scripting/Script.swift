@@ -1,3 +1,4 @@
+import Hooks
 import Synchronization
 import Wire
 

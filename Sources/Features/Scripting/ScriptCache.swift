@@ -1,3 +1,4 @@
+import Hooks
 import Synchronization
 
 /// The node's scripts by their SHA-1. Shared; cores look into it through a `ScriptCache.View`.

@@ -18,6 +18,9 @@ public struct SettingsStore: Sendable {
     /// The absolute path of `aclfile`, which a later `dir` does not change; nil without one.
     package var aclPath: String?
 
+    /// Grows whenever a value changes.
+    private(set) var revision: UInt64 = 0
+
     /// Every directive at its default.
     public init() {
         texts = Directive.all.map(\.defaultText)
@@ -36,6 +39,7 @@ public struct SettingsStore: Sendable {
     /// Takes a value that `Directive.read` made from what stands at `place`.
     package mutating func take(_ id: DirectiveID, _ text: String, from place: String) {
         texts[id.index] = text
+        revision += 1
         places[id.index] = place
     }
 
@@ -47,6 +51,7 @@ public struct SettingsStore: Sendable {
         for id in names.compactMap(Directive.find) {
             texts[id.index] = before.texts[id.index]
             places[id.index] = before.places[id.index]
+            revision += 1
         }
     }
 
@@ -60,6 +65,7 @@ public struct SettingsStore: Sendable {
     package mutating func assume(_ name: String, _ text: String) {
         guard let id = Directive.find(name) else { preconditionFailure("no directive is called \(name)") }
         texts[id.index] = text
+        revision += 1
     }
 
     /// Why no node can serve anybody with these values together; nil if one can.

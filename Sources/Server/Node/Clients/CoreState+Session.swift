@@ -56,7 +56,7 @@ extension CoreState {
         logOut(slot)
         connections[slot].database = DatabaseIndex(rawValue: 0)
         connections[slot].reply.version = .v2
-        setIdentity(\.name, to: [], of: slot)
+        if connections[slot].identity != nil { setLabel(.name([]), of: slot) }
         connections[slot].reply.simple("RESET")
     }
 }

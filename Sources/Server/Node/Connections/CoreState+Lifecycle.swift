@@ -69,7 +69,7 @@ extension CoreState {
         if !mayComeFromElsewhere, !SocketAddress.isLoopback(peerOf: descriptor) {
             statistics.counters.connectionsRejected += 1
             // Who has gone already (a health check that ends with a reset) comes from nowhere: no warning for that.
-            if !SocketAddress.hasPeer(descriptor) { diagnostics.warned.connectionsRejected += 1 }
+            if !SocketAddress.hasPeer(descriptor) { admin.excuseRejection() }
             return ProtectedMode.explanation
         }
         return nil

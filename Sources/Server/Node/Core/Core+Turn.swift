@@ -20,7 +20,7 @@ extension Core where Ring: ~Copyable {
         ring.turn(until: state.deadlineOfSleep(), into: &events)
         if state.coreCount > 1 { state.office.wokeUp() }
         state.instant = ring.now()
-        state.diagnostics.ring = ring.counters
+        state.admin.ring = ring.counters
         state.now = clock.read(at: state.instant) { ring.wallClockNanos() }
         let cyclesAtBegin = Cycles.now()
         state.nowCycles = cyclesAtBegin

@@ -1,3 +1,4 @@
+import Admin
 import BasicContainers
 import Hooks
 import MemoryBudget
@@ -119,7 +120,7 @@ struct CoreState: ~Copyable {
     var diskWaits: [DiskWait] = []
     /// An errno value while the log cannot be written: writes are refused. 0: they are not.
     var logRefusal: Int32 = 0
-    var diagnostics = Diagnostics()
+    var admin: Administration
     /// The node is stopping: connections go as soon as they are answered.
     var isStopping = false
 
@@ -134,6 +135,7 @@ struct CoreState: ~Copyable {
         cluster = ClusterState(core: id, node: node)
         slice = TurnSlice(length: tuning.sliceCycles)
         statistics = CoreStatistics()
+        admin = Administration(core: id, coreCount: node.coreCount, shared: node.admin)
         memory = CoreMemory(id: id, node: node.memory)
         outbox = Outbox(id: id, coreCount: node.coreCount)
         monitorFeeds = MonitorFeeds(coreCount: node.coreCount)

@@ -1,4 +1,5 @@
 import Access
+import Admin
 import Commands
 import Hooks
 import MemoryBudget
@@ -27,9 +28,7 @@ final class NodeContext: Sendable {
     let journal = Journal()
     let replication = SharedReplication()
     let subscriptions = SubscriptionDirectory()
-    let accessLog = Mutex(AccessLog())
-    /// Held while ACL SAVE writes.
-    let aclFileLock = Mutex(())
+    let admin: SharedAdministration
     let tls = SharedTLS()
     let scripting = SharedScripting()
     let caching = SharedCaching()
@@ -52,8 +51,8 @@ final class NodeContext: Sendable {
     let persistence: SnapshotStatus
     let sink: LogSink
     let logger: Logger
-    /// The directives in force; touched by CONFIG and at start.
-    let configuration: Mutex<SettingsStore>
+    /// The directives in force.
+    var configuration: SharedSettings { admin.settings }
     /// The port of each core; empty without `core-ports`.
     let corePorts: [UInt16]
     /// Nil outside cluster mode.
@@ -72,7 +71,6 @@ final class NodeContext: Sendable {
     // Written by all cores, and so kept apart from what every turn reads.
     let clientCount = PaddedCounter()
     private let clientIDs = PaddedCounter()
-    private let slowLogIDs = PaddedCounter()
     /// The Unix time at which a delayed `flush_all` is due; 0 if there is none.
     let flushDueMillis = Atomic<Int64>(0)
 
@@ -94,7 +92,7 @@ final class NodeContext: Sendable {
         let log = Settings(store).log
         logFolder = LogFolder(name: log.folderName, names: LogNames(stem: log.fileName), disk: disk)
         logger = sink.logger()
-        configuration = Mutex(store)
+        admin = SharedAdministration(store)
         renames = store.renames
         mail = MailGrid(coreCount: coreCount)
         memory = NodeMemory(coreCount: coreCount)
@@ -105,9 +103,6 @@ final class NodeContext: Sendable {
 
     /// A client id that was never given before.
     func takeClientID() -> UInt64 { clientIDs.value.add(1, ordering: .relaxed).newValue }
-
-    /// An id for an entry of the slow log; the first is 0.
-    func takeSlowLogID() -> UInt64 { slowLogIDs.value.add(1, ordering: .relaxed).oldValue }
 
     /// The directives in force, typed. Takes a lock and reads texts: not for the data path.
     var settings: Settings { Settings(configuration.withLock { $0 }) }

@@ -1,4 +1,6 @@
+import Admin
 import Commands
+import Reactor
 import Service
 import Keyspace
 import Wire
@@ -69,9 +71,9 @@ extension CoreState {
         case .bgsave: return bgsave(slot, call)
         case .lastsave: lastsave(slot)
         case .save: return save(slot)
-        case .lolwut: lolwut(slot, call)
+        case .lolwut: SmallCommands.lolwut(call.arguments, reply: &connections[slot].reply)
         case .shutdown: return shutdown(slot, call)
-        case .time: time(slot)
+        case .time: SmallCommands.time(micros: SystemClock.wallNanos / 1000, reply: &connections[slot].reply)
         case .mcflush: scheduleFlush(slot, call)
         case .mcstats: return memcachedStats(slot, call)
         case .waitaof: return waitaof(slot, call)
@@ -99,22 +101,18 @@ extension CoreState {
             .aclHelp:
             CommandReply.help(of: command.container, reply: &connections[slot].reply)
         case .regionHello, .regionActivate: return performRegion(slot, command, call)
-        case .configGet: configGet(slot, call)
+        case .configGet: admin.configGet(call.arguments, reply: &connections[slot].reply)
         case .configSet: return configSet(slot, call)
         case .configResetStat: return resetStatistics(slot)
-        case .configRewrite: configRewrite(slot)
+        case .configRewrite: return beginFileCommand(slot, .rewriteConfiguration)
         case .clientTracking, .clientCaching: return performTracking(slot, command, call)
         case .clientUnblock: return clientUnblock(slot, call)
-        case .latencyDoctor: return latencyDoctor(slot)
-        case .latencyGraph: return latencyGraph(slot, call)
-        case .latencyHistogram: return latencyHistogram(slot, call)
-        case .latencyHistory: return latencyHistory(slot, call)
-        case .latencyLatest: return latencyLatest(slot)
-        case .latencyReset: return latencyReset(slot, call)
+        case .latencyDoctor, .latencyGraph, .latencyHistogram, .latencyHistory, .latencyLatest, .latencyReset:
+            return performLatency(slot, command, call)
         case .memoryDoctor: return memoryDoctor(slot)
         case .memoryPurge: return memoryPurge(slot)
         case .memoryStats: return memoryStats(slot)
-        case .slowlogGet, .slowlogLen, .slowlogReset: return slowLog(slot, command, call)
+        case .slowlogGet, .slowlogLen, .slowlogReset: return performSlowLog(slot, command, call)
         default:
             if command.container == .acl { return performACL(slot, command, call) }
             if command.container == .script || command.container == .function {

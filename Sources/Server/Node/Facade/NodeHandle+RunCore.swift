@@ -24,7 +24,7 @@ extension NodeHandle {
         core.state.openScriptClient(on: core.ring.reserveSocket())
         gate.report(id, .running(core.ring.wakeHandle, core.ring.features))
         guard gate.waitForAll(id) else { return }
-        core.state.diagnostics.ringFeatures = core.ring.features
+        core.state.admin.ringFeatures = core.ring.features
         core.state.listenerNumbers = listeners.map(\.number)
         core.state.peers = gate.wakeHandles
         for listener in listeners { core.ring.listen(on: listener.descriptor, index: listener.number) }

@@ -40,6 +40,7 @@ package struct NodeHandle: Sendable {
         let preparation = StartPreparation(context, settings, gate)
         do throws(PinnedThread.Failure) {
             try context.diskThread.begin()
+            try context.admin.fileThread.begin(name: "config-files")
             if context.cluster != nil { try context.nodesFileThread.begin(name: "nodes-file") }
             try context.resolver.begin()
             try preparation.begin()

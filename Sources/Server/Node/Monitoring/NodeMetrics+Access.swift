@@ -21,9 +21,10 @@ extension NodeMetrics {
             let name = login.user.isEmpty ? Array("default".utf8) : login.user
             caller = store.users.authenticate(name: name, password: login.password)
             guard caller != nil else {
-                node.access.record(
+                node.admin.record(
                     .failedLogin, user: String(decoding: name.prefix(256), as: UTF8.self), context: .toplevel,
-                    client: "addr=\(SocketAddress.peer(of: request.descriptor)) name=metrics-port")
+                    client: "addr=\(SocketAddress.peer(of: request.descriptor)) name=metrics-port",
+                    entriesMax: settings.access.logEntriesMax)
                 return .wrongLogin
             }
         }

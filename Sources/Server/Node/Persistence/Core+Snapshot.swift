@@ -34,7 +34,7 @@ extension Core where Ring: ~Copyable {
         case .unregisterBuffers: unregisterChunks()
         case .keepBuffers(let encoder):
             // They stay registered if possible: on Linux 6.1 to 6.3, unregistering blocks the core.
-            if state.diagnostics.ringFeatures?.sharesLockedMemory == true { unregisterChunks() }
+            if state.admin.ringFeatures?.sharesLockedMemory == true { unregisterChunks() }
             state.snapshots.chunks = encoder.fixedChunks
             state.snapshots.steps.append(.releaseChunk(encoder))
         case .releaseChunk(let encoder):

@@ -137,7 +137,7 @@ extension CoreState {
             throw ScriptError("ERR This Redis command is not allowed from script")
         }
         if let user = run.request.user, let denial = user.check(command, words) {
-            node.access.record(
+            recordDenial(
                 denial, user: user.name, context: .script,
                 client: "script=\(String(decoding: run.request.script.name, as: UTF8.self))")
             throw ScriptError(denial.scriptError)

@@ -126,8 +126,10 @@ final class Transaction: @unchecked Sendable {
         if profile.flags.contains(.denyOOM) { noteGrowth(call) }
         if case .everyShard = profile.route { wantsAllKeys = true }
         if call.command.readsUndeclaredKeys(call.arguments) { wantsAllKeys = true }
-        // It may end the log, which must not be in the middle of somebody's write.
-        if call.command == .config { wantsAllKeys = true }
+        // CONFIG may end the AOF, which must not happen in the middle of another client's write. REWRITE only waits for a file.
+        if call.command == .config, call.arguments.count < 2 || !call.arguments[1].spells("rewrite") {
+            wantsAllKeys = true
+        }
         // From a primary, that is Valkey's CLUSTER FLUSHSLOT.
         if call.command == .cluster, call.flags.contains(.replays) { wantsAllKeys = true }
         if call.command.runsScript || call.command == .function { (runsScripts, wantsAllKeys) = (true, true) }

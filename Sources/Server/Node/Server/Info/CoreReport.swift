@@ -112,9 +112,9 @@ extension CoreState {
         if withLatencies { report.latencies = (0..<StatIndex.count).map { statistics.latencies[$0] } }
         report.errors = statistics.errorsByCode
         report.processorTime = ProcessReport.threadTime
-        report.ring = diagnostics.ring
-        report.ioBackend = diagnostics.ringFeatures?.backend ?? .ioUring
-        report.ringFeatures = diagnostics.ringFeatures?.description ?? "simulated"
+        report.ring = admin.ring
+        report.ioBackend = admin.ringFeatures?.backend ?? .ioUring
+        report.ringFeatures = admin.ringFeatures?.description ?? "simulated"
         return report
     }
 

@@ -35,7 +35,7 @@ extension CoreState {
         facts.startedAt = node.identity.startedAt
         facts.scripts = node.scripting.figures
         facts.runID = node.identity.runID
-        facts.denials = node.access.totals
+        facts.denials = node.admin.denials
         facts.subscribedNames = SubscriptionKind.allCases.map(node.subscriptions.nameCount)
         facts.processID = ProcessReport.processID
         facts.isSupervised = ServiceManager.isPresent
@@ -90,7 +90,7 @@ extension CoreState {
         log.stream.delayedSyncs = 0
         guard id == Self.director else { return }
         resetReplicationStatistics()
-        node.accessLog.withLock { $0.totals = [:] }
+        node.admin.resetStatistics()
         node.persistence.saves.store(0, ordering: .relaxed)
         node.logFigures.rewrites.store(0, ordering: .relaxed)
     }

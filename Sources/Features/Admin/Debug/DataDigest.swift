@@ -1,4 +1,4 @@
-import Scripting
+import Hooks
 
 /// A digest of data that does not depend on the order in which keys are visited, so that shards add up: DEBUG DIGEST
 /// and DEBUG DIGEST-VALUE. The same data gives the digest that redis-server gives.

@@ -1,7 +1,7 @@
 import Wire
 
-extension Refusal {
-    static let debugNotAllowed: StaticString = """
+extension DebugCommand {
+    static let notAllowed: StaticString = """
         ERR DEBUG command not allowed. If the enable-debug-command option is set to "local", you can run it from a \
         local connection, otherwise you need to set this option in the configuration file, and then restart the \
         server.

@@ -1,10 +1,20 @@
 import Access
+import Admin
 import BasicContainers
 import Commands
+import Configuration
+import Hooks
 import PubSub
 import Reactor
 import Service
 import Wire
+
+extension Connection.Flags {
+    /// Its user may not do everything, so each request is checked.
+    static var restricted: Self { Self(rawValue: 1 << 32) }
+    /// The users changed while its transaction was executing; it takes the change at the end.
+    static var staleUser: Self { Self(rawValue: 1 << 33) }
+}
 
 // Which user a connection has, and the check of its requests. On the connection's core.
 //
@@ -28,9 +38,9 @@ extension CoreState {
     }
 
     /// AUTH, and HELLO's option. Returns false if the login failed; that has been answered and logged.
-    mutating func logIn(_ index: Int, name: [UInt8], password: RawSpan) -> Bool {
-        guard let user = tuning.access.users.authenticate(name: name, password: password.copied()) else {
-            node.access.record(
+    mutating func logIn(_ index: Int, name: [UInt8], password: [UInt8]) -> Bool {
+        guard let user = tuning.access.users.authenticate(name: name, password: password) else {
+            recordDenial(
                 .failedLogin, user: String(decoding: name, as: UTF8.self), context: logContext(index),
                 client: clientDescription(index))
             connections[index].reply.error(Denial.failedLogin.error)
@@ -61,7 +71,7 @@ extension CoreState {
         let subcommand = command.isContainer ? CommandTable.namedSubcommand(of: command, arguments) : nil
         let statIndex = subcommand.map { StatIndex($0) } ?? StatIndex(command)
         connections[index].lastCommand = statIndex
-        node.access.record(
+        recordDenial(
             denial, user: user.name, context: logContext(index), client: clientDescription(index))
         if flags.contains(.replicaLink) {
             // A reply would land in the replication stream.
@@ -94,6 +104,23 @@ extension CoreState {
         return false
     }
 
+    /// Adds to the ACL log.
+    func recordDenial(_ denial: Denial, user: String, context: AccessLog.Context, client: String) {
+        node.admin.record(
+            denial, user: user, context: context, client: client, entriesMax: tuning.access.logEntriesMax)
+    }
+
+    /// Whether `enable-debug-command` or `enable-protected-configs` admits this client.
+    func isAdmitted(_ index: Int, by admission: Settings.Admission) -> Bool {
+        switch admission {
+        case .no: false
+        case .yes: true
+        case .local:
+            connections[index].flags.contains(.unixSocket)
+                || SocketAddress.isLoopback(peerOf: connections[index].descriptor)
+        }
+    }
+
     private func logContext(_ index: Int) -> AccessLog.Context {
         connections[index].flags.contains(anyOf: [.inTransaction, .executing]) ? .multi : .toplevel
     }
@@ -104,7 +131,7 @@ extension CoreState {
     /// - Parameter asker: the connection that made the change, if it is one of this core's.
     mutating func adoptUsers(asker: SocketID = .none) {
         let old = tuning.access.users
-        tuning.access.users = node.access.users
+        tuning.access.users = node.configuration.withLock { $0.users }
         applyUsers(after: old, asker: asker)
     }
 

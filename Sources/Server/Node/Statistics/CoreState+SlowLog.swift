@@ -5,9 +5,26 @@ import Service
 import Reactor
 import Wire
 
-// MARK: Noting
-
+// Which commands and events enter the slow log and the latency monitor.
 extension CoreState {
+    /// A command took so many cycles, which is long enough to be worth a look.
+    mutating func noteLatency(_ cycles: UInt64, _ command: CommandID) {
+        let isFast = CommandTable.profile(of: command).flags.contains(.fast)
+        noteLatency(cycles, of: isFast ? .fastCommand : .command)
+    }
+
+    /// A slice of active expiry that removed something.
+    mutating func noteExpiry(cycles: UInt64) {
+        statistics.counters.expireCycles &+= cycles
+        noteLatency(cycles, of: .expireCycle)
+    }
+
+    /// Something took so many cycles.
+    mutating func noteLatency(_ cycles: UInt64, of event: LatencyEvent) {
+        guard cycles >= tuning.latencyCycles else { return }
+        admin.noteLatency(of: event, millis: Int64(Cycles.micros(cycles) / 1000), at: now)
+    }
+
     /// A command of a connection here took long enough for the slow log, the latency monitor or the clock.
     @inline(never)
     mutating func noteSlow(_ cycles: UInt64, _ call: borrowing Call, slot: Int) {
@@ -29,7 +46,7 @@ extension CoreState {
         guard belongsInSlowLog(cycles, request.command), !request.asker.isInSlowLog else { return }
         body.requests[index].asker.isInSlowLog = true
         let arguments = body.arguments(of: request)
-        let words = SlowLog.trimmed(arguments, secrets: Secrets(of: request.command, arguments))
+        let words = SlowRequest(request.command, arguments)
         let asker = request.asker
         tell(origin) { state in
             if case .gathering(let id, _, _) = asker { return state.logSlowGathering(id, cycles) }
@@ -69,19 +86,17 @@ extension CoreState {
     mutating func logSlow(
         _ cycles: UInt64, _ command: CommandID, _ arguments: Arguments, of socket: SocketID?
     ) {
-        logSlow(cycles, SlowLog.trimmed(arguments, secrets: Secrets(of: command, arguments)), of: socket)
+        logSlow(cycles, SlowRequest(command, arguments), of: socket)
     }
 
-    private mutating func logSlow(_ cycles: UInt64, _ words: [[UInt8]], of socket: SocketID?) {
+    private mutating func logSlow(_ cycles: UInt64, _ words: SlowRequest, of socket: SocketID?) {
         let client = socket.flatMap { isCurrent($0) ? Int($0.slot) : nil }
-        diagnostics.slowLog.add(
-            SlowLogEntry(
-                id: node.takeSlowLogID(), seconds: now.rawValue / 1000, micros: Int64(Cycles.micros(cycles)),
-                arguments: words,
-                address: client.map { peerAddress($0) } ?? "",
-                clientName: Array(
-                    (client.flatMap { connections[$0].identity?.name } ?? []).prefix(SlowLog.nameBytesMax))),
-            keeping: tuning.slowLogEntriesMax)
+        let (address, name) = (
+            client.map { peerAddress($0) }, client.flatMap { connections[$0].identity?.name }
+        )
+        admin.logSlow(
+            words, micros: Int64(Cycles.micros(cycles)), address: address ?? "", name: name ?? [], at: now,
+            entriesMax: tuning.slowLogEntriesMax)
     }
 
     /// Which connection of this core asked.
@@ -92,78 +107,5 @@ extension CoreState {
         case .gathering(let id, _, _): gatherings.underWay[id]?.asker
         case .nobody: nil
         }
-    }
-}
-
-// MARK: SLOWLOG
-
-extension CoreState {
-    /// SLOWLOG GET, LEN, RESET: what the client has asked before has to be in the log, and may still be on its way.
-    mutating func slowLog(_ slot: Int, _ subcommand: SubcommandID, _ call: borrowing Call) -> Progress {
-        guard connections[slot].order.isEmpty else { return stopUntilAnswered(slot) }
-        return switch subcommand {
-        case .slowlogGet: slowLogGet(slot, call)
-        case .slowlogLen: slowLogLen(slot)
-        default: slowLogReset(slot)
-        }
-    }
-
-    /// SLOWLOG GET [count]
-    private mutating func slowLogGet(_ slot: Int, _ call: borrowing Call) -> Progress {
-        guard call.arguments.count <= 3 else {
-            connections[slot].reply.error(
-                "ERR unknown subcommand or wrong number of arguments for '\(call.arguments[1].text)'. Try SLOWLOG HELP."
-            )
-            return .goOn
-        }
-        var count = 10
-        if call.arguments.count == 3 {
-            guard let given = Decimal.parse(call.arguments[2]), given >= -1 else {
-                connections[slot].reply.error("ERR count should be greater than or equal to -1")
-                return .goOn
-            }
-            count = given < 0 ? Int.max : Int(given)
-        }
-        let wanted = min(count, tuning.slowLogEntriesMax)
-        return askAllCores(slot: slot) { state in
-            state.diagnostics.slowLog.entries
-        } finish: { _, logs, reply in
-            let entries = SlowLog.merge(logs, keeping: wanted)
-            reply.array(entries.count)
-            for entry in entries { entry.write(to: &reply) }
-        }
-    }
-
-    /// SLOWLOG LEN
-    private mutating func slowLogLen(_ slot: Int) -> Progress {
-        let most = tuning.slowLogEntriesMax
-        return askAllCores(slot: slot) { state in
-            state.diagnostics.slowLog.entries.count
-        } finish: { _, counts, reply in
-            reply.integer(min(most, counts.reduce(0, +)))
-        }
-    }
-
-    /// SLOWLOG RESET
-    private mutating func slowLogReset(_ slot: Int) -> Progress {
-        askAllCores(slot: slot) { state in
-            state.diagnostics.slowLog.removeAll()
-        } finish: { _, _, reply in
-            reply.ok()
-        }
-    }
-}
-
-extension SlowLogEntry {
-    /// Six elements: id, time, microseconds, arguments, address, name.
-    func write(to reply: inout ReplyWriter) {
-        reply.array(6)
-        reply.integer(Int64(id))
-        reply.integer(seconds)
-        reply.integer(micros)
-        reply.array(arguments.count)
-        for argument in arguments { reply.bulk(argument.span.raw) }
-        reply.bulk(address)
-        reply.bulk(clientName.span.raw)
     }
 }

@@ -1,10 +1,9 @@
-import Admin
 import Commands
 import Hooks
 import Testing
 import Wire
 
-@testable import Node
+@testable import Admin
 
 /// What the slow log keeps of a request, and how the logs of several cores become one.
 struct SlowLogTests {

@@ -4,15 +4,8 @@ import Hooks
 import Wire
 
 /// The class of a client, as CLIENT LIST TYPE and CLIENT KILL TYPE name it. Monitors are normal.
-enum ClientKind: Sendable {
+package enum ClientKind: Sendable {
     case normal, master, replica, pubsub
-
-    init(of flags: Connection.Flags) {
-        let kinds: [(Connection.Flags, ClientKind)] = [
-            (.primaryLink, .master), (.replicaLink, .replica), (.subscribed, .pubsub),
-        ]
-        self = kinds.first { flags.contains($0.0) }?.1 ?? .normal
-    }
 
     init?(_ word: RawSpan) {
         if word.spells("normal") {
@@ -30,7 +23,7 @@ enum ClientKind: Sendable {
 }
 
 /// Which clients CLIENT KILL means: those that fit all that is given.
-struct ClientFilter: Sendable {
+package struct ClientFilter: Sendable {
     var id: UInt64?
     var address: String?
     var localAddress: String?
@@ -39,31 +32,42 @@ struct ClientFilter: Sendable {
     /// Seconds since it connected, at least.
     var ageSecondsMin: Int64?
     /// Whether the asking client is spared.
-    var sparesAsker = true
+    package private(set) var sparesAsker = true
+    /// CLIENT KILL address, which has other replies.
+    private var isOldForm = false
 
-    /// Only the client at this address, the asker as well as any other.
-    static func only(at address: RawSpan) -> ClientFilter {
-        ClientFilter(address: String(decoding: address.copied(), as: UTF8.self), sparesAsker: false)
-    }
-
-    /// The filters of CLIENT KILL; nil if one is wrong, and has been answered.
-    init?(_ call: borrowing Call, users: UserTable, reply: inout ReplyWriter) {
+    /// CLIENT KILL address | filter value ...
+    package init?(_ arguments: Arguments, users: UserTable, reply: inout ReplyWriter) {
+        if arguments.count == 3 {
+            (address, sparesAsker, isOldForm) = (arguments[2].text, false, true)
+            return
+        }
         var index = 2
-        while index < call.arguments.count {
-            guard index + 1 < call.arguments.count else {
+        while index < arguments.count {
+            guard index + 1 < arguments.count else {
                 reply.syntaxError()
                 return nil
             }
-            guard take(call.arguments[index], call.arguments[index + 1], users, reply: &reply) else {
+            guard take(arguments[index], arguments[index + 1], users, reply: &reply) else {
                 return nil
             }
             index += 2
         }
     }
 
-    private init(address: String, sparesAsker: Bool) {
-        self.address = address
-        self.sparesAsker = sparesAsker
+    package func matches(_ client: ClientTraits) -> Bool {
+        if let id, id != client.id { return false }
+        if let kind, kind != client.kind { return false }
+        if let userID, userID != client.userID { return false }
+        if let ageSecondsMin, client.ageSeconds < ageSecondsMin { return false }
+        if let address, address != client.socket.peerAddress { return false }
+        if let localAddress, localAddress != client.socket.localAddress { return false }
+        return true
+    }
+
+    package func write(killed count: Int, to reply: inout ReplyWriter) {
+        guard isOldForm else { return reply.integer(count) }
+        if count > 0 { reply.ok() } else { reply.error("ERR No such client") }
     }
 
     private mutating func take(
@@ -108,34 +112,4 @@ struct ClientFilter: Sendable {
         reply.error(text)
         return false
     }
-}
-
-extension CoreState {
-    /// Whether the filter means this connection.
-    func matches(_ slot: Int, _ filter: ClientFilter) -> Bool {
-        if let id = filter.id, id != connections[slot].id { return false }
-        if let kind = filter.kind, kind != ClientKind(of: connections[slot].flags) { return false }
-        if let id = filter.userID, isPrimaryLink(slot) || id != user(of: slot).id { return false }
-        if let age = filter.ageSecondsMin, connections[slot].ageSeconds(at: now) < age {
-            return false
-        }
-        if let address = filter.address, address != peerAddress(slot) { return false }
-        if let address = filter.localAddress, address != localAddress(slot) { return false }
-        return true
-    }
-
-    /// The client's address as CLIENT LIST shows it.
-    func peerAddress(_ slot: Int) -> String {
-        // A client's own end of a Unix socket has no name: the server's stands for it.
-        connections[slot].flags.contains(.unixSocket)
-            ? localAddress(slot) : named(SocketAddress.peer(of: connections[slot].descriptor))
-    }
-
-    /// Our end's address as CLIENT LIST shows it.
-    func localAddress(_ slot: Int) -> String {
-        let text = named(SocketAddress.local(of: connections[slot].descriptor))
-        return connections[slot].flags.contains(.unixSocket) ? "\(text):0" : text
-    }
-
-    private func named(_ address: String) -> String { address.isEmpty ? "?:0" : address }
 }

@@ -1,7 +1,7 @@
-import Scripting
+import Hooks
 import Testing
 
-@testable import Node
+@testable import Admin
 
 /// The digests of DEBUG DIGEST. Expected values are redis-server 7.0.15's, and FIPS 180's for SHA-1.
 struct DataDigestTests {

@@ -1,4 +1,3 @@
-import Admin
 import Wire
 
 /// A command that took too long.

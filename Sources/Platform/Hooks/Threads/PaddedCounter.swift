@@ -1,8 +1,10 @@
 import Synchronization
 
 /// A counter on a cache line of its own. Shared.
-final class PaddedCounter: Sendable {
+package final class PaddedCounter: Sendable {
     private let before = SIMD8<UInt64>()
-    let value = Atomic<UInt64>(0)
+    package let value = Atomic<UInt64>(0)
     private let after = SIMD8<UInt64>()
+
+    package init() {}
 }

@@ -1,6 +1,7 @@
+import Hooks
 import Testing
 
-@testable import Node
+@testable import Admin
 
 /// Series of delays on several cores, and the prose made of them.
 struct LatencyMonitorTests {

@@ -1,0 +1,40 @@
+import Access
+import Configuration
+import Hooks
+import Reactor
+import Synchronization
+
+/// What administration keeps for the whole node. Shared by all cores and the metrics thread.
+package final class SharedAdministration: Sendable {
+    /// Includes the users, so that CONFIG SET requirepass and ACL SETUSER take one lock.
+    package let settings: SharedSettings
+    /// Runs ACL SAVE, ACL LOAD and CONFIG REWRITE one after the other. They have a thread of their own, so that a stalled
+    /// configuration file does not hold up the AOF or a snapshot.
+    package let fileThread = DiskThread()
+
+    /// Nil without `aclfile`, which only the start can set.
+    let aclPath: String?
+    let files: ConfigFiles
+    let accessLog = Mutex(AccessLog())
+    let slowLogIDs = PaddedCounter()
+
+    package init(_ store: SettingsStore, files: ConfigFiles = .system) {
+        (settings, aclPath, self.files) = (SharedSettings(store), store.aclPath, files)
+    }
+
+    /// Denials since the start or CONFIG RESETSTAT.
+    package var denials: [Denial.Reason: Int] { accessLog.withLock { $0.totals } }
+
+    package func resetStatistics() { accessLog.withLock { $0.totals = [:] } }
+
+    /// Adds to the ACL log, which keeps `entriesMax` entries.
+    package func record(
+        _ denial: Denial, user: String, context: AccessLog.Context, client: String, entriesMax: Int
+    ) {
+        let now = SystemClock.wallNanos / 1_000_000
+        accessLog.withLock {
+            $0.record(
+                denial, user: user, context: context, client: client, nowMillis: now, entriesMax: entriesMax)
+        }
+    }
+}

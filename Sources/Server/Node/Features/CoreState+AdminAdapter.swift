@@ -1,0 +1,136 @@
+import Admin
+import Commands
+import Glibc
+import Hooks
+import Keyspace
+import Logging
+import Reactor
+import Service
+import Wire
+
+extension CoreState {
+    private mutating func performAdminActions() {
+        while let action = admin.actions.next() {
+            switch perform(action, deliver: { $0.receive($1) }) {
+            case .adoptUsers(let asker): adoptUsers(asker: asker ?? .none)
+            case .countFailure(let index, let code):
+                statistics.byCommand[Int(index.rawValue)].failed &+= 1
+                statistics.noteError(code)
+            case nil: break
+            }
+        }
+    }
+
+    private mutating func receive(_ message: Administration.Message) {
+        admin.receive(message)
+        performAdminActions()
+    }
+
+    mutating func beginFileCommand(_ index: Int, _ command: FileCommand) -> Progress {
+        let (pending, logger) = (deferReply(index), logger)
+        admin.begin(command, for: pending, logger: logger)
+        performAdminActions()
+        return .stopAfter
+    }
+
+    mutating func reportWarnings() {
+        let lines = admin.takeWarnings(
+            statistics, maxClients: tuning.maxClients, isProtected: admitsLoopbackOnly)
+        for line in lines { logger.warning("\(line)") }
+    }
+
+    mutating func performACL(_ index: Int, _ subcommand: SubcommandID, _ call: borrowing Call) -> Progress {
+        let command = ACLCommand(
+            shared: node.admin, users: tuning.access.users, caller: user(of: index), renames: node.renames,
+            logger: logger)
+        switch command.perform(subcommand, call.arguments, at: now, reply: &connections[index].reply) {
+        case .answered: return .goOn
+        case .needsFile(let command): return beginFileCommand(index, command)
+        case .changed(let confirmation):
+            // Each core takes the node's latest users, so concurrent changes converge.
+            adoptUsers(asker: connections[index].socket)
+            return askAllCores(slot: index) {
+                $0.adoptUsers()
+            } finish: { _, _, reply in
+                confirmation.write(to: &reply)
+            }
+        }
+    }
+
+    mutating func performLatency(_ index: Int, _ subcommand: SubcommandID, _ call: borrowing Call) -> Progress
+    {
+        let command = LatencyCommand(
+            subcommand, call.arguments, settings: admin.currentSettings().parsed, now: now)
+        return askAllCores(slot: index) {
+            $0.admin.answer(command, $0.statistics)
+        } finish: { _, answers, reply in
+            command.write(answers, to: &reply)
+        }
+    }
+
+    mutating func performSlowLog(_ index: Int, _ subcommand: SubcommandID, _ call: borrowing Call) -> Progress
+    {
+        // The client's earlier commands have to be in the log, and may still be running on other cores.
+        guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
+        let command = SlowLogCommand(
+            subcommand, call.arguments, entriesMax: tuning.slowLogEntriesMax, reply: &connections[index].reply
+        )
+        guard let command else { return .goOn }
+        return askAllCores(slot: index) {
+            $0.admin.answer(command)
+        } finish: { _, answers, reply in
+            command.write(answers, to: &reply)
+        }
+    }
+
+    // MARK: DEBUG
+
+    mutating func debug(_ index: Int, _ call: borrowing Call) -> Progress {
+        let isAllowed = isAdmitted(index, by: tuning.allowsDebug)
+        switch DebugCommand(call.arguments, isAllowed: isAllowed, reply: &connections[index].reply) {
+        case nil: return .goOn
+        case .reload: return debugReload(index, call)
+        case .log(let line):
+            logger.warning("\(line)")
+            connections[index].reply.ok()
+            return .goOn
+        case .setActiveExpire(let isOn): return changeAllCores(index) { $0.tuning.expiresActively = isOn }
+        case .sleep(let micros):
+            let asker = id
+            return changeAllCores(index) { state in
+                state.slice.standstillMicros = max(micros, state.slice.standstillMicros)
+                state.slice.hasLeftWork = true
+                // The client's core sleeps in its next turn, after its mail to the others has left.
+                if state.id != asker || state.coreCount == 1 { state.standStill() }
+            }
+        case .inspect(let inspection):
+            let database = call.database
+            var owners: [CoreID] = []
+            for key in inspection.keys { owners.append(owner(of: key.span.raw)) }
+            return askAllCores(slot: index) { [owners] state in
+                let owned = owners.indices.filter { owners[$0] == state.id }
+                return inspection.answer(
+                    from: &state.shard, owned: owned, in: database, databaseCount: state.tuning.databases,
+                    at: state.now)
+            } finish: { _, answers, reply in
+                inspection.write(answers, to: &reply)
+            }
+        }
+    }
+
+    /// Blocks the core's thread for DEBUG SLEEP.
+    mutating func standStill() {
+        let micros = slice.standstillMicros
+        slice.standstillMicros = 0
+        // usleep may refuse a second or more.
+        if micros >= 1_000_000 { sleep(micros / 1_000_000) }
+        usleep(micros % 1_000_000)
+    }
+
+    /// Runs `change` on every core, and then replies OK.
+    mutating func changeAllCores(
+        _ index: Int, settlesWrites: Bool = false, _ change: @escaping @Sendable (inout CoreState) -> Void
+    ) -> Progress {
+        askAllCores(slot: index, settlesWrites: settlesWrites, change) { _, _, reply in reply.ok() }
+    }
+}
