@@ -55,6 +55,9 @@ package struct JournalBlock: ~Copyable, Sendable {
     package func publish(to journal: Journal, for audience: Journal.Audience) {
         contents.withLock { $0.publish(to: journal, for: audience) }
     }
+
+    /// Makes a published block ready for the next write under the same locks.
+    package func reopen() { contents.withLock { $0 = Contents() } }
 }
 
 extension ByteBuffer {

@@ -3,7 +3,7 @@
     import Reactor
     import Wire
 
-    @testable import Cluster
+    @testable import ClusterProtocol
 #endif
 
 /// One process of a `BusSimulation`: a real cluster machine, with no keys and no sockets.

@@ -2,7 +2,7 @@
     import Reactor
     import Wire
 
-    @testable import Cluster
+    @testable import ClusterProtocol
     @testable import ClusterAdmin
 #endif
 

@@ -40,6 +40,8 @@ struct BlockingState {
 
     var attempts: [SocketID: Attempt] = [:]
     var waiters: [SocketID: Waiter] = [:]
+    /// Why waits end whose waiters another core had claimed at that moment.
+    var endings: [SocketID: Waiter.Ending] = [:]
     /// Those with a time-out, the latest first.
     var timed: [Waiter] = []
     /// The role and the routes that the waiters were last checked against.

@@ -105,7 +105,11 @@ extension CoreState {
     @discardableResult
     mutating func endWait(of socket: SocketID, _ ending: Waiter.Ending) -> Bool {
         guard let waiter = blocking.waiters[socket] else { return false }
-        if waiter.end(ending) { finishWait(waiter, ending) }
+        if waiter.end() {
+            finishWait(waiter, ending)
+        } else if blocking.endings[socket] == nil {
+            blocking.endings[socket] = ending
+        }
         return true
     }
 
@@ -131,6 +135,7 @@ extension CoreState {
     /// Replies to the client and takes its waiter out of the queues; the core that served it has done so itself.
     mutating func finishWait(_ waiter: Waiter, reply: RawSpan, servedBy server: CoreID?) {
         blocking.waiters[waiter.socket] = nil
+        blocking.endings[waiter.socket] = nil
         let place = placeAmongTimed(waiter)
         if place < blocking.timed.count, blocking.timed[place] === waiter { blocking.timed.remove(at: place) }
         for core in waiter.cores where core != server {

@@ -103,7 +103,7 @@ extension CoreState {
             guard mayServe(waiter, after: holder) else { return false }
             guard waiter.claim() else { continue }
             if Self.hasHungUp(waiter.descriptor) {
-                _ = waiter.end(.clientLeft)
+                _ = waiter.end()
                 release(waiter)
             } else {
                 retry(waiter, for: hash)
@@ -143,7 +143,7 @@ extension CoreState {
     private mutating func mayServe(_ waiter: Waiter, after holder: MultiCall?) -> Bool {
         // A script keeps it from the keys that it holds, and only from those.
         let flags = commands.profile(of: waiter.command).flags.union(.allowBusy)
-        if pause.holds(flags) || refuses(flags) { return false }
+        guard case .admitted = admit(demand(flags, pausesAs: flags)) else { return false }
         let request = waiter.request
         if cluster.isOn {
             let slot = Slot.of(key: request.arguments[waiter.wait.keys.lowerBound])
@@ -219,9 +219,14 @@ extension CoreState {
 
     /// A claimed waiter goes on waiting, unless its end was asked for meanwhile.
     private mutating func release(_ waiter: Waiter) {
-        let (ending, wasMissed) = waiter.release()
-        if let ending { return tell(waiter.origin) { $0.finishWait(waiter, ending) } }
-        for core in waiter.cores where wasMissed {
+        let outcome = waiter.release()
+        if outcome == .ended {
+            // Without a reason there, this core has ended it because the client hung up.
+            return tell(waiter.origin) {
+                $0.finishWait(waiter, $0.blocking.endings[waiter.socket] ?? .clientLeft)
+            }
+        }
+        for core in waiter.cores where outcome == .wasMissed {
             tell(core) { state in
                 for (_, hash) in state.awaitedKeys(of: waiter) { state.shard.awaited.noteWrite(hash) }
             }

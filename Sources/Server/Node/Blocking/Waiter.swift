@@ -17,13 +17,22 @@ final class Waiter: Sendable {
         case clientLeft
     }
 
-    private struct State {
-        var isClaimed = false
-        var isOver = false
-        /// Another core had a write for it while it was claimed.
-        var wasMissed = false
-        /// Asked for while it was claimed.
-        var ending: Ending?
+    private enum State: UInt8, AtomicRepresentable {
+        case waiting
+        case claimed
+        /// Claimed, and another core has had a write for it since.
+        case missed
+        /// Claimed, and the client's core wants the wait to end.
+        case ending
+        case over
+    }
+
+    /// What becomes of a claimed waiter whose command would still block.
+    enum Release {
+        case waits
+        /// Its keys have to be looked at again.
+        case wasMissed
+        case ended
     }
 
     private static let count = Atomic<UInt64>(0)
@@ -46,7 +55,7 @@ final class Waiter: Sendable {
     let cores: [CoreID]
     /// What its reply counts against.
     let account: OutputAccount?
-    private let state = Mutex(State())
+    private let state = Atomic(State.waiting)
 
     init(
         _ attempt: BlockingState.Attempt, _ wait: Wait, of connection: borrowing Connection, origin: CoreID,
@@ -79,29 +88,29 @@ final class Waiter: Sendable {
 
     /// Whether the caller may run the command now. It must then call `release` or send the reply.
     func claim() -> Bool {
-        state.withLock { state in
-            guard !state.isOver else { return false }
-            state.wasMissed = state.isClaimed
-            defer { state.isClaimed = true }
-            return !state.isClaimed
-        }
+        change { $0 == .waiting ? .claimed : $0 == .claimed ? .missed : $0 } == .waiting
     }
 
-    /// The command would still block. Returns what could not be done while it was claimed.
-    func release() -> (ending: Ending?, wasMissed: Bool) {
-        state.withLock { state in
-            (state.isClaimed, state.isOver) = (false, state.ending != nil)
-            return (state.ending, state.wasMissed)
+    /// The command would still block.
+    func release() -> Release {
+        switch change({ $0 == .ending ? .over : .waiting }) {
+        case .ending: .ended
+        case .missed: .wasMissed
+        default: .waits
         }
     }
 
     /// Ends the wait. False if it is claimed or over: then the core that claimed it reports the outcome.
-    func end(_ ending: Ending) -> Bool {
-        state.withLock { state in
-            guard !state.isOver else { return false }
-            state.ending = state.ending ?? ending
-            state.isOver = !state.isClaimed
-            return state.isOver
+    func end() -> Bool { change { $0 == .waiting || $0 == .over ? .over : .ending } == .waiting }
+
+    /// Returns the state that it has replaced.
+    private func change(_ next: (State) -> State) -> State {
+        var seen = state.load(ordering: .acquiring)
+        while true {
+            let (isDone, found) = state.compareExchange(
+                expected: seen, desired: next(seen), ordering: .acquiringAndReleasing)
+            if isDone { return seen }
+            seen = found
         }
     }
 }

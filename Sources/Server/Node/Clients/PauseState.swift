@@ -49,20 +49,21 @@ struct PauseState {
 }
 
 extension CoreState {
-    /// Makes the connection wait if the pause covers the command. CLIENT itself never waits: it ends the pause.
-    /// - Parameter flags: what it may do; nil if it can only be refused.
-    mutating func mustPause(_ slot: Int, _ command: CommandID, _ flags: CommandFlags?) -> Bool {
-        guard let flags, pause.holds(flags), command != .client,
-            connections[slot].flags.isDisjoint(with: [.executing, .replicationLink])
-        else { return false }
-        connections[slot].flags.insert(.paused)
-        connections[slot].lastCommand = StatIndex(command)
-        if pause.isTimed || pause.isForGood { blockOpenEnded(slot: slot) } else { block(slot: slot) }
-        return true
+    /// Whether a pause can hold a client's command. CLIENT never waits: it ends the pause.
+    func isPausable(_ index: Int, _ command: CommandID) -> Bool {
+        command != .client && connections[index].flags.isDisjoint(with: [.executing, .replicationLink])
     }
 
-    mutating func endPauseIfDue() {
-        if pause.isRequested, now >= pause.until { endPause() }
+    mutating func waitForEndOfPause(_ index: Int, _ command: CommandID) -> Progress {
+        connections[index].flags.insert(.paused)
+        connections[index].lastCommand = StatIndex(command)
+        if pause.isTimed || pause.isForGood { blockOpenEnded(slot: index) } else { block(slot: index) }
+        return .stopBefore
+    }
+
+    /// For an admitted command that a pause treats as a write although it is none. Makes the client wait if so.
+    mutating func mustPause(_ index: Int, _ command: CommandID, _ flags: CommandFlags) -> Bool {
+        pause.holds(flags) && isPausable(index, command) && waitForEndOfPause(index, command) == .stopBefore
     }
 
     /// Writes wait, or need not wait any longer, for the disk.

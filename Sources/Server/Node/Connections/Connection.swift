@@ -61,6 +61,12 @@ struct Connection: ~Copyable {
             .inTransaction,
             .executing, .awaitsReplicas, .subscribed, .restricted,
         ]
+        /// `executePlain` takes the requests of a connection that is authenticated and has none of the others.
+        @inline(__always) static var diverting: Flags {
+            hindering.union([.authenticated, .monitor, .noTouch, .primaryLink, .tracking, .dropsOutput])
+        }
+        /// Nobody will read its replies: they are dropped, while its commands still run.
+        static let dropsOutput = Flags(rawValue: 1 << 61)
         /// Further requests wait in `carry`, for whatever reason.
         static let waiting: Flags = [.blocked, .throttled, .resuming]
         /// Receiving is stopped because too much waits in `carry`.
@@ -116,8 +122,6 @@ struct Connection: ~Copyable {
     var lastCommand: StatIndex = .none
     /// With strict pipeline order: the one core that all awaited replies come from.
     var awaitedCore: CoreID?
-    /// Nobody will read its replies: they are dropped, while its commands still run.
-    var dropsOutput = false
     /// Seconds since 1970.
     var createdAt: UInt32
     /// Milliseconds since 1970.
@@ -168,6 +172,8 @@ struct Connection: ~Copyable {
     /// Further requests wait in `carry`.
     var mustCarry: Bool { !carry.isEmpty || !flags.isDisjoint(with: .refusing) }
 
+    var dropsOutput: Bool { flags.contains(.dropsOutput) }
+
     /// Nothing more is executed for it.
     var isLeaving: Bool { !flags.isDisjoint(with: [.closingAfterReply, .closing]) }
 
@@ -180,7 +186,7 @@ struct Connection: ~Copyable {
     /// Frees the replies that are not with the kernel yet; nothing more is sent.
     mutating func dropOutput() {
         if !dropsOutput || order.parkedBytes > 0 { order.dropReplies() }
-        dropsOutput = true
+        flags.insert(.dropsOutput)
         reply.buffer.removeAll(keepingCapacity: false)
     }
 

@@ -72,10 +72,18 @@ extension Core where Ring: ~Copyable {
         let realTime = requests.first.flatMap { state.stopTimeIfExecuting(Int(batch.requests[$0].slot)) }
         defer { if let realTime { state.letTimePass(from: realTime) } }
         let ahead = state.shard.lookahead
+        var isPlain = state.isPlain
         for index in requests {
             state.prefetch(behind: index, of: batch, ahead)
             let request = batch.requests[index]
-            let progress = state.execute(request, batch.arguments(of: request, in: bytes))
+            let arguments = batch.arguments(of: request, in: bytes)
+            let progress: Progress
+            if isPlain, let done = state.executePlain(request, arguments) {
+                progress = done
+            } else {
+                progress = state.execute(request, arguments)
+                isPlain = state.isPlain
+            }
             switch progress {
             case .goOn: continue
             case .stopBefore: return index

@@ -87,7 +87,10 @@ extension Core where Ring: ~Copyable {
             state.statistics.counters.wakesSent += 1
             ring.wake(state.peers[core.index])
         }
-        guard !state.outbox.isEmpty || state.office.needsFence else { return }
+        if !state.outbox.isEmpty || state.office.needsFence { postMail() }
+    }
+
+    mutating func postMail() {
         state.publishMail()
         for index in state.outbox.posted.indices { wakeIfAsleep(state.outbox.posted[index]) }
     }

@@ -3,6 +3,7 @@ import Reactor
 extension Core where Ring: ~Copyable {
     /// Turns until the node stops, then until what is in flight is finished.
     mutating func loop() {
+        state.handOver.mayBlock = true
         let node = state.node
         while !node.isStopping.load(ordering: .relaxed) { turn() }
         drain()

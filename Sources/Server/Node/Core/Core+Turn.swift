@@ -13,11 +13,15 @@ extension Core where Ring: ~Copyable {
     /// 4. **Execute** the batch; what other cores own goes into their outgoing batch.
     /// 5. **Mail** again, after our own requests: replies of other cores have had the longest time to arrive, and
     ///    requests of others profit from the same flush.
-    /// 6. **Resume** connections that waited for what has just been answered.
+    /// 6. **Resume** connections that waited for what has just been answered, and those that waited for an exclusive step.
     /// 7. **Background** before the flush, so that what it produces leaves with the same enter.
     /// 8. **Flush** last: at most one send per connection per turn, with all its replies in it.
     mutating func turn() {
-        ring.turn(until: state.deadlineOfSleep(), into: &events)
+        if state.handOver.owner == .home {
+            ring.turn(until: state.deadlineOfSleep(), into: &events)
+        } else if !waitForShard() {
+            return
+        }
         if state.coreCount > 1 { state.office.wokeUp() }
         state.instant = ring.now()
         state.admin.ring = ring.counters
@@ -39,6 +43,7 @@ extension Core where Ring: ~Copyable {
         if state.replication.isReplica { state.advancePrimarySession() }
         if state.scripting.suspended != nil { state.continueScript() }
         resume()
+        if state.exclusive.isLocked { runExclusiveStep() }
         let round = state.background.nextRound
         state.runBackground()
         if state.background.nextRound != round {
@@ -46,6 +51,7 @@ extension Core where Ring: ~Copyable {
             state.reclaimZeroCopyBuffers()
         }
         flush()
+        if state.handOver.borrower == .holding { state.giveShardsBack() }
         state.statistics.counters.noteTurn(cycles: Cycles.now() &- cyclesAtBegin)
     }
 

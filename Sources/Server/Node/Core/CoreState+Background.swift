@@ -150,7 +150,9 @@ extension CoreState {
         if !flushList.isEmpty || !closeList.isEmpty || !receiveList.isEmpty || !links.queued.isEmpty {
             return true
         }
-        if scripting.suspended != nil, connections[scriptClient].order.isEmpty { return true }
+        if handOver.owner != .home || (scripting.suspended == nil ? exclusive.isLocked : mayContinueScript) {
+            return true
+        }
         for socket in resumeWhenAnswered
         where isCurrent(socket) && connections[Int(socket.slot)].order.isEmpty {
             return true

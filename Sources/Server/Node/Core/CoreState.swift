@@ -89,9 +89,11 @@ struct CoreState: ~Copyable {
     /// How to wake each core.
     var peers: [WakeHandle] = []
     var ordering = OrderingState()
+    var exclusive = ExclusiveState()
+    var handOver = HandOverState()
     var gatherings = GatheringState()
     var control = ControlState()
-    var pause = PauseState()
+    var pause = PauseState() { didSet { active.insert(.pause) } }
     var snapshots = SnapshotsOfCore()
     /// The file that is being loaded.
     var loading: LoadShare?

@@ -7,26 +7,89 @@ import Reactor
 import Wire
 
 extension CoreState {
-    /// Whether the command may not run for this connection now: not authenticated, for example. Memory is another matter.
+    /// Admits a client's command, to run or to be queued. Nil if it may go on.
     @inline(__always)
-    mutating func mustRefuse(
-        _ slot: Int, _ command: CommandID, _ profile: CommandProfile, _ arguments: Arguments
-    ) -> Bool {
-        let standing = connections[slot].flags.intersection([.authenticated, .monitor])
-        if standing == .authenticated, conditions.isEmpty { return false }
-        return mustRefuse(slot, command, profile, arguments, to: standing)
+    mutating func admit(
+        _ slot: Int, _ command: CommandID, _ profile: CommandProfile, _ arguments: Arguments,
+        isQueued: Bool = false
+    ) -> Progress? {
+        // As in Redis, a full node queues no command at all.
+        let isOverLimit =
+            isQueued ? isOverMemory : profile.flags.contains(.denyOOM) && isOverMemory(with: arguments)
+        guard
+            isOverLimit || !conditions.isEmpty || pause.isActive || snapshots.isWalking
+                || connections[slot].flags.intersection([.authenticated, .monitor]) != .authenticated
+        else { return nil }
+        return admit(slot, command, profile, arguments, isQueued: isQueued, isOverLimit: isOverLimit)
     }
 
     @inline(never)
-    private func mustRefuse(
-        _ slot: Int, _ command: CommandID, _ profile: CommandProfile, _ arguments: Arguments,
-        to standing: Connection.Flags
-    ) -> Bool {
-        if standing == .authenticated, lacksOnlyNeedlessReplicas(slot, command, arguments) { return false }
-        guard !isPrimaryLink(slot), let flags = flags(of: command, profile, arguments) else { return false }
-        if standing != .authenticated, mustRefuse(flags, to: standing) { return true }
-        return !conditions.isEmpty && !connections[slot].flags.contains(.executing)
-            && (obstacle(to: command, flags) != nil || regionRefusal(slot, command, flags, arguments) != nil)
+    private mutating func admit(
+        _ slot: Int, _ command: CommandID, _ profile: CommandProfile, _ arguments: Arguments, isQueued: Bool,
+        isOverLimit: Bool
+    ) -> Progress? {
+        let subcommand =
+            command.isContainer && arguments.count > 1
+            ? CommandTable.namedSubcommand(of: command, arguments) : nil
+        let flags = flags(of: command, profile, arguments)
+        let name = subcommand.map { StatIndex($0) } ?? StatIndex(command)
+        if let flags, let error = refusalOfClient(slot, flags) { return refuse(slot, name, with: "\(error)") }
+        // Writes that no pause holds add to a snapshot's backlog too.
+        if snapshots.isWalking, profile.flags.contains(.write), !isPausable(slot, command) { weighHeld() }
+        // A transaction has been admitted as a whole.
+        if connections[slot].flags.contains(.executing) { return nil }
+        var demand = flags.map { self.demand(of: slot, command, $0, arguments) } ?? Demand(flags: .unrefused)
+        if isQueued, profile.flags.contains(.noMulti) || Self.takesAllShards(command) {
+            demand.pausesAs = nil
+        }
+        let needsMemory = isOverLimit && (isQueued || flags?.contains(.denyOOM) == true)
+        let isTooLarge = needsMemory && !pause.isTimed && isTooLarge(arguments)
+        if needsMemory, !isTooLarge {
+            let keys = (isQueued ? .set : command).keyIndices(in: arguments).count
+            demand.bytesOverLimit = WriteCost.bytesBrought(byteCount: arguments.byteCount, keys: keys)
+        }
+        var admission = admit(demand)
+        switch admission {
+        case .admitted where isTooLarge, .lacksMemory:
+            return removeOverwrittenItem(slot, command, arguments)
+                ?? report(.lacksMemory, to: slot, command)
+        // As in Redis, a lack of memory is named before a failed snapshot.
+        case .refused
+        where demand.flags.contains(.denyOOM) && isOverMemory && !mayEvict
+            && conditions.obstacle(to: demand.flags) == .cannotPersist:
+            admission = .refused("\(Refusal.outOfMemory)")
+        default: break
+        }
+        return report(admission, to: slot, command, as: name)
+    }
+
+    /// What a client may not do because of who it is.
+    private func refusalOfClient(_ slot: Int, _ flags: CommandFlags) -> StaticString? {
+        let client = connections[slot].flags
+        if client.intersection([.authenticated, .monitor]) == .authenticated || isPrimaryLink(slot) {
+            return nil
+        }
+        if !client.contains(.authenticated) {
+            return flags.contains(.noAuth) ? nil : Refusal.mustAuthenticate
+        }
+        return flags.isDisjoint(with: [.readonly, .write]) ? nil : Refusal.monitorsOnly
+    }
+
+    /// A command's demand, with the exceptions that its flags do not express.
+    private func demand(of slot: Int, _ command: CommandID, _ flags: CommandFlags, _ arguments: Arguments)
+        -> Demand
+    {
+        var demand = Demand(flags: .unrefused, pausesAs: isPausable(slot, command) ? flags : nil)
+        guard !conditions.isEmpty, !isPrimaryLink(slot), !lacksOnlyNeedlessReplicas(slot, command, arguments)
+        else { return demand }
+        // A primary that stalls during a full sync must not keep its replica from being redirected.
+        let redirects = conditions.contains(.fullSync) && (command == .replicaof || command == .slaveof)
+        demand.flags = redirects ? flags.union(.loading) : flags
+        // PING fails as in Redis, so that health checks notice.
+        demand.refusal =
+            command == .ping && conditions.contains(.cannotPersist)
+            ? "\(Refusal.cannotPersist)" : regionRefusal(slot, command, flags, arguments)
+        return demand
     }
 
     /// What a request may do: of a container its subcommand says so. Nil where it names none that there is, or has the wrong number
@@ -37,46 +100,6 @@ extension CoreState {
     ) -> CommandFlags? {
         guard command.isContainer, arguments.count > 1 else { return profile.flags }
         return CommandTable.namedSubcommand(of: command, arguments).map { CommandTable.spec(of: $0).flags }
-    }
-
-    /// What refuses a client's command, with the two exceptions that its flags do not express.
-    private func obstacle(to command: CommandID, _ flags: CommandFlags) -> Obstacle? {
-        // A primary that stalls during a full sync must not keep its replica from being redirected.
-        let redirects = conditions.contains(.fullSync) && (command == .replicaof || command == .slaveof)
-        if let obstacle = conditions.obstacle(to: redirects ? flags.union(.loading) : flags) {
-            return obstacle
-        }
-        // As in Redis, so that health checks notice.
-        return command == .ping && conditions.contains(.cannotPersist) ? .cannotPersist : nil
-    }
-
-    /// The error reply for an obstacle. Nil while a script is not overdue yet: the request then waits for the next turn.
-    func error(for obstacle: Obstacle) -> String? {
-        switch obstacle {
-        case .busyScript: node.scripting.running.busyError
-        case .loading: "\(Refusal.loading)"
-        case .cannotLog: "MISCONF Errors writing to the AOF file: \(errorName(logRefusal))"
-        case .readOnlyReplica: "READONLY You can't write against a read only replica."
-        case .lacksReplicas: "NOREPLICAS Not enough good replicas to write."
-        case .staleReplica: "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."
-        case .cannotPersist: "\(Refusal.cannotPersist)"
-        }
-    }
-
-    /// Whether the node's state or its region's role refuses work with these flags.
-    func refuses(_ flags: CommandFlags) -> Bool {
-        conditions.obstacle(to: flags) != nil || flags.contains(.write) && regions.writeRefusal != nil
-    }
-
-    /// The error reply for such work; nil if it is not refused, or only has to wait for a script.
-    func refusal(of flags: CommandFlags) -> String? {
-        if let obstacle = conditions.obstacle(to: flags) { return error(for: obstacle) }
-        return flags.contains(.write) ? regions.writeRefusal : nil
-    }
-
-    private func mustRefuse(_ flags: CommandFlags, to standing: Connection.Flags) -> Bool {
-        if !standing.contains(.authenticated) { return !flags.contains(.noAuth) }
-        return !flags.isDisjoint(with: [.readonly, .write])
     }
 
     /// The shards use more than `maxmemory`. The other cores' share is as of the start of the turn.
@@ -102,60 +125,8 @@ extension CoreState {
         return bytes > Self.largeBytes && pressure.used + bytes > tuning.maxMemory
     }
 
-    /// The node is above its limit: what becomes of a write for which there is no room now; nil if there is.
-    @inline(never)
-    mutating func lacksRoom(
-        _ slot: Int, _ command: CommandID, _ profile: CommandProfile, _ arguments: Arguments
-    ) -> Progress? {
-        // A transaction has been let in as a whole. And what has to wait because of CLIENT PAUSE is looked at again afterwards.
-        if connections[slot].flags.contains(.executing) || pause.isTimed { return nil }
-        // A container's profile has the flags of all its subcommands.
-        if command.isContainer, flags(of: command, profile, arguments)?.contains(.denyOOM) != true {
-            return nil
-        }
-        if isTooLarge(arguments) {
-            return removeOverwrittenItem(slot, command, arguments) ?? refuseForMemory(slot, command)
-        }
-        let keys = command.keyIndices(in: arguments).count
-        return switch makeRoom(for: WriteCost.bytesBrought(byteCount: arguments.byteCount, keys: keys)) {
-        case .made: nil
-        case .none: removeOverwrittenItem(slot, command, arguments) ?? refuseForMemory(slot, command)
-        case .later: postpone(slot)
-        }
-    }
-
-    /// Says why a request may not run; of a container it is the subcommand that is refused.
-    mutating func refuse(
-        _ slot: Int, _ command: CommandID, _ profile: CommandProfile, _ arguments: Arguments
-    ) -> Progress {
-        let subcommand =
-            command.isContainer && arguments.count > 1
-            ? CommandTable.namedSubcommand(of: command, arguments) : nil
-        let flags = subcommand.map { CommandTable.spec(of: $0).flags } ?? profile.flags
-        let error: String? =
-            if !connections[slot].flags.contains(.authenticated) {
-                "\(Refusal.mustAuthenticate)"
-            } else if connections[slot].flags.contains(.monitor),
-                mustRefuse(flags, to: [.authenticated, .monitor])
-            {
-                "\(Refusal.monitorsOnly)"
-            } else if let obstacle = obstacle(to: command, flags) {
-                // As in Redis, a lack of memory is named before a failed snapshot.
-                obstacle == .cannotPersist && flags.contains(.denyOOM) && isOverMemory && !mayEvict
-                    ? "\(Refusal.outOfMemory)" : self.error(for: obstacle)
-            } else {
-                regionRefusal(slot, command, flags, arguments)
-            }
-        return refuse(slot, subcommand.map { StatIndex($0) } ?? StatIndex(command), with: error)
-    }
-
-    mutating func refuseForMemory(_ slot: Int, _ command: CommandID) -> Progress {
-        refuse(slot, StatIndex(command), with: "\(Refusal.outOfMemory)")
-    }
-
-    /// Replies with a refusal; without one, the request is tried again in the next turn. A refused EXEC ends its transaction.
-    mutating func refuse(_ slot: Int, _ index: StatIndex, with error: String?) -> Progress {
-        guard let error else { return postpone(slot) }
+    /// Replies with a refusal. A refused EXEC ends its transaction.
+    mutating func refuse(_ slot: Int, _ index: StatIndex, with error: String) -> Progress {
         guard index == StatIndex(.exec) else { return reject(slot, index) { $0.error(error) } }
         forgetTransaction(slot)
         return reject(slot, index) { $0.error(Refusal.discarded(error)) }

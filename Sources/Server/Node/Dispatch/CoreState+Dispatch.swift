@@ -7,6 +7,33 @@ import Reactor
 import Wire
 
 extension CoreState {
+    /// Whether nothing on this core refuses, delays, redirects or watches requests. It is derived, so that no feature has to keep it
+    /// up to date: once for a client's requests of a turn, and again after each one that `executePlain` has not taken.
+    @inline(__always)
+    var isPlain: Bool {
+        !cluster.isOn && conditions.isEmpty && !tuning.divertsRequests && !pause.isActive
+            && !snapshots.isWalking
+            && monitors.isEmpty
+    }
+
+    /// The short form of `execute` for a command with one key on a core that `isPlain`. Nil for any other request.
+    @inline(__always)
+    mutating func executePlain(_ request: PendingRequest, _ arguments: Arguments) -> Progress? {
+        let slot = Int(request.slot)
+        guard connections[slot].flags.intersection(.diverting) == .authenticated,
+            let command = request.command,
+            case let profile = commands.profile(of: command), case .firstKey = profile.route,
+            profile.accepts(argumentCount: arguments.count), command != .leaseGet,
+            !profile.flags.contains(.denyOOM) || !isOverMemory(with: arguments)
+        else { return nil }
+        if profile.flags.contains(.write), !connections[slot].order.isEmpty { requestFence() }
+        let call = Call(
+            command, arguments, hash: request.hash, database: connections[slot].database, now: now,
+            flags: tuning.callFlags, stringLengthMax: tuning.parserLimits.maxBulkLength,
+            databaseCount: tuning.databases, random: statistics.chance, maxMemory: tuning.maxMemory)
+        return routeByKey(slot, call, profile)
+    }
+
     /// Executes one request of a connection, or sends it where it belongs.
     mutating func execute(_ request: PendingRequest, _ arguments: Arguments) -> Progress {
         let slot = Int(request.slot)
@@ -27,19 +54,7 @@ extension CoreState {
             return rejectCount(slot, command)
         }
         if cluster.isOn, let progress = checkSlot(slot, command, profile, arguments) { return progress }
-        if mustRefuse(slot, command, profile, arguments) {
-            return refuse(slot, command, profile, arguments)
-        }
-        if profile.flags.contains(.denyOOM), isOverMemory(with: arguments),
-            let progress = lacksRoom(slot, command, profile, arguments)
-        {
-            return progress
-        }
-        if snapshots.isWalking, profile.flags.contains(.write) { weighHeld() }
-        if pause.isActive, mustPause(slot, command, flags(of: command, profile, arguments)) {
-            return .stopBefore
-        }
-
+        if let progress = admit(slot, command, profile, arguments) { return progress }
         if conditions.contains(.synchronous), profile.flags.contains(.write),
             let progress = holdReplyForReplicas(slot, for: command)
         {
@@ -133,6 +148,7 @@ extension CoreState {
 
     /// Asks the owner of the key; the reply takes its place among the connection's replies when it comes.
     mutating func hop(_ slot: Int, _ call: borrowing Call, to owner: CoreID) -> Progress {
+        if handOver.borrower == .holding, executeOnLoan(slot, call, of: owner) { return .goOn }
         guard mayAwaitMore(slot) else { return stopUntilAnswered(slot) }
         if !caching.copies.table.isEmpty, let done = consultCopies(slot, call, owner: owner) { return done }
         statistics.counters.hops &+= 1
@@ -181,7 +197,7 @@ extension CoreState {
             if request.command == .exec, !caching.copies.table.isEmpty { prepareCopiesForExec(slot) }
             return queue(slot, request, arguments)
         }
-        if flags.contains(.executing), Transaction.isEnd(arguments) { return endExecuting(slot) }
+        if flags.contains(.executing), arguments.count == 0 { return endExecuting(slot) }
         guard flags.contains(anyOf: .spread) else { return nil }
         guard let command = request.command, !mayFollow(commands.profile(of: command), slot) else {
             return nil

@@ -19,7 +19,7 @@ extension CoreState {
         let outcome = connections[slot].parser.next(rest, limits: limits, appendingTo: &batch.ranges)
         switch outcome {
         case .request(let length):
-            admit(slot, rest.extracting(0..<length), base, firstRange, &batch)
+            append(slot, rest.extracting(0..<length), base, firstRange, &batch)
         case .inlineRequest:
             // Its ranges lie in the parser's canonical form, not in these bytes: it stays out of the batch until
             // what came before it is executed.
@@ -49,12 +49,12 @@ extension CoreState {
     mutating func admitInline(_ slot: Int, _ form: RawSpan, into batch: inout RequestBatch) {
         precondition(batch.requests.isEmpty, "an inline request shares a batch with requests of other bytes")
         batch.ranges.append(contentsOf: inlineRanges)
-        admit(slot, form, 0, batch.ranges.count - inlineRanges.count, &batch)
+        append(slot, form, 0, batch.ranges.count - inlineRanges.count, &batch)
     }
 
     /// Looks the command up, hashes the first key and starts to fetch its bucket.
     @inline(__always)
-    private mutating func admit(
+    private mutating func append(
         _ slot: Int, _ bytes: RawSpan, _ base: Int, _ firstRange: Int, _ batch: inout RequestBatch
     ) {
         let count = batch.ranges.count - firstRange

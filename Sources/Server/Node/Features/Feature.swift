@@ -69,7 +69,7 @@ extension CoreState {
         case .regions: isRegionsInUse
         case .migration: isMigrationInUse
         case .snapshots: isSnapshotsInUse
-        case .pause: isPauseInUse
+        case .pause: pause.isActive
         case .blocking: blocking.isInUse
         case .replication: isReplicationInUse
         case .caching: isCachingInUse
@@ -85,7 +85,7 @@ extension CoreState {
         case .regions: runRegionsFeature()
         case .migration: runMigrationFeature()
         case .snapshots: runSnapshotsFeature()
-        case .pause: runPauseFeature()
+        case .pause: if pause.isRequested, now >= pause.until { endPause() }
         case .blocking: lookAfterWaiters()
         case .replication: runReplicationFeature()
         case .caching: runCachingFeature()
@@ -101,7 +101,7 @@ extension CoreState {
         case .regions: regionsFeatureDeadline()
         case .migration: migrationFeatureDeadline()
         case .snapshots: snapshotsFeatureDeadline()
-        case .pause: pauseFeatureDeadline()
+        case .pause: pause.isActive ? instant.advanced(byMillis: pause.remaining(at: now)) : nil
         case .blocking: waitersDeadline
         case .replication: replicationFeatureDeadline()
         case .caching: cachingFeatureDeadline()

@@ -8,7 +8,7 @@ import Wire
 /// of its connection; the shards see ordinary requests.
 ///
 /// The parts are read without locks, one hop per core. A part that may show the one half of a multi-shard write of which
-/// another part shows the other is answered with nothing (`MultiWrites`): then the read is done again as a multi-shard call,
+/// another part shows the other comes back as torn (`MultiWrites`): then the read is done again as a multi-shard call,
 /// in order.
 ///
 /// A connection may have many under way. They are answered in their order, and what follows one that is done again is done
@@ -109,8 +109,8 @@ extension CoreState {
         return ordering.releases.hasReleased(keys, since: began)
     }
 
-    /// A part has come back; nothing if it may be half of a write.
-    mutating func gathered(_ gatheringID: UInt32, part: UInt16, reply: RawSpan) {
+    /// A part has come back.
+    mutating func gathered(_ gatheringID: UInt32, part: UInt16, reply: RawSpan, isTorn: Bool) {
         guard let gathering = gatherings.underWay[gatheringID] else { return }
         if gathering.charge?.admit(reply.byteCount) == false {
             let placeholder = ReplyCharge.placeholder
@@ -118,7 +118,7 @@ extension CoreState {
         } else {
             gathering.replies.add(reply, of: Int(part))
         }
-        gathering.isTorn = gathering.isTorn || reply.byteCount == 0
+        gathering.isTorn = gathering.isTorn || isTorn
         gathering.partsAwaited -= 1
         if gathering.partsAwaited == 0, !gathering.isBehind { settle(gatheringID) }
     }

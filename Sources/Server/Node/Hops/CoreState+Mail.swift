@@ -90,6 +90,8 @@ extension CoreState {
         case .ordering(let step, let call): advance(call, step)
         case .control(let call): perform(call)
         case .controlDone(let call): finish(call)
+        case .handOver(let runner): handOver.owner = .asked(by: runner)
+        case .handedOver(let loan, let owner): receive(loan, from: owner)
         case .script(let request, let copy): runLocalScript(request, copy)
         case .scriptReply(let reply, let caller, let ticket, let hasWritten):
             deliverScriptReply(reply.span.raw, to: caller, ticket: ticket, hasWritten: hasWritten)
@@ -177,6 +179,7 @@ extension CoreState {
         charge?.end(&replies, since: start)
         if case .gathering(_, _, let began) = request.asker, mayBeTorn(call, began: began) {
             replies.buffer.truncate(to: start)
+            body.requests[index].isTorn = true
         }
         swap(&replies, &body.replies)
         if spent >= tuning.noteworthyCycles { noteSlow(spent, at: index, in: &body, of: origin) }
@@ -211,7 +214,8 @@ extension CoreState {
             case .drawing(let socket, let ticket, let next, let empty, _):
                 let request = body.requests[index]
                 drawn(socket, ticket: ticket, next: next, empty: empty, request, body.reply(index))
-            case .gathering(let id, let part, _): gathered(id, part: part, reply: body.reply(index))
+            case .gathering(let id, let part, _):
+                gathered(id, part: part, reply: body.reply(index), isTorn: body.requests[index].isTorn)
             }
         }
     }

@@ -22,6 +22,8 @@ struct HopRequest {
     var flags: CallFlags
     /// A redirect names the port of the transport that the cluster bus does not use.
     var usesOtherPort = false
+    /// Set by the owner on a part of a read that may show half of a multi-shard write. It has no reply.
+    var isTorn = false
 }
 
 /// Where a reply goes on the core that asked.

@@ -13,6 +13,10 @@ enum Message {
     /// Do something beside the data path, then send it back.
     case control(ControlCall)
     case controlDone(ControlCall)
+    /// Hand me your shard (`HandOverState`).
+    case handOver(to: CoreID)
+    /// Here it is; nil if the owner keeps it.
+    indirect case handedOver(ShardLoan?, by: CoreID)
     /// Run a script that needs only your shard.
     indirect case script(ScriptRequest, RequestCopy)
     indirect case scriptReply([UInt8], SocketID, ticket: UInt32, hasWritten: Bool)

@@ -94,7 +94,7 @@ extension CoreState {
     /// the transaction's block.
     mutating func publishBlock(of call: MultiCall) {
         guard call.hasBlock else { return }
-        if !call.isRefused, call.parts.contains(where: \.needsVerbatimRecord) {
+        if call.phase != .undoing, call.parts.contains(where: \.needsVerbatimRecord) {
             let request = call.request
             journaling.spare.repeatCall(
                 Call(call.command, request.arguments, hash: .none, database: call.database, now: call.now))

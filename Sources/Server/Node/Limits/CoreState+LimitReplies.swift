@@ -10,8 +10,8 @@ extension CoreState {
     /// `awaitPlace`, which uses up a CLIENT REPLY SKIP.
     @inline(__always)
     mutating func replyAccount(_ index: Int) -> OutputAccount? {
-        tuning.limitsClients || connections[index].dropsOutput
-            || connections[index].flags.contains(anyOf: [.subscribed, .scriptClient])
+        tuning.limitsClients
+            || connections[index].flags.contains(anyOf: [.dropsOutput, .subscribed, .scriptClient])
             ? openAccount(index) : nil
     }
 
@@ -86,7 +86,7 @@ extension CoreState {
     mutating func disconnect(_ index: Int, over limit: ClientLimit) {
         // A running command holds an offset into the buffer; without a limit on all clients nobody notes whose that is.
         if clientBudget.replying == index || !tuning.limitsClients {
-            connections[index].dropsOutput = true
+            connections[index].flags.insert(.dropsOutput)
         } else {
             connections[index].dropOutput()
         }

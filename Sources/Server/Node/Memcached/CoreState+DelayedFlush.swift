@@ -27,7 +27,8 @@ extension CoreState {
     mutating func flushIfDue() {
         let due = node.flushDueMillis.load(ordering: .relaxed)
         let isDropped = conditions.contains(.readOnlyReplica) || regions.writeRefusal != nil
-        guard due != 0, due <= now.rawValue, !pause.isActive, !isStopping, isDropped || !refuses(.write),
+        guard due != 0, due <= now.rawValue, !isStopping,
+            case .admitted = admit(demand(isDropped ? .unrefused : .write, pausesAs: .write)),
             node.flushDueMillis.compareExchange(expected: due, desired: 0, ordering: .relaxed).exchanged,
             !isDropped
         else { return }

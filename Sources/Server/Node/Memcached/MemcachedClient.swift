@@ -47,7 +47,6 @@ extension CoreState {
             (try? ItemRequest(verb, options: arguments[3]))?.removesOnFailure == true
         else { return nil }
         let profile = commands.profile(of: .mcalter)
-        if pause.isActive, mustPause(index, command, profile.flags) { return .stopBefore }
         if conditions.contains(.synchronous), let progress = holdReplyForReplicas(index) { return progress }
         let call = Call(
             .mcalter, arguments, hash: shard.hash(arguments[1]), database: connections[index].database,

@@ -20,7 +20,7 @@ extension CoreState {
             request: RequestCopy(call.arguments),
             parts: splitParts(),
             isWrite: profile.flags.contains(.write), now: call.now,
-            storesForNow: call.command == .mset && tuning.ordersMultiShardCalls)
+            isReversible: call.command == .mset && tuning.ordersMultiShardCalls)
         if profile.route == .multiKey { shared.plan = Plan(call, version: shared.version) }
         connections[slot].flags.insert(.ordering)
         if call.flags.contains(.holdsKeys) { shared.parent = connections[slot].transaction?.call }
@@ -148,7 +148,7 @@ extension CoreState {
             if call.isIndependent { executeCommands(part, at: now) }
         } else if case .multiKey = call.route {
             gather(part, of: call)
-        } else if call.storesForNow {
+        } else if call.strategy == .reversible {
             storePairs(part, of: call)
         } else if !call.isWrite || call.isIndependent {
             executePart(part, of: call)
@@ -201,7 +201,7 @@ extension CoreState {
             executeCommands(part, at: transaction.time)
         } else if case .multiKey = call.route {
             settleWrites(part, of: call)
-        } else if call.storesForNow {
+        } else if call.strategy == .reversible {
             settlePairs(part, of: call)
         } else if call.isWrite {
             executePart(part, of: call)
@@ -218,7 +218,7 @@ extension CoreState {
         if call.stopsExpiry, let index = ordering.heldSince.firstIndex(of: call.part(of: id).looked) {
             ordering.heldSince.remove(at: index)
         }
-        if call.storesForNow { settlePairs(call.part(of: id), of: call) }
+        if call.strategy == .reversible { settlePairs(call.part(of: id), of: call) }
         var ended: [MultiCall] = []
         var first = Optional(call)
         while let call = first.take() ?? ended.popLast() {
@@ -249,14 +249,13 @@ extension CoreState {
     private mutating func arrived(_ call: MultiCall) {
         call.partsAwaited -= 1
         guard call.partsAwaited == 0 else { return }
-        call.isRefused = false
         for part in call.parts {
-            if part.hasFailed { call.isRefused = true }
+            if part.hasFailed { call.phase = .undoing }
             call.audience.formUnion(part.audience)
         }
         call.wholeNodeStep?.whileHeld(&self)
         if call.stopsExpiry { settleTime(of: call) }
-        if call.storesForNow, call.isRefused {
+        if call.strategy == .reversible, call.phase == .undoing {
             call.partsAwaited = call.parts.count
             return tell(call, .apply)
         }
@@ -268,15 +267,16 @@ extension CoreState {
         call.partsAwaited = call.parts.count
         if call.transaction != nil { return tell(call, .apply) }
         if case .multiKey = call.route, !combine(call) { return tell(call, .gather) }
-        call.isStaged = call.parts.count { !$0.writes.isEmpty } > 1
-        tell(call, call.isStaged ? .store : .apply)
+        guard call.parts.count(where: { !$0.writes.isEmpty }) > 1 else { return tell(call, .apply) }
+        call.phase = .storing
+        tell(call, .store)
     }
 
     private mutating func stored(_ call: MultiCall) {
         call.partsAwaited -= 1
         guard call.partsAwaited == 0 else { return }
         call.partsAwaited = call.parts.count
-        call.isRefused = call.parts.contains(where: \.hasFailed)
+        if call.parts.contains(where: \.hasFailed) { call.phase = .undoing }
         tell(call, .apply)
     }
 

@@ -50,8 +50,8 @@ extension CoreState {
 
     /// Stores if that has not been done, then removes; or takes back what was stored because another shard is full.
     mutating func settleWrites(_ part: MultiPart, of call: MultiCall) {
-        if !call.isStaged { storeWrites(part, of: call) }
-        if call.isRefused { return undoStores(part, of: call) }
+        if call.phase == .reading { storeWrites(part, of: call) }
+        if call.phase == .undoing { return undoStores(part, of: call) }
         guard !part.hasFailed else { return }
         let request = call.request
         for write in part.writes {
@@ -63,7 +63,7 @@ extension CoreState {
             if call.command.isRename, shard.changes != changes { shard.joinChanges() }
         }
         // Before the origin hears of it: from then on what has moved counts where it is.
-        if call.isStaged, tuning.maxMemory > 0 { memory.publish(shard) }
+        if call.phase == .storing, tuning.maxMemory > 0 { memory.publish(shard) }
     }
 
     /// One write of the call has been taken back: what has become of its key goes to the log.
@@ -106,7 +106,7 @@ extension CoreState {
     mutating func settlePairs(_ part: MultiPart, of call: MultiCall) {
         guard !part.replaced.isEmpty else { return }
         defer { part.replaced = [] }
-        if !call.isRefused {
+        if call.phase != .undoing {
             for replaced in part.replaced { shard.settle(replaced) }
             guard shard.eventClasses.rawValue != 0 else { return }
         }
@@ -115,7 +115,7 @@ extension CoreState {
         defer { ordering.giveBack(&ranges) }
         let arguments = Arguments(bytes: request.bytes.span.raw, ranges: ranges.span)
         let mine = self.call(of: call, arguments, hash: shard.hash(arguments[1]))
-        if call.isRefused {
+        if call.phase == .undoing {
             MultiKey.takeBackPairs(part.replaced, of: mine, on: &shard)
         } else {
             shard.observation.isMuted = true
@@ -170,7 +170,7 @@ extension CoreState {
             MultiKey.refuseForMemory(self.call(of: call, request.arguments), reply: &reply)
         } else if case .multiKey = call.route {
             reply.raw(call.reply.span.raw)
-        } else if call.storesForNow {
+        } else if call.strategy == .reversible {
             reply.ok()
         } else {
             mergeReplies(of: call, into: &reply)

@@ -32,7 +32,7 @@ import Wire
 ///       ▼ reply
 ///       │ ── release ─────────────────────────────▶│
 ///
-/// MSET does that too, but stores its pairs so that they can be taken back (`storesForNow`). If a shard is full,
+/// MSET does that too, but stores its pairs so that they can be taken back (`reversible`). If a shard is full,
 /// `apply` takes the place of `release`, and the reply waits for `done`.
 final class MultiCall: @unchecked Sendable {
     let origin: CoreID
@@ -61,10 +61,29 @@ final class MultiCall: @unchecked Sendable {
     let wholeNodeStep: WholeNodeStep?
     /// Or whose commands are executed when all keys are held: each core's own (`MultiPart.commands`), or all by the connection.
     let transaction: Transaction?
-    /// No shard's part depends on what another one has.
-    let isIndependent: Bool
-    /// It is an MSET whose pairs are settled when all shards have found room for theirs.
-    let storesForNow: Bool
+    /// How the parts depend on each other.
+    enum Strategy {
+        /// They do not: each is done on arrival.
+        case independent
+        /// An MSET: each is stored on arrival, and settled when all shards have found room.
+        case reversible
+        /// They are done when all have arrived.
+        case coordinated
+    }
+
+    /// What the shards do with the call's writes. The origin sets it before it sends the next step.
+    enum Phase {
+        /// The keys are being locked and read. If one shard writes, it does so at `apply`.
+        case reading
+        /// Several shards write. They store what needs memory before anything is removed.
+        case storing
+        /// A shard has no room: what was stored is taken back.
+        case undoing
+    }
+
+    let strategy: Strategy
+    var phase = Phase.reading
+    var isIndependent: Bool { strategy != .coordinated }
     /// There is one shard only, and its part is done when it has arrived there: its keys are free at once.
     var endsOnArrival: Bool { isIndependent && parts.count == 1 }
     /// A transaction that looks at its watched keys before all of its keys are held, and is executed afterwards: nothing expires
@@ -81,10 +100,6 @@ final class MultiCall: @unchecked Sendable {
     var hasBlock: Bool { !audience.isEmpty }
     /// The transaction that this call is a command of: it holds the keys, and its block takes the effects. Set before `lock`.
     var parent: MultiCall?
-    /// Several shards write: they store before anything is removed. Set by the origin before `store`.
-    var isStaged = false
-    /// A shard has no room: nothing is written, or what was is taken back. Set by the origin before `apply`.
-    var isRefused = false
     /// Of a command whose data flows between keys. Changed by the origin between rounds.
     var plan: Plan?
     /// The blocked client whose command this is, and the key that has woken it.
@@ -95,7 +110,7 @@ final class MultiCall: @unchecked Sendable {
     init(
         origin: CoreID, asker: SocketID, ticket: UInt32, command: CommandID, route: Route, step: Int,
         database: DatabaseIndex, flags: CallFlags, version: RESPVersion, request: RequestCopy,
-        parts: [MultiPart], isWrite: Bool, now: UnixMillis, storesForNow: Bool = false,
+        parts: [MultiPart], isWrite: Bool, now: UnixMillis, isReversible: Bool = false,
         wholeNodeStep: WholeNodeStep? = nil, transaction: Transaction? = nil
     ) {
         self.origin = origin
@@ -118,9 +133,9 @@ final class MultiCall: @unchecked Sendable {
         self.now = now
         self.wholeNodeStep = wholeNodeStep
         self.transaction = transaction
-        isIndependent =
+        let isIndependent =
             if case .eachKey = route { true } else { transaction?.isIndependent(in: parts) ?? false }
-        self.storesForNow = storesForNow && parts.count > 1
+        strategy = isReversible && parts.count > 1 ? .reversible : isIndependent ? .independent : .coordinated
         partsAwaited = parts.count
     }
 

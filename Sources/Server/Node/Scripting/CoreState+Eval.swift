@@ -23,13 +23,18 @@ extension CoreState {
             return reject(index, StatIndex(call.command)) { $0.error(error.text) }
         }
         let arguments = call.arguments
-        let holder = connections[index].flags.contains(.executing) ? connections[index].transaction : nil
+        var holder = connections[index].flags.contains(.executing) ? connections[index].transaction : nil
         let core = request.keyCount > 0 ? owner(of: arguments[3]) : id
         request.isExclusive = holder != nil || coreCount > 1 && !fits(on: core, request, arguments)
         if !connections[index].order.isEmpty {
             // Requests to one core stay in order on their way; a script for all would overtake them.
             if request.isExclusive || request.checksKeys != nil { return stopUntilAnswered(index) }
             requestFence()
+        }
+        // Where shards are not lent, a script is better off on the core of its first key.
+        if request.isExclusive, holder == nil, request.checksKeys == nil, mayLendShard {
+            holder = joinExclusiveStep()
+            if holder == nil { return awaitExclusiveStep(index) }
         }
         if conditions.contains(.synchronous), !request.isReadOnly, let progress = holdReplyForReplicas(index)
         {
@@ -219,24 +224,25 @@ extension CoreState {
         if declaresWrites, request.isReadOnly {
             throw ScriptError("ERR Can not execute a script with write flag using *_ro command.")
         }
-        if !conditions.isEmpty {
-            var needs: CommandFlags = declaresWrites ? .scriptWrite : .unrefused
-            if !flags.contains(.allowStale) { needs.remove(.stale) }
-            if let refusal = refusal(of: needs) { throw ScriptError(refusal) }
+        guard !conditions.isEmpty || pause.isActive || snapshots.isWalking || isOverMemory else { return nil }
+        var needs: CommandFlags = declaresWrites ? .scriptWrite : .unrefused
+        if !flags.contains(.allowStale) { needs.remove(.stale) }
+        var demand = demand(
+            needs, pausesAs: request.isReadOnly || !isPausable(index, call.command) ? nil : .write)
+        if !request.isReadOnly, isOverMemory, !flags.contains(.allowOOM) {
+            demand.bytesOverLimit = WriteCost.bytesBrought(
+                byteCount: call.arguments.byteCount, keys: request.keyCount)
         }
-        guard !request.isReadOnly else { return nil }
-        if snapshots.isWalking { weighHeld() }
-        if pause.isActive, mustPause(index, call.command, .write) { return .stopBefore }
-        guard isOverMemory, !flags.contains(.allowOOM), !pause.isTimed else { return nil }
         let isInTransaction = call.flags.contains(.holdsKeys)
-        switch makeRoom(
-            for: WriteCost.bytesBrought(byteCount: call.arguments.byteCount, keys: request.keyCount))
-        {
-        case .made: return nil
+        switch admit(demand) {
+        case .admitted: return nil
+        case .refused(let error): throw ScriptError(error)
+        case .paused: return waitForEndOfPause(index, call.command)
         case .later: return isInTransaction ? nil : postpone(index)
         // A transaction that had room when it began runs to its end.
-        case .none where isInTransaction && connections[index].transaction?.lacksMemory == false: return nil
-        case .none:
+        case .lacksMemory where isInTransaction && connections[index].transaction?.lacksMemory == false:
+            return nil
+        case .lacksMemory:
             if declaresWrites { throw ScriptError("\(Refusal.outOfMemory)") }
             request.lacksMemory = true
             return nil

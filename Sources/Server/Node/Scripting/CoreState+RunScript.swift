@@ -65,7 +65,7 @@ extension CoreState {
                 MultiPart(core: CoreID($0), keyIndices: nil)
             },
             now: now)
-        holder.call = call
+        holder.stage = .holding(call)
         return call
     }
 
@@ -112,6 +112,7 @@ extension CoreState {
         connections[client].flags.remove([.readOnly, .asking])
         connections[client].database = request.database
         connections[client].transaction = holder
+        handOver.isAllowed = coreCount > 1 && request.isExclusive && !request.tracksReads
         scripting.reply.buffer.removeAll(keepingCapacity: scripting.reply.buffer.capacity <= 64 << 10)
         if cluster.isOn, request.keyCount > 0 { run.slot = Slot.of(key: arguments[3]) }
         if holder == nil, effects.isOn {
@@ -152,12 +153,17 @@ extension CoreState {
         return true
     }
 
+    /// The suspended script waits neither for a reply nor for shards.
+    var mayContinueScript: Bool { connections[scriptClient].order.isEmpty && !handOver.isAsking }
+
     /// Once a turn, while a script is suspended.
     @inline(never)
     mutating func continueScript() {
+        if handOver.borrower == .answered { takeShards() }
+        let mayContinue = mayContinueScript
         guard var run = scripting.suspended.take(), let copy = run.arguments else { return }
         var hasEnded = false
-        if connections[scriptClient].order.isEmpty {
+        if mayContinue {
             if run.isLong, node.scripting.running.isKilled(on: id.index) {
                 run.interpreter.abandon()
                 clearScriptClient()
@@ -243,13 +249,16 @@ extension CoreState {
     private mutating func release(_ run: ScriptRun) {
         let client = scriptClient
         connections[client].transaction = nil
+        if !handOver.declined.isEmpty { handOver.declined = [] }
         if run.request.flags.contains(.holdsKeys) {
             guard run.hasPublished, let messages = pubsub.deferredCommands.removeValue(forKey: client) else {
                 return
             }
             return pubsub.deferredCommands[Int(run.request.caller.slot), default: []] += messages
         }
-        if let holder = run.holder {
+        if run.holder === exclusive.holder, let call = run.holder?.call {
+            endScriptOfStep(call)
+        } else if let holder = run.holder {
             letGo(holder)
         } else if journaling.isCollecting {
             effects.noteRemovals(of: &shard, at: now)

@@ -103,6 +103,9 @@ extension CoreState {
             database: connections[client].database, now: now, flags: run.request.flags.union(.holdsKeys),
             stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
             random: statistics.chance, maxMemory: tuning.maxMemory)
+        if handOver.isAllowed, mustAwaitShards(for: call, profile) {
+            return .stopBefore
+        }
         if run.request.tracksReads, profile.flags.contains(.readonly) {
             track(call, profile, for: ClientAddress(run.request.caller, on: run.request.origin))
             // The next read may follow a write, and must not be entered ahead of it.
@@ -158,7 +161,7 @@ extension CoreState {
         if publishes { run.hasPublished = true }
         // Once it has written, it goes on to its end: half a script cannot be taken back.
         guard writes, !run.hasWritten else { return }
-        if !conditions.isEmpty, let refusal = refusal(of: .scriptWrite) { throw ScriptError(refusal) }
+        if case .refused(let error) = admit(demand(.scriptWrite)) { throw ScriptError(error) }
         if run.request.lacksMemory, flags.contains(.denyOOM) { throw ScriptError("\(Refusal.outOfMemory)") }
         if run.isLong, !node.scripting.running.beginWriting(on: id.index) {
             throw ScriptError("ERR Script killed by user")

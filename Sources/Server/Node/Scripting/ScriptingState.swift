@@ -11,8 +11,9 @@ import Wire
 // How a script runs:
 //
 // 1. The caller's core finds the script, admits it and chooses its scope: one shard, or all (`CoreState+Eval`).
-// 2. The core of its first key runs it (`CoreState+RunScript`). Each `redis.call` is dispatched like a command inside
-//    EXEC, on an internal connection: the script client (`CoreState+ScriptCalls`).
+// 2. A script on one shard runs on that shard's core (`CoreState+RunScript`), and one on all shards on the caller's, inside an
+//    exclusive step (`ExclusiveState`). Each `redis.call` is dispatched like a command inside EXEC, on an internal connection:
+//    the script client (`CoreState+ScriptCalls`).
 // 3. A script on one shard takes no lock unless it has to stop, for another core's answer or because its time slice
 //    is over. Then, and for all other scripts, a transaction without commands holds the shards, and its block takes
 //    the writes to the journal.

@@ -17,7 +17,7 @@ extension CoreState {
         let mayGoNow = cores.map { mayExecute(on: $0, slot) } ?? connections[slot].order.isEmpty
         guard mayGoNow else { return stopUntilAnswered(slot) }
         if cluster.isOn, let progress = checkSlot(slot, of: transaction) { return progress }
-        if !isPrimaryLink(slot), let progress = waitToExecute(slot, transaction) { return progress }
+        if !isPrimaryLink(slot), let progress = admit(slot, transaction) { return progress }
         if conditions.contains(.synchronous), transaction.mayWrite, let progress = holdReplyForReplicas(slot)
         {
             return progress
@@ -25,26 +25,23 @@ extension CoreState {
         return cores.map { execDivided(slot, transaction, on: $0) }
     }
 
-    /// Whether EXEC must wait, or may not be: for the end of a pause, memory, a disk. Nil if it may go on.
-    private mutating func waitToExecute(_ slot: Int, _ transaction: Transaction) -> Progress? {
-        if snapshots.isWalking, transaction.writes { weighHeld() }
-        if refuses(transaction.flags) {
-            return refuse(slot, StatIndex(.exec), with: refusal(of: transaction.flags))
+    /// Admits a transaction as a whole. Nil if it may go on.
+    private mutating func admit(_ slot: Int, _ transaction: Transaction) -> Progress? {
+        var demand = demand(transaction.flags)
+        var needs: CommandFlags = []
+        if pause.isActive || isOverMemory || snapshots.isWalking {
+            if transaction.runsScripts { needs = self.needs(ofScriptsIn: transaction.commands.body) }
+            let writes =
+                transaction.writes || needs.contains(.write) || transaction.publishes && pause.isTimed
+            if isPausable(slot, .exec) { demand.pausesAs = writes ? .write : .readonly }
+            if transaction.needsMemory { needs.insert(.denyOOM) }
+            if !needs.isEmpty, isOverMemory { demand.bytesOverLimit = transaction.commands.body.bytes.count }
         }
-        transaction.lacksMemory = false
-        guard pause.isActive || isOverMemory else { return nil }
-        let scripts = transaction.runsScripts ? needs(ofScriptsIn: transaction.commands.body) : []
-        let writes = transaction.writes || scripts.contains(.write) || transaction.publishes && pause.isTimed
-        if pause.isActive, mustPause(slot, .exec, writes ? .write : .readonly) { return .stopBefore }
-        let needsMemory = transaction.needsMemory || scripts.contains(.denyOOM)
-        guard needsMemory || scripts.contains(.write), isOverMemory else { return nil }
-        switch makeRoom(for: transaction.commands.body.bytes.count) {
-        case .made: return nil
-        case .later: return postpone(slot)
-        case .none:
-            transaction.lacksMemory = true
-            return needsMemory ? refuseForMemory(slot, .exec) : nil
-        }
+        let admission = admit(demand)
+        transaction.lacksMemory = if case .lacksMemory = admission { true } else { false }
+        // A script without a shebang line runs on a full node, and is refused only when it adds data.
+        if transaction.lacksMemory, !needs.contains(.denyOOM) { return nil }
+        return report(admission, to: slot, .exec)
     }
 
     /// EXEC
@@ -67,7 +64,7 @@ extension CoreState {
             asker: connections[slot].socket, ticket: 0, version: .v2,
             parts: partsToHold(transaction, request),
             now: now)
-        transaction.call = call
+        transaction.stage = .holding(call)
         launch(call)
         block(slot: slot)
         return .stopAfter
@@ -117,6 +114,7 @@ extension CoreState {
     /// All keys are held, and nobody else can touch them.
     mutating func beginExecuting(_ call: MultiCall) {
         guard let transaction = call.transaction else { return }
+        if transaction === exclusive.holder { return exclusive.stage = .locked(until: nil) }
         if let (request, copy) = transaction.script.take() {
             runScript(request, copy.arguments, under: transaction, repliesAtOnce: false)
             return
@@ -160,7 +158,7 @@ extension CoreState {
         }
     }
 
-    /// The mark behind the last command has been reached.
+    /// The last command has been dispatched.
     mutating func endExecuting(_ slot: Int) -> Progress {
         // Requests to one core each are executed before it hears that the keys are free. But a block needs all effects.
         let mustWait =
@@ -192,7 +190,7 @@ extension CoreState {
 
     /// A transaction is over, and the connection goes on: what it carried before comes before what has come since.
     mutating func takeLater(_ slot: Int) {
-        guard let transaction = connections[slot].transaction, transaction.isOver else { return }
+        guard let transaction = connections[slot].transaction, case .over = transaction.stage else { return }
         connections[slot].transaction = nil
         swap(&transaction.later, &connections[slot].carry)
         var since = ByteBuffer()
@@ -203,8 +201,7 @@ extension CoreState {
     /// Its keys are free, on all cores.
     mutating func letGo(_ transaction: Transaction) {
         guard let call = transaction.call else { return }
-        transaction.call = nil
-        transaction.isOver = true
+        transaction.stage = .over
         publishBlock(of: call)
         if call.isWrite { node.multiWrites.end(on: id) }
         // The reply to scripts that have only read must not wait for an AOF that may be failing.

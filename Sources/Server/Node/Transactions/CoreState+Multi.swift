@@ -36,7 +36,7 @@ extension CoreState {
     mutating func forgetTransaction(_ slot: Int) {
         guard let transaction = connections[slot].transaction else { return }
         // Not that of one whose keys are held: those who hold them have looked.
-        if transaction.call == nil, !transaction.isOver { endWatches(transaction.watched) }
+        if case .queueing = transaction.stage { endWatches(transaction.watched) }
         detachTransaction(slot)
     }
 
@@ -101,13 +101,7 @@ extension CoreState {
         guard profile.accepts(argumentCount: arguments.count) else { return rejectCount(slot, command) }
         if [.discard, .exec, .quit, .reset].contains(command) { return nil }
         if cluster.isOn, let progress = checkSlot(slot, command, profile, arguments) { return progress }
-        if mustRefuse(slot, command, profile, arguments) {
-            return refuse(slot, command, profile, arguments)
-        }
-        // Any command, as in Redis.
-        if isOverMemory, let progress = lacksRoom(slot, .set, commands.profile(of: .set), arguments) {
-            return progress
-        }
+        if let progress = admit(slot, command, profile, arguments, isQueued: true) { return progress }
         if profile.flags.contains(.noMulti) || Self.takesAllShards(command) {
             return reject(slot, StatIndex(command)) { $0.error(Refusal.notInside) }
         }
@@ -116,9 +110,7 @@ extension CoreState {
             let call = Call(command, arguments, hash: .none, database: connections[slot].database, now: now)
             if refusesSubcommand(slot, call) { return .goOn }
         }
-        // Here already, as in Redis, not only when it is to be executed.
-        let mustWait = pause.isActive && mustPause(slot, command, flags(of: command, profile, arguments))
-        return mustWait ? .stopBefore : nil
+        return nil
     }
 
     /// Commands that wait for an instant at which nobody holds any key, or for what comes after this one.

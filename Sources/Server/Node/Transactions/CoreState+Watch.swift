@@ -77,7 +77,7 @@ extension CoreState {
 
     /// What a client watches: nothing once it has said EXEC.
     func watched(_ slot: Int) -> [Transaction.Watched] {
-        guard let transaction = connections[slot].transaction, transaction.call == nil, !transaction.isOver
+        guard let transaction = connections[slot].transaction, case .queueing = transaction.stage
         else { return [] }
         return transaction.watched
     }

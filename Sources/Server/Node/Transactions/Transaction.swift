@@ -12,7 +12,7 @@ import Wire
 ///     EXEC                 a multi-shard call takes all their keys, on every core, and those that are watched
 ///                          all there, nothing watched has changed: the commands stand in front of what the connection
 ///                          carries, and are executed like any others, except that they pass their own locks
-///     behind the last      a mark; when everything before it is answered the keys are free
+///     behind the last      when everything before it is answered the keys are free
 ///
 /// So nobody sees half of a transaction, and each command of it does what it does elsewhere.
 ///
@@ -61,14 +61,19 @@ final class Transaction: @unchecked Sendable {
     private(set) var watched: [Watched] = []
     private var watchedNames: Set<[UInt8]> = []
     private var watchedBytes = 0
-    /// Holds the keys while the commands are executed.
-    var call: MultiCall?
+    enum Stage {
+        case queueing
+        /// This call holds the keys while the commands are executed.
+        case holding(MultiCall)
+        case over
+    }
+
+    var stage = Stage.queueing
+    var call: MultiCall? { if case .holding(let call) = stage { call } else { nil } }
     /// When all keys were held, if more than one core has some (`MultiCall.stopsExpiry`): for all commands it is this time. Written
     /// before any core is told to execute them.
     var time = UnixMillis(rawValue: 0)
-    /// All of it is done.
-    var isOver = false
-    /// What the connection carried when that began: it comes behind the mark.
+    /// What the connection carried when that began: it comes behind the last command.
     var later = Carry()
 
     /// - Parameter commands: an empty batch.
@@ -171,21 +176,12 @@ final class Transaction: @unchecked Sendable {
         }
     }
 
-    // MARK: The mark behind the last command
-
-    /// A request that only a connection that executes can find in front of it: what its client sends stands behind the mark.
-    static let end: [UInt8] = Array("*1\r\n$4\r\n\0end\r\n".utf8)
-
-    /// Moves all commands out, and adds the mark.
+    /// Moves all commands out. An empty request follows them, which MULTI never queues: it gives the connection a turn behind the last
+    /// command and ahead of what the client has sent since.
     func commandsToCarry() -> Carry {
-        let end = Self.end
         var bytes = ByteBuffer()
         swap(&bytes, &commands.body.bytes)
-        bytes.append(end.span.raw)
+        bytes.append("*0\r\n" as StaticString)
         return Carry(bytes, from: 0)
-    }
-
-    static func isEnd(_ arguments: Arguments) -> Bool {
-        arguments.count == 1 && arguments[0].byteCount == 4 && arguments[0].byte(at: 0) == 0
     }
 }

@@ -1,0 +1,119 @@
+import Commands
+import Hooks
+import Reactor
+import Service
+
+/// What a command, a transaction, a script or a woken client asks of the node.
+struct Demand {
+    /// They decide which of the node's states refuse it.
+    var flags: CommandFlags
+    /// A refusal that those states do not express, such as a passive region's. It counts after them.
+    var refusal: String?
+    /// The flags by which a pause holds it; nil if none does.
+    var pausesAs: CommandFlags?
+    /// Bytes that it brings, if the node is above `maxmemory`; otherwise nil.
+    var bytesOverLimit: Int?
+}
+
+/// Whether work may run now.
+enum Admission {
+    case admitted
+    case refused(String)
+    /// It waits for the end of a pause.
+    case paused
+    /// It is tried again in the next turn: other cores are evicting, or a script is not overdue yet.
+    case later
+    /// Nothing can be evicted for it.
+    case lacksMemory
+}
+
+extension CoreState {
+    /// The one place that decides whether work may run. Its callers differ only in what they demand and how they report the answer.
+    mutating func admit(_ demand: Demand) -> Admission {
+        if let obstacle = conditions.obstacle(to: demand.flags) {
+            return error(for: obstacle).map { .refused($0) } ?? .later
+        }
+        if let refusal = demand.refusal { return .refused(refusal) }
+        if snapshots.isWalking, demand.flags.union(demand.pausesAs ?? []).contains(.write) { weighHeld() }
+        if let flags = demand.pausesAs, pause.holds(flags) { return .paused }
+        // Nothing is evicted during CLIENT PAUSE.
+        guard let bytes = demand.bytesOverLimit, !pause.isTimed else { return .admitted }
+        return switch makeRoom(for: bytes) {
+        case .made: .admitted
+        case .later: .later
+        case .none: .lacksMemory
+        }
+    }
+
+    /// The demand of work with these flags, which a passive region refuses if it writes.
+    func demand(_ flags: CommandFlags, pausesAs: CommandFlags? = nil) -> Demand {
+        Demand(flags: flags, refusal: flags.contains(.write) ? regions.writeRefusal : nil, pausesAs: pausesAs)
+    }
+
+    /// Makes a client wait, or tells it why its request does not run. Nil if it was admitted.
+    mutating func report(
+        _ admission: Admission, to index: Int, _ command: CommandID, as name: StatIndex? = nil
+    )
+        -> Progress?
+    {
+        switch admission {
+        case .admitted: return nil
+        case .refused(let error): return refuse(index, name ?? StatIndex(command), with: error)
+        case .paused: return waitForEndOfPause(index, command)
+        case .later: return postpone(index)
+        case .lacksMemory: return refuse(index, StatIndex(command), with: "\(Refusal.outOfMemory)")
+        }
+    }
+
+    /// The error reply for an obstacle. Nil while a script is not overdue yet.
+    private func error(for obstacle: Obstacle) -> String? {
+        switch obstacle {
+        case .busyScript: node.scripting.running.busyError
+        case .loading: "\(Refusal.loading)"
+        case .cannotLog: "MISCONF Errors writing to the AOF file: \(errorName(logRefusal))"
+        case .readOnlyReplica: "READONLY You can't write against a read only replica."
+        case .lacksReplicas: "NOREPLICAS Not enough good replicas to write."
+        case .staleReplica: "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."
+        case .cannotPersist: "\(Refusal.cannotPersist)"
+        }
+    }
+}
+
+/// A state of the node that refuses some commands.
+enum Obstacle: CaseIterable {
+    case busyScript
+    case loading
+    case cannotLog
+    case readOnlyReplica
+    case lacksReplicas
+    case staleReplica
+    case cannotPersist
+}
+
+extension Conditions {
+    /// What refuses a command with these flags; nil if nothing does.
+    func obstacle(to flags: CommandFlags) -> Obstacle? {
+        let writes = flags.contains(.write)
+        if contains(.busyScript), !flags.contains(.allowBusy) { return .busyScript }
+        if contains(.loading), !flags.contains(.loading) { return .loading }
+        if contains(.cannotLog), writes { return .cannotLog }
+        if contains(.readOnlyReplica), writes { return .readOnlyReplica }
+        if contains(.lacksReplicas), writes { return .lacksReplicas }
+        if contains(.staleReplica), !flags.contains(.stale) { return .staleReplica }
+        if contains(.cannotPersist), writes { return .cannotPersist }
+        return nil
+    }
+}
+
+extension CommandFlags {
+    /// The flags of work that no state refuses.
+    static var unrefused: CommandFlags { [.allowBusy, .loading, .stale] }
+
+    /// The flags of a write by a script that has been admitted.
+    static var scriptWrite: CommandFlags { unrefused.union(.write) }
+
+    /// The flags of a transaction after it has queued a command: it is refused whenever one of its commands would be.
+    func including(_ command: CommandFlags) -> CommandFlags {
+        intersection(command.union(.write)).union(command.intersection(.write))
+    }
+}

@@ -1,0 +1,153 @@
+import Commands
+import Hooks
+import Keyspace
+import Reactor
+
+/// One core's part in handing shards over, as an owner and as the core that runs a script on all shards.
+///
+///     runner, holding the locks of all shards        each other core
+///       │ ── handOver ───────────────────────────────▶│  ends its turn, moves its shard into a `ShardLoan`
+///       │ ◀───────────────────────────── handedOver ──│  and waits
+///       │ runs commands on the shards directly        │
+///       │ gives them back at the end of that turn ───▶│  goes on
+///
+/// **Why nobody waits for long.** The runner asks only when it holds all locks, so no earlier call still needs an owner. It keeps the
+/// shards for one turn. And an owner withdraws a shard that is not taken within `patienceMillis`, because a third core is slow.
+/// Where the runner lacks a shard, it sends the command to the owner as usual.
+struct HandOverState {
+    enum Borrower: Equatable {
+        case idle
+        /// So many owners have not answered.
+        case asking(Int)
+        case answered
+        case holding
+    }
+
+    enum Owner: Equatable {
+        case home
+        case asked(by: CoreID)
+        /// It has looked so many times whether the shard is back.
+        case waiting(looks: Int)
+    }
+
+    static let patienceMillis = 10
+    /// In its place where cores share a thread, as in a simulation.
+    static let patienceLooks = 16
+
+    var borrower = Borrower.idle
+    /// By core.
+    var loans: [ShardLoan?] = []
+    /// The owners that keep their shards while the current script runs.
+    var declined: Set<CoreID> = []
+    /// The current script holds all locks, and its reads are not tracked, which their owners would have to see.
+    var isAllowed = false
+
+    var owner = Owner.home
+    var ownLoan: ShardLoan?
+    /// The core has a thread of its own, which may block.
+    var mayBlock = false
+
+    var isAsking: Bool { if case .asking = borrower { true } else { false } }
+}
+
+extension CoreState {
+    // MARK: The runner
+
+    /// Whether a script that holds all locks has to wait for the shards before a command. Asks for them if so.
+    mutating func mustAwaitShards(for call: borrowing Call, _ profile: CommandProfile) -> Bool {
+        guard handOver.borrower == .idle, let core = executor(of: call, profile), core != id,
+            !handOver.declined.contains(core)
+        else { return false }
+        if handOver.loans.isEmpty { handOver.loans = Array(repeating: nil, count: coreCount) }
+        for index in 0..<coreCount where index != id.index && !handOver.declined.contains(CoreID(index)) {
+            outbox.post(.handOver(to: id), to: CoreID(index))
+        }
+        handOver.borrower = .asking(coreCount - 1 - handOver.declined.count)
+        return true
+    }
+
+    /// An owner has answered, with its shard or without.
+    mutating func receive(_ loan: ShardLoan?, from core: CoreID) {
+        guard case .asking(let awaited) = handOver.borrower else {
+            preconditionFailure("a shard arrives that nobody asked for")
+        }
+        handOver.loans[core.index] = loan
+        if loan == nil { handOver.declined.insert(core) }
+        handOver.borrower = awaited > 1 ? .asking(awaited - 1) : .answered
+    }
+
+    mutating func takeShards() {
+        for index in handOver.loans.indices where handOver.loans[index]?.take() == false {
+            handOver.loans[index] = nil
+        }
+        handOver.borrower = .holding
+        statistics.counters.handOvers += 1
+    }
+
+    /// Runs a command of a script on another core's shard. False if that shard is not here.
+    @inline(never)
+    mutating func executeOnLoan(_ index: Int, _ call: borrowing Call, of core: CoreID) -> Bool {
+        guard index == scripting.client, handOver.isAllowed, let loan = handOver.loans[core.index] else {
+            return false
+        }
+        swap(&shard, &loan.shard)
+        executeHere(index, call)
+        swap(&shard, &loan.shard)
+        // A client that is blocked on a key gets it before the next script can.
+        if loan.shard.awaited.hasWritten { exclusive.end() }
+        return true
+    }
+
+    /// After the turn's mail is posted, so that an owner that wakes finds the release of its lock.
+    mutating func giveShardsBack() {
+        for index in handOver.loans.indices { handOver.loans[index].take()?.giveBack() }
+        handOver.borrower = .idle
+    }
+
+    // MARK: An owner
+
+    /// Whether a command may run on this shard without its owner's turn. Invalidations, keyspace events and a region's stamps
+    /// have to leave the owner ahead of the command's reply.
+    var mayLendShard: Bool {
+        shard.eventClasses.rawValue == 0 && shard.observation.copied.count == 0 && !isStopping
+            && conditions.isDisjoint(with: [.region, .loading])
+    }
+
+    /// Answers the core that has asked for the shard. Nothing but mail may be touched afterwards, until `restoreShard`.
+    fileprivate mutating func lendShard(to runner: CoreID) {
+        prepareMail()
+        if handOver.ownLoan == nil, mayLendShard { handOver.ownLoan = ShardLoan() }
+        let loan = mayLendShard ? handOver.ownLoan : nil
+        loan?.offer(&shard)
+        handOver.owner = loan == nil ? .home : .waiting(looks: 0)
+        outbox.post(.handedOver(loan, by: id), to: runner)
+    }
+
+    /// Waits for the shard. Only a core that may not block returns without it.
+    fileprivate mutating func restoreShard() -> Bool {
+        guard let loan = handOver.ownLoan, case .waiting(let looks) = handOver.owner else { return true }
+        repeat {
+            if handOver.mayBlock { loan.wait(millisMax: HandOverState.patienceMillis) }
+            if handOver.mayBlock || looks >= HandOverState.patienceLooks { loan.withdraw() }
+            if loan.restore(&shard) {
+                handOver.owner = .home
+                return true
+            }
+        } while handOver.mayBlock
+        handOver.owner = .waiting(looks: looks + 1)
+        return false
+    }
+}
+
+extension Core where Ring: ~Copyable {
+    /// Takes the place of a turn's sleep while another core wants this one's shard. False if the turn cannot go on yet; its events keep.
+    @inline(never)
+    mutating func waitForShard() -> Bool {
+        if case .asked(let runner) = state.handOver.owner {
+            state.lendShard(to: runner)
+            postMail()
+            ring.turn(until: .past, into: &events)
+        }
+        return state.restoreShard()
+    }
+}

@@ -1,0 +1,87 @@
+import Reactor
+import Testing
+
+@testable import Node
+
+/// Scripts that compute key names, in every order that the seeds find.
+@Suite struct ExclusiveStepTests {
+    /// Adds 1 to each key that its arguments name, and returns the first.
+    private static let count = "local n for i = #ARGV, 1, -1 do n = redis.call('INCR', ARGV[i]) end return n"
+
+    private func start(seed: UInt64, cores: Int) throws -> (NodeHarness, keys: [String]) {
+        let harness = try NodeHarness(seed: seed, cores: cores, bufferSize: 4096, cutsStreams: false)
+        harness.enableScripts()
+        return (harness, (0..<cores).map { "\(harness.tag(of: $0))n" })
+    }
+
+    @Test func aPipelineOfScriptsTakesOneHandOverAndNoHop() throws {
+        let (harness, keys) = try start(seed: 1, cores: 4)
+        let peer = harness.connect(core: 1)
+        for _ in 0..<10 { peer.send(RequestText.bytes(["EVAL", Self.count, "0"] + keys)) }
+        #expect(harness.ask(peer) == (1...10).map { ":\($0)\r\n" }.joined())
+        #expect(harness.sum { $0.statistics.counters.hops } == 0)
+        #expect(harness.sum { $0.statistics.counters.handOvers } == 1)
+        #expect(harness.sum { $0.statistics.counters.multiShardCalls } == 1)
+        #expect(harness.leftOvers == [])
+    }
+
+    /// Also while a core is slow, so that the others withdraw their shards, and while one keeps its shard for a tracking client.
+    @Test(arguments: 1...8 as ClosedRange<UInt64>, [2, 3, 5])
+    func nobodySeesHalfOfAScript(seed: UInt64, cores: Int) throws {
+        let (harness, keys) = try start(seed: seed, cores: cores)
+        let writers = (0..<4).map { harness.connect(client: $0) }
+        let (reader, tracker) = (harness.connect(core: cores - 1), harness.connect(core: 0))
+        #expect(harness.ask(reader, ["MSET"] + keys.flatMap { [$0, "0"] }) == "+OK\r\n")
+        let script = ["EVAL", Self.count, "0"] + keys
+        let readsBefore = reader.arrived.count
+        for round in 0..<80 {
+            let requests = harness.world.random.once(in: 4) ? [["MULTI"], script, ["EXEC"]] : [script]
+            let writer = writers[harness.world.random.below(writers.count)]
+            for request in requests { writer.send(RequestText.bytes(request)) }
+            reader.send(RequestText.bytes(["MGET"] + keys))
+            if round == 50, seed % 2 == 0 {
+                for request in [["HELLO", "3"], ["CLIENT", "TRACKING", "ON"], ["GET", keys[1]]] {
+                    tracker.send(RequestText.bytes(request))
+                }
+            }
+            let stalled = harness.world.random.once(in: 3) ? harness.world.random.below(cores) : nil
+            for _ in 0..<harness.world.random.below(80) { harness.step(except: stalled) }
+        }
+        #expect(harness.settle(turns: 200_000), "seed \(seed): the node does not come to rest")
+        let replies = String(decoding: reader.arrived.dropFirst(readsBefore), as: UTF8.self)
+            .split(separator: "*\(cores)\r\n")
+        #expect(replies.count == 80)
+        for reply in replies {
+            let counts = reply.split(separator: "\r\n").filter { $0.first != "$" }
+            #expect(counts.count == cores && Set(counts).count == 1, "seed \(seed): \(counts)")
+        }
+        #expect(harness.ask(harness.connect(core: 0), ["GET", keys[1]]) == "$2\r\n80\r\n")
+        #expect(harness.sum { $0.statistics.counters.handOvers } > 0)
+        #expect(harness.leftOvers == [], "seed \(seed)")
+        #expect(harness.node.multiWrites.areDone)
+    }
+
+    @Test(arguments: [0, 1]) func aBlockedClientIsServedBetweenTwoScripts(owner: Int) throws {
+        let (harness, keys) = try start(seed: 1, cores: 2)
+        let (waiter, peer) = (harness.connect(core: 1), harness.connect(core: 0))
+        #expect(harness.ask(waiter, ["BLPOP", keys[owner], "0"]) == "")
+        let replies = harness.ask(
+            peer, ["EVAL", "return redis.call('RPUSH', ARGV[1], 'job')", "0", keys[owner]],
+            ["EVAL", "return redis.call('LPOP', ARGV[1])", "0", keys[owner]])
+        #expect(replies == ":1\r\n$-1\r\n")
+        #expect(harness.ask(waiter).hasSuffix("job\r\n"))
+    }
+
+    @Test func anOwnerThatWaitsForASlowCoreGoesOnServing() throws {
+        let (harness, keys) = try start(seed: 1, cores: 3)
+        let (peer, other) = (harness.connect(core: 0), harness.connect(core: 1))
+        #expect(harness.ask(other, ["PING"]) == "+PONG\r\n")
+        peer.send(RequestText.bytes(["EVAL", Self.count, "0"] + keys))
+        while !harness.cores[0].state.handOver.isAsking { try #require(harness.step()) }
+        other.send(RequestText.bytes(["PING"]))
+        for _ in 0..<200 { harness.step(except: 2) }
+        #expect(String(decoding: other.read(), as: UTF8.self) == "+PONG\r\n")
+        #expect(harness.ask(peer) == ":1\r\n")
+        #expect(harness.leftOvers == [])
+    }
+}
