@@ -1,2 +1,10 @@
-// PubSub: who listens to which channels and patterns, and what a message looks like on the wire. Each core keeps the
-// subscriptions of its own connections; carrying messages between cores and nodes is Node's business.
+// PubSub: channels, patterns and keyspace notifications.
+//
+//   CorePubSub               one core's subscribers, the commands, and the messages on their way to other cores
+//   Subscriptions            who listens to what on one core
+//   SubscriptionDirectory    which cores have subscribers; shared
+//   Publication              one message, shared by all cores, and its form on the wire
+//   KeyNotifications         keyspace events as messages
+//
+// A message is framed once per core and pattern. Node appends that frame to each subscriber's output, and passes messages on to
+// replicas and the cluster bus.

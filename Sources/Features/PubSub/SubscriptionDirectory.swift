@@ -9,8 +9,17 @@ package final class SubscriptionDirectory: Sendable {
         var cores: [Int: Int] = [:]
     }
 
+    /// A bit for each of 64 cores.
+    private final class CoreBits: Sendable {
+        let word = Atomic<UInt64>(0)
+    }
+
+    private static var coresMax: Int { 1024 }
+
     private let entries = Mutex(Entries())
     private let coreCount = Atomic<Int>(0)
+    /// The keys of `Entries.cores`, for publishers, which take no lock. Written under the lock.
+    private let listening = (0..<SubscriptionDirectory.coresMax / 64).map { _ in CoreBits() }
 
     package init() {}
 
@@ -24,6 +33,9 @@ package final class SubscriptionDirectory: Sendable {
             entries.names[kind.rawValue][name] = holders > 0 ? holders : nil
             entries.names[kind.rawValue].shrinkIfSparse()
             entries.cores[core] = names > 0 ? names : nil
+            let (bits, bit) = (listening[core / 64], UInt64(1) << UInt64(core % 64))
+            let word = bits.word.load(ordering: .relaxed)
+            bits.word.store(names > 0 ? word | bit : word & ~bit, ordering: .releasing)
             coreCount.store(entries.cores.count, ordering: .releasing)
         }
     }
@@ -31,7 +43,18 @@ package final class SubscriptionDirectory: Sendable {
     /// How many cores have subscribers. Takes no lock.
     package var listeningCoreCount: Int { coreCount.load(ordering: .acquiring) }
 
-    package var listeningCores: [Int] { entries.withLock { $0.cores.keys.sorted() } }
+    /// The cores that have subscribers, in ascending order. Takes no lock.
+    package var listeningCores: [Int] {
+        var cores: [Int] = []
+        for index in listening.indices {
+            var word = listening[index].word.load(ordering: .acquiring)
+            while word != 0 {
+                cores.append(index * 64 + word.trailingZeroBitCount)
+                word &= word - 1
+            }
+        }
+        return cores
+    }
 
     package func nameCount(_ kind: SubscriptionKind) -> Int {
         entries.withLock { $0.names[kind.rawValue].count }

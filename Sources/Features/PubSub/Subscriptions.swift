@@ -63,6 +63,14 @@ package struct Subscriptions {
         lists[kind.rawValue][name] ?? []
     }
 
+    /// The clients that receive a message: those of its channel, and those of each pattern that matches.
+    package func audience(of message: Publication)
+        -> (direct: [Client], byPattern: [(pattern: [UInt8], clients: [Client])])
+    {
+        if message.isSharded { return (clients(of: message.channel, .shardChannel), []) }
+        return (clients(of: message.channel, .channel), patterns(matching: message.channel))
+    }
+
     /// The patterns that match a channel, with their clients.
     package func patterns(matching channel: [UInt8]) -> [(pattern: [UInt8], clients: [Client])] {
         var found: [(pattern: [UInt8], clients: [Client])] = []

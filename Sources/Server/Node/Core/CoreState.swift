@@ -2,6 +2,7 @@ import Admin
 import BasicContainers
 import Hooks
 import MemoryBudget
+import PubSub
 import Service
 import Commands
 import Keyspace
@@ -32,7 +33,7 @@ struct CoreState: ~Copyable {
     /// The features that the loop runs and asks for deadlines.
     var active = FeatureSet.all
     var replication = ReplicationState()
-    var pubsub = PubSubState()
+    var pubsub: CorePubSub
     var scripting = ScriptingState()
     var caching = CachingState()
     var monitoring = MonitoringState()
@@ -139,6 +140,7 @@ struct CoreState: ~Copyable {
         statistics = CoreStatistics()
         admin = Administration(core: id, coreCount: node.coreCount, shared: node.admin)
         memory = CoreMemory(id: id, node: node.memory)
+        pubsub = CorePubSub(id: id, directory: node.subscriptions)
         outbox = Outbox(id: id, coreCount: node.coreCount)
         monitorFeeds = MonitorFeeds(coreCount: node.coreCount)
         office = PostOffice(id: id, grid: node.mail)

@@ -27,7 +27,7 @@ extension CoreState {
     mutating func refreshRoutes() {
         guard let routes = node.cluster?.routes.withLock({ $0 }) else { return }
         if routes.version != cluster.routes.version {
-            (pubsub.routesHaveChanged, pubsub.hasWork) = (true, true)
+            pubsub.noteNewRoutes()
             applyMigration(routes)
             followSlots(from: cluster.routes.table, to: routes.table)
             cluster.servedWords = routes.table.served.subtracting(routes.waiting).words

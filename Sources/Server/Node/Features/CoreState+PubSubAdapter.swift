@@ -1,0 +1,221 @@
+import Commands
+import Hooks
+import Keyspace
+import PubSub
+import Reactor
+import Service
+import Wire
+
+extension CoreState {
+    // MARK: Subscribing
+
+    /// SUBSCRIBE, PSUBSCRIBE, SSUBSCRIBE
+    mutating func subscribe(_ index: Int, _ call: borrowing Call, _ kind: SubscriptionKind) {
+        guard connections[index].flags.isDisjoint(with: .replicationLink) else { return }
+        pubsub.subscribe(
+            index, call.arguments, kind, bytesMax: tuning.queryBufferLimit, reply: &connections[index].reply)
+        updateSubscribedFlag(index)
+    }
+
+    /// UNSUBSCRIBE, PUNSUBSCRIBE, SUNSUBSCRIBE
+    mutating func unsubscribe(_ index: Int, _ call: borrowing Call, _ kind: SubscriptionKind) {
+        pubsub.unsubscribe(index, call.arguments, kind, reply: &connections[index].reply)
+        updateSubscribedFlag(index)
+    }
+
+    /// The connection is closed or reset.
+    mutating func endSubscriptions(of index: Int) {
+        if connections[index].flags.remove(.subscribed) != nil { pubsub.endSubscriptions(of: index) }
+    }
+
+    private mutating func updateSubscribedFlag(_ index: Int) {
+        connections[index].flags.remove(.subscribed)
+        if pubsub.isSubscriber(index) { connections[index].flags.insert(.subscribed) }
+    }
+
+    mutating func refuseWhileSubscribed(_ index: Int, _ command: CommandID?, _ arguments: Arguments)
+        -> Progress?
+    {
+        guard connections[index].reply.version == .v2, !connections[index].flags.contains(.executing),
+            let command, commands.profile(of: command).accepts(argumentCount: arguments.count),
+            let refusal = CorePubSub.refusalWhileSubscribed(of: command)
+        else { return nil }
+        return reject(index, StatIndex(command)) { $0.error(refusal) }
+    }
+
+    /// PUBSUB
+    mutating func reportSubscriptions(_ index: Int, _ command: SubcommandID, _ call: borrowing Call)
+        -> Progress
+    {
+        let query = SubscriptionQuery.parse(
+            command, call.arguments, directory: node.subscriptions, reply: &connections[index].reply)
+        guard let query else { return .goOn }
+        return askAllCores(slot: index) {
+            query.answer(from: $0.pubsub.subscriptions)
+        } finish: { _, answers, reply in
+            query.write(answers, to: &reply)
+        }
+    }
+
+    // MARK: Publishing
+
+    /// PUBLISH, SPUBLISH. It waits for the connection's earlier writes, so an invalidation cannot overtake its change.
+    mutating func publishMessage(_ index: Int, _ call: borrowing Call) -> Progress {
+        let socket = connections[index].socket
+        if !connections[index].order.isEmpty {
+            guard connections[index].order.count == pubsub.unansweredCount(of: socket), mayAwaitMore(index)
+            else { return stopUntilAnswered(index) }
+        }
+        if pause.isTimed, mustPause(index, call.command, .write) { return .stopBefore }
+        let usesBus = cluster.isOn && !isPrimaryLink(index)
+        if usesBus, node.cluster?.refusesMessages.load(ordering: .relaxed) == true {
+            return reject(index, StatIndex(call.command)) {
+                $0.error(
+                    "MISCONF the cluster configuration cannot be saved, and too many messages wait for it"
+                        as StaticString)
+            }
+        }
+        if !shard.events.isEmpty { publishKeyEvents() }
+        let message = Publication(
+            channel: call.arguments[1].copied(), payload: call.arguments[2].copied(),
+            isSharded: call.command == .spublish)
+        if !isPrimaryLink(index) { sendToOtherNodes(message, from: index) }
+        let receivers = deliver(message)
+        let start = beginReply(slot: index)
+        connections[index].lastCommand = StatIndex(call.command)
+        noteExecution(index, of: StatIndex(call.command), replySince: start, call)
+        let awaitsBus = usesBus && cluster.bus?.heldMessages.isFull != false
+        if pubsub.canAnswerAtOnce(socket, awaitsBus: awaitsBus) {
+            connections[index].reply.integer(receivers)
+            endReply(slot: index, since: start)
+        } else {
+            let publisher = PendingReply(
+                client: socket, ticket: awaitPlace(slot: index, for: call), version: .v2)
+            pubsub.enqueue(message, receivers: receivers, publisher: publisher, awaitsBus: awaitsBus)
+        }
+        return .goOn
+    }
+
+    /// Delivers on all cores a message whose receivers are not counted.
+    mutating func broadcast(_ message: Publication) {
+        _ = deliver(message)
+        if !pubsub.forward(message) { performPubSubActions() }
+    }
+
+    private mutating func publishKeyEvents() {
+        let notifications = pubsub.takeNotifications(from: &shard, isLoading: conditions.contains(.loading))
+        for message in notifications { broadcast(message) }
+    }
+
+    private mutating func sendToOtherNodes(_ message: Publication, from index: Int) {
+        if cluster.isOn { return publishToCluster(message) }
+        guard replication.hasStream else { return }
+        // A transaction's writes enter the stream at its end.
+        guard !connections[index].flags.contains(.executing) else {
+            return pubsub.deferredCommands[index, default: []] += message.command
+        }
+        publishEffects()
+        sendToReplicas(message.command)
+    }
+
+    /// A connection's transaction has ended.
+    mutating func sendDeferredMessages(of index: Int) {
+        if let commands = pubsub.deferredCommands.removeValue(forKey: index) {
+            publishEffects()
+            sendToReplicas(commands)
+        }
+        if let frames = pubsub.deferredFrames.removeValue(forKey: index) {
+            sendFrame(frames.span.raw.from(1), to: index)
+        }
+    }
+
+    // MARK: Delivering
+
+    /// Writes a message to this core's subscribers. Returns how many have received it.
+    private mutating func deliver(_ message: Publication) -> Int {
+        guard !pubsub.subscriptions.isEmpty else { return 0 }
+        let (direct, byPattern) = pubsub.subscriptions.audience(of: message)
+        var receivers = deliver(message, matching: nil, to: direct)
+        for match in byPattern { receivers += deliver(message, matching: match.pattern, to: match.clients) }
+        return receivers
+    }
+
+    private mutating func deliver(_ message: Publication, matching pattern: [UInt8]?, to clients: [Int])
+        -> Int
+    {
+        guard !clients.isEmpty else { return 0 }
+        var frame = pubsub.frame(message, matching: pattern)
+        var receivers = 0
+        for index in clients where !connections[index].isLeaving {
+            sendFrame(frame.buffer.bytes, to: index)
+            receivers += 1
+        }
+        pubsub.recycle(&frame)
+        return receivers
+    }
+
+    /// Sends a push, given without its first byte. It never lands inside the reply to EXEC.
+    mutating func sendFrame(_ frame: RawSpan, to index: Int) {
+        let mark = connections[index].reply.version == .v2 ? UInt8(ascii: "*") : UInt8(ascii: ">")
+        guard !connections[index].flags.contains(.executing) else {
+            return pubsub.deferredFrames[index, default: []] += [mark] + frame.copied()
+        }
+        let start = beginReply(slot: index)
+        connections[index].reply.buffer.append(mark)
+        connections[index].reply.buffer.append(frame)
+        if !connections[index].order.isEmpty { connections[index].park(since: start) }
+        endPush(index)
+    }
+
+    /// A push has been written to a connection.
+    mutating func endPush(_ index: Int) {
+        if connections[index].outputBytes >= CoreTuning.outputWorthChecking { limitOutput(slot: index) }
+        enforceLimits(index)
+        addToFlushList(slot: index)
+    }
+
+    // MARK: Other cores
+
+    /// At the end of a turn, before its replies are sent.
+    @inline(never)
+    mutating func flushMessages() {
+        publishKeyEvents()
+        if pubsub.routesHaveChanged { pubsub.endMovedSubscriptions(routes: cluster.routes.table) }
+        pubsub.sendBatch()
+        performPubSubActions()
+    }
+
+    /// The cluster bus has taken the messages of a batch.
+    mutating func delivered(_ number: UInt64, to receivers: [Int]) {
+        receivePubSub(.delivered(number: number, receivers: receivers))
+    }
+
+    private mutating func receivePubSub(_ message: CorePubSub.Message) {
+        pubsub.receive(message)
+        performPubSubActions()
+    }
+
+    private mutating func performPubSubActions() {
+        while let action = pubsub.actions.next() {
+            switch perform(action, deliver: { $0.receivePubSub($1) }) {
+            case .deliver(let batch, let messages):
+                let receivers = messages.map { deliver($0) }
+                pubsub.acknowledge(batch, receivers: receivers)
+            case .awaitBus(let number): tell(.first) { [id] in $0.acknowledgeMessages(batch: number, of: id) }
+            case .answer(let publishers, let receivers):
+                var reply = ReplyWriter(version: .v2)
+                for case (let publisher?, let count) in zip(publishers, receivers) {
+                    reply.buffer.removeAll()
+                    reply.integer(count)
+                    fulfil(publisher.client, ticket: publisher.ticket, with: reply.buffer.bytes)
+                }
+            case .unsubscribed(let index, let frame):
+                updateSubscribedFlag(index)
+                sendFrame(frame.span.raw, to: index)
+            case .disconnect(let clients): for index in clients { requestClose(connections[index].socket) }
+            case .warn(let line): logger.warning("\(line)")
+            case nil: break
+            }
+        }
+    }
+}
