@@ -1,6 +1,7 @@
 import BasicContainers
 import Hooks
 import Keyspace
+import Regions
 import Service
 import Testing
 import Wire

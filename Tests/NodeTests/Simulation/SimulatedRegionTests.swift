@@ -3,6 +3,7 @@ import Reactor
 import Testing
 
 @testable import Node
+@testable import Regions
 
 /// Three regions of one node each, under partitions, clock skew, lost connections and restarts.
 @Suite struct SimulatedRegionTests {

@@ -1,12 +1,13 @@
 import Admin
 import BasicContainers
+import Commands
 import Hooks
+import Keyspace
 import MemoryBudget
 import PubSub
-import Service
-import Commands
-import Keyspace
 import Reactor
+import Regions
+import Service
 import Wire
 
 /// All that one core owns besides its ring: its shard, its clients, its mail. Only its own thread touches it.

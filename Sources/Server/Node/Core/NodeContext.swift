@@ -1,18 +1,19 @@
 import Access
 import Admin
 import Commands
-import Hooks
-import MemoryBudget
-import PubSub
-import Durability
-import Journal
-import Persistence
-import Service
 import Configuration
+import Durability
 import Glibc
+import Hooks
+import Journal
 import Keyspace
 import Logging
+import MemoryBudget
+import Persistence
+import PubSub
 import Reactor
+import Regions
+import Service
 import Synchronization
 
 /// What all cores share. Shared: everything in it is constant after the start, atomic, or an inbox.

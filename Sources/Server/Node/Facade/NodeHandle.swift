@@ -3,6 +3,7 @@ import Hooks
 import Logging
 import Monitoring
 import Reactor
+import Regions
 import Service
 
 /// A node as the program around it sees it: how to start it, watch it and stop it. Shared by all threads.
@@ -42,6 +43,7 @@ package struct NodeHandle: Sendable {
             try context.diskThread.begin()
             try context.admin.fileThread.begin(name: "config-files")
             if context.cluster != nil { try context.nodesFileThread.begin(name: "nodes-file") }
+            try context.region?.fileThread.begin(name: "region-file")
             try context.resolver.begin()
             try preparation.begin()
         } catch {

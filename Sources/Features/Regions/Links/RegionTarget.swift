@@ -4,21 +4,21 @@ import Keyspace
 import Wire
 
 /// A request to the node to put the current state of keys into the journal, addressed to one target.
-package struct RegionExport: Sendable {
-    package struct Scan: Sendable {
-        package var slots: SlotSet
+struct RegionExport: Sendable {
+    struct Scan: Sendable {
+        var slots: SlotSet
         /// By core, nil where the walk is complete. Empty for the first slice.
-        package var positions: [RegionExporter.Position?]
+        var positions: [RegionExporter.Position?]
     }
 
-    package var target: Int
-    package var keys: [RegionKey] = []
+    var target: Int
+    var keys: [RegionKey] = []
     /// Keys that the peer has: only those that this region does not know are exported, as deletions.
-    package var strays: [RegionKey] = []
+    var strays: [RegionKey] = []
     /// A slice of a walk over all keys.
-    package var scan: Scan?
+    var scan: Scan?
     /// Large keys are only named, and then sent in pieces.
-    package var sendsPieces = true
+    var sendsPieces = true
 }
 
 /// What a link has yet to get to one primary of the other region.

@@ -4,19 +4,19 @@ import Wire
 
 /// One node's link to one other region. It keeps a control connection, over which it learns the region's role and slot map, and a
 /// connection to each primary there that serves slots of this node. Lives on the node's first core.
-package final class RegionLink {
+final class RegionLink {
     /// What the node tells its links before each step.
-    package struct Context {
-        package var role: RegionRole
+    struct Context {
+        var role: RegionRole
         /// The slots whose writes this node sends: none on a replica, or while it loads.
-        package var slots = SlotSet.empty
+        var slots = SlotSet.empty
         /// An AUTH command, or nothing.
-        package var login: [String] = []
+        var login: [String] = []
         /// A monotonic clock, and the time of day.
-        package var now: Int64 = 0
-        package var clockMillis: Int64 = 0
+        var now: Int64 = 0
+        var clockMillis: Int64 = 0
 
-        package init(role: RegionRole) { self.role = role }
+        init(role: RegionRole) { self.role = role }
     }
 
     static let helloMillis: Int64 = 1000
@@ -25,18 +25,18 @@ package final class RegionLink {
     /// After so long without a region, what it had sent to some peers only is spread by a full sync.
     private static let lostMillis: Int64 = 30_000
 
-    package let peer: String
+    let peer: String
     let identity: RegionIdentity
     let node: String
-    package var context: Context
+    var context: Context
     /// Connections for the driver to open.
-    package var opened: [RegionChannel] = []
+    var opened: [RegionChannel] = []
     /// The latest role that the peer has reported, for the driver to take.
-    package var heardRole: RegionRole?
+    var heardRole: RegionRole?
     /// Set when the peer may have lost writes that it had sent to this region alone; the driver resets it.
-    package var isPeerDoubtful = false
+    var isPeerDoubtful = false
     /// Whether the first attempt to reach the peer has ended, in either way.
-    package private(set) var hasTried = false
+    private(set) var hasTried = false
 
     let seeds: [PeerAddress]
     private var learned: [PeerAddress] = []
@@ -61,7 +61,7 @@ package final class RegionLink {
     var writesSent = 0
     private(set) var pastFullSyncs = 0
 
-    package init(peer: String, seeds: [PeerAddress], identity: RegionIdentity, node: String, context: Context)
+    init(peer: String, seeds: [PeerAddress], identity: RegionIdentity, node: String, context: Context)
     {
         precondition(!seeds.isEmpty, "a peer has an address")
         self.peer = peer
@@ -78,7 +78,7 @@ package final class RegionLink {
     }
 
     /// Follows the context, reconnects, sends heartbeats and moves full syncs on.
-    package func advance() {
+    func advance() {
         let now = context.now
         if slotsToSend != sentSlots { assignSlots() }
         if let control, control.isSilent(at: now) { failed(control, reason: "no reply for 10 s") }
@@ -103,12 +103,12 @@ package final class RegionLink {
         }
     }
 
-    package func resync() {
+    func resync() {
         for target in targets { target.resync(target.slots, now: context.now) }
     }
 
     /// A connection could not be opened, has closed, or has sent something malformed.
-    package func failed(_ channel: RegionChannel, reason: String, isRefusal: Bool = false) {
+    func failed(_ channel: RegionChannel, reason: String, isRefusal: Bool = false) {
         guard !channel.isClosed else { return }
         let reason = isRefusal ? reason : "\(channel.address): \(reason)"
         let retryAt = context.now + (isRefusal ? Self.helloMillis : Self.retryMillis)
@@ -126,7 +126,7 @@ package final class RegionLink {
         mapDueAt = 0
     }
 
-    package func received(_ reply: Reply, on channel: RegionChannel) {
+    func received(_ reply: Reply, on channel: RegionChannel) {
         guard !channel.isClosed else { return }
         guard let request = channel.takeRequest() else {
             return failed(channel, reason: "a reply to no request")

@@ -29,10 +29,12 @@ struct LargeKeyQueue {
 
 extension RegionLink {
     /// Whether the link ignores the journal.
-    package var hasNoTargets: Bool { targets.isEmpty }
+    var hasNoTargets: Bool { targets.isEmpty }
+
+    var isSendingLargeKey: Bool { targets.contains { $0.large.current != nil } }
 
     /// Sends the pieces that are ready. Returns the senders that have started, for the driver to run.
-    package func sendLargeKeys(journalPosition: Int64) -> [KeySender] {
+    func sendLargeKeys(journalPosition: Int64) -> [KeySender] {
         var started: [KeySender] = []
         for target in targets {
             guard let channel = target.open else { continue }

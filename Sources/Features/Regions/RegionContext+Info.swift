@@ -1,10 +1,9 @@
 import Hooks
-import Regions
 import Synchronization
 
 extension RegionContext {
     /// The fields of INFO regions.
-    func infoFields(journalEnd: Int64, nowMillis: Int64) -> [(name: String, value: String)] {
+    package func infoFields(journalEnd: Int64, nowMillis: Int64) -> [(name: String, value: String)] {
         let state = state.withLock { $0 }
         var fields = [
             ("region", identity.name),

@@ -1,19 +1,17 @@
 import Wire
 
 /// Splits journal bytes into commands and hands each to the links.
-package struct JournalReader: ~Copyable {
+struct JournalReader: ~Copyable {
     /// The driver appends here.
-    package var input = ByteBuffer()
+    var input = ByteBuffer()
     private var parser = RequestParser()
     private var database = 0
 
     /// The node has accepted these commands already, whatever their size.
     private static let limits = RequestParser.Limits(maxBulkLength: 1 << 31, maxRequestLength: 1 << 32 - 1)
 
-    package init() {}
-
     /// False if the bytes are no commands that it can read; then the links need a full sync.
-    package mutating func feed(_ links: [RegionLink]) -> Bool {
+    mutating func feed(_ links: [RegionLink]) -> Bool {
         var bytes = ByteBuffer()
         var (position, ranges) = (0, [ArgumentRange]())
         swap(&bytes, &input)

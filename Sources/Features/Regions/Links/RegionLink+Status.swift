@@ -1,8 +1,8 @@
 import ClusterProtocol
 
 /// What INFO says of a link.
-package struct RegionLinkStatus: Equatable, Sendable {
-    package enum State: String, Sendable {
+struct RegionLinkStatus: Equatable, Sendable {
+    enum State: String, Sendable {
         /// Connected, with nothing to send: a replica, or a node of a passive region.
         case idle
         case streaming
@@ -13,20 +13,20 @@ package struct RegionLinkStatus: Equatable, Sendable {
         case stopped
     }
 
-    package var peer: String
-    package var address: PeerAddress
-    package var state: State
-    package var lagMillis: Int64
+    var peer: String
+    var address: PeerAddress
+    var state: State
+    var lagMillis: Int64
     /// Keys and writes that the peer has not acknowledged.
-    package var pending: Int
-    package var sent: Int
-    package var conflicts: Int
-    package var fullSyncs: Int
-    package var reason: String?
+    var pending: Int
+    var sent: Int
+    var conflicts: Int
+    var fullSyncs: Int
+    var reason: String?
 }
 
 extension RegionLink {
-    package var status: RegionLinkStatus {
+    var status: RegionLinkStatus {
         let covered = targets.reduce(0) { $0 + $1.slots.count }
         let state: RegionLinkStatus.State =
             if isRefused || targets.contains(where: \.isRefused) {

@@ -2,18 +2,17 @@ import Commands
 import Configuration
 import Hooks
 import Reactor
-import Regions
 import Synchronization
 
-/// What the cores of a node in a region share.
-final class RegionContext: Sendable {
-    struct Failure: Error {
-        let message: String
+/// What the cores of a node in a region share. Requests read their own core's `RegionView` instead of `state`.
+package final class RegionContext: Sendable {
+    package struct Failure: Error {
+        package let message: String
     }
 
+    /// What the first core publishes for INFO.
     struct State {
         var role: RegionRole
-        /// An active region takes no writes until it has asked its peers whether another was promoted meanwhile.
         var isStarting: Bool
         var inbox = RegionInbox()
         var links: [RegionLinkStatus] = []
@@ -27,6 +26,11 @@ final class RegionContext: Sendable {
     let seeds: [String: [PeerAddress]]
     /// Holds the role once a promotion has changed it.
     let path: String
+    let disk: any Disk
+    /// Writes the role file and nothing else: a demoted region takes writes until that is done.
+    package let fileThread = DiskThread()
+    /// What every core begins with.
+    let firstView: RegionView
     let state: Mutex<State>
     /// Whether every link has delivered all but the last seconds.
     let peersAreCurrent = Atomic<Bool>(false)
@@ -34,7 +38,7 @@ final class RegionContext: Sendable {
     let history = Atomic<Int>(0)
 
     /// Nil without the `region` directive.
-    static func open(_ settings: Settings, disk: any Disk = SystemDisk()) throws(Failure) -> RegionContext? {
+    package static func open(_ settings: Settings, disk: any Disk = SystemDisk()) throws(Failure) -> RegionContext? {
         let region = settings.region
         guard !region.name.isEmpty else {
             if region.peerWords.isEmpty, region.prefixes.isEmpty, region.isActive { return nil }
@@ -43,26 +47,16 @@ final class RegionContext: Sendable {
         let path = "\(settings.folder)/region-\(settings.port == 0 ? settings.tls.port : settings.port).state"
         let role =
             try role(at: path, on: disk) ?? RegionRole(epoch: 0, active: region.isActive ? region.name : nil)
-        return RegionContext(region, seeds: try seeds(in: region), role: role, path: path)
+        return RegionContext(region, seeds: try seeds(in: region), role: role, path: path, disk: disk)
     }
 
-    private init(_ region: RegionSettings, seeds: [String: [PeerAddress]], role: RegionRole, path: String) {
-        (self.seeds, self.path) = (seeds, path)
+    private init(_ region: RegionSettings, seeds: [String: [PeerAddress]], role: RegionRole, path: String, disk: any Disk) {
+        (self.seeds, self.path, self.disk) = (seeds, path, disk)
         identity = RegionIdentity(
             name: region.name, peers: seeds.keys.sorted(), prefixes: region.prefixes,
             skewMillisMax: region.skewMillisMax)
-        state = Mutex(State(role: role, isStarting: region.prefixes.isEmpty && !seeds.isEmpty))
-    }
-
-    /// The error for a client's write, if the region takes none.
-    var writeRefusal: String? {
-        let (role, isStarting) = state.withLock { ($0.role, $0.isStarting) }
-        guard role.active == identity.name else {
-            return "READONLY region \(identity.name) is passive; write to "
-                + (role.active.map { "the active region, \($0)" } ?? "the active region")
-        }
-        return isStarting
-            ? "LOADING region \(identity.name) is asking its peers whether it is still the active one" : nil
+        firstView = RegionView(role: role, isStarting: region.prefixes.isEmpty && !seeds.isEmpty)
+        state = Mutex(State(role: role, isStarting: firstView.isStarting))
     }
 
     private static func seeds(in region: RegionSettings) throws(Failure) -> [String: [PeerAddress]] {

@@ -11,15 +11,13 @@ package struct RegionExporter: ~Copyable {
         var database = 0
         var stampSlot: Int?
         var cursor: UInt64 = 0
-
-        package init() {}
     }
 
     /// One round stops after so many bytes, or steps of its walk.
     private static let bytesMax = 256 << 10
     private static let stepsMax = 128
 
-    package private(set) var records = ReplyWriter()
+    private(set) var records = ReplyWriter()
     private var database: Int?
     private let peer: String
     private let export: RegionExport
@@ -27,7 +25,7 @@ package struct RegionExporter: ~Copyable {
     private let databaseCount: Int
     private let now: UnixMillis
 
-    package init(
+    init(
         _ export: RegionExport, for peer: String, prefixes: MergedPrefixes, databaseCount: Int,
         now: UnixMillis
     ) {
@@ -39,13 +37,13 @@ package struct RegionExporter: ~Copyable {
     }
 
     /// The database that the records end in; they begin with a SELECT.
-    package var lastDatabase: Int? { database }
+    var lastDatabase: Int? { database }
 
     /// - Parameters:
     ///   - owns: whether the shard holds a slot.
     ///   - isLocked: a locked key may have changes that are not in the journal yet.
     ///   - position: nil once the shard's walk is complete.
-    package mutating func run(
+    mutating func run(
         on shard: inout Shard, position: inout Position?, owns: (Int) -> Bool, isLocked: (KeyHash) -> Bool
     ) {
         for key in export.keys where records.buffer.count < Self.bytesMax && owns(key.slot) {

@@ -1,32 +1,32 @@
 import ClusterProtocol
 import Wire
 
-package struct PeerAddress: Hashable, Comparable, Sendable, CustomStringConvertible {
-    package var host: String
-    package var port: UInt16
+struct PeerAddress: Hashable, Comparable, Sendable, CustomStringConvertible {
+    var host: String
+    var port: UInt16
 
-    package init(host: String, port: UInt16) {
+    init(host: String, port: UInt16) {
         self.host = host
         self.port = port
     }
 
-    package var description: String { "\(host):\(port)" }
+    var description: String { "\(host):\(port)" }
 
-    package static func < (left: PeerAddress, right: PeerAddress) -> Bool {
+    static func < (left: PeerAddress, right: PeerAddress) -> Bool {
         (left.host, left.port) < (right.host, right.port)
     }
 }
 
-package struct RegionKey: Hashable, Sendable {
-    package var database: Int
-    package var name: [UInt8]
+struct RegionKey: Hashable, Sendable {
+    var database: Int
+    var name: [UInt8]
 
-    package init(database: Int, name: [UInt8]) {
+    init(database: Int, name: [UInt8]) {
         self.database = database
         self.name = name
     }
 
-    package var slot: Int {
+    var slot: Int {
         let name = name
         return Int(Slot.of(key: name.span.raw).rawValue)
     }
@@ -34,7 +34,7 @@ package struct RegionKey: Hashable, Sendable {
 
 /// One connection to a node of another region. The link fills `output`; its driver opens the socket, sends the bytes, reports
 /// replies and failures, and closes the socket once `isClosed` is set.
-package final class RegionChannel {
+final class RegionChannel {
     /// What a reply will be the answer to.
     enum Request {
         case setup, hello, slots, databases, scan
@@ -53,9 +53,9 @@ package final class RegionChannel {
     /// A peer that owes a reply for so long is given up. A large write gets another second per megabyte.
     static let silenceMillisMax: Int64 = 10_000
 
-    package let address: PeerAddress
-    package var output = ReplyWriter()
-    package internal(set) var isClosed = false
+    let address: PeerAddress
+    var output = ReplyWriter()
+    var isClosed = false
     var heardAt: Int64
     var nextHello: Int64 = 0
     var isWelcome = false

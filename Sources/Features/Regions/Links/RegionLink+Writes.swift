@@ -7,10 +7,10 @@ import Wire
 extension RegionLink {
     /// The journal record of an export: `region.export peer target key [command]`. Without a command the key was locked; with an
     /// empty one there is nothing to send. A word after the command says that the key must be sent in pieces.
-    package static let exportRecord: StaticString = "region.export"
+    static let exportRecord: StaticString = "region.export"
 
     /// One command of the journal, other than SELECT.
-    package func journaled(_ arguments: Arguments, in database: Int) {
+    func journaled(_ arguments: Arguments, in database: Int) {
         guard !targets.isEmpty else { return lastSet = nil }
         if arguments[0].spells(Self.exportRecord) { return exported(arguments, in: database) }
         if arguments[0].spells(KeySender.markerRecord) {
@@ -173,12 +173,12 @@ extension RegionLink {
     }
 
     /// What the node is to export now.
-    package func takeExports() -> [RegionExport] {
+    func takeExports() -> [RegionExport] {
         targets.compactMap { $0.retryAt <= context.now ? $0.nextExport() : nil }
     }
 
     /// The journal has been read past the records of a target's export.
-    package func finishExport(for id: Int, positions: [RegionExporter.Position?]) {
+    func finishExport(for id: Int, positions: [RegionExporter.Position?]) {
         targets.first { $0.id == id }?.finishExport(positions: positions)
     }
 
