@@ -6,6 +6,7 @@
 //   Interpreter                     the sandbox of CShims/lua
 //   LuaTokens, KeyAnalysis          whether a script can touch keys other than KEYS
 //   LongScripts                     scripts that have run long enough for BUSY and SCRIPT KILL
+//   SharedScripting, Commands/      all that the cores share, and SCRIPT, FUNCTION and INFO over it
 
 /// Why a script or library is refused: the text of the error reply.
 package struct ScriptError: Error, Equatable {

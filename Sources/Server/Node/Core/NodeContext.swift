@@ -13,6 +13,7 @@ import Persistence
 import PubSub
 import Reactor
 import Regions
+import Scripting
 import Service
 import Synchronization
 

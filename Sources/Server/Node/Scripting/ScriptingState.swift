@@ -44,19 +44,6 @@ struct ScriptingState: ~Copyable {
     }
 }
 
-/// What all cores know of scripts.
-final class SharedScripting: Sendable {
-    let scripts = ScriptCache()
-    let functions = FunctionStore()
-    let running = LongScripts()
-    /// Memory of all cores' interpreters, about.
-    let scriptInterpreterBytes = Atomic<Int>(0)
-    let functionInterpreterBytes = Atomic<Int>(0)
-
-    /// The code of each library.
-    var libraries: [[UInt8]] { functions.current.libraries.map(\.source.text) }
-}
-
 /// An admitted EVAL or FCALL, apart from its arguments.
 struct ScriptRequest: Sendable {
     let script: Script

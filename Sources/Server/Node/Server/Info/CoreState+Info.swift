@@ -33,7 +33,7 @@ extension CoreState {
         var facts = NodeReport.Facts()
         facts.nowMicros = SystemClock.wallNanos / 1000
         facts.startedAt = node.identity.startedAt
-        facts.scripts = node.scripting.figures
+        facts.scripts = node.scripting.infoLines
         facts.runID = node.identity.runID
         facts.denials = node.admin.denials
         facts.subscribedNames = SubscriptionKind.allCases.map(node.subscriptions.nameCount)

@@ -3,7 +3,7 @@ import Service
 extension InfoText {
     mutating func writeMemory() {
         writeUse()
-        writeScripts()
+        append(report.facts.scripts)
         bytes("maxmemory", Int(clamping: report.settings.maxMemoryBytes))
         field("maxmemory_policy", report.settings.maxMemoryPolicy.rawValue)
         writeAllocator()

@@ -33,7 +33,7 @@ struct NodeReport: Sendable {
         var childrenTime = ProcessReport.CPUTime()
         var persistence = PersistenceFigures()
         var log = LogFacts()
-        var scripts = ScriptFigures()
+        var scripts = InfoLines()
     }
 
     var cores: [CoreReport]

@@ -1,0 +1,80 @@
+import Commands
+import Durability
+import Logging
+import Wire
+
+/// Turns commands and snapshots into changes of the node's functions. It runs each new library, and changes nothing itself.
+package struct FunctionLoader {
+    private let memoryLimit: Int
+    private let logger: Logger
+
+    package init(memoryLimit: Int, logger: Logger) { (self.memoryLimit, self.logger) = (memoryLimit, logger) }
+
+    /// Whether a FUNCTION command brings code, and so needs room under `maxmemory`.
+    package static func addsCode(_ arguments: Arguments) -> Bool {
+        arguments[1].spells("load") || arguments[1].spells("restore")
+    }
+
+    /// What FUNCTION LOAD, DELETE, FLUSH or RESTORE asks for.
+    /// - Parameter isRepeated: the command has succeeded before, here or on the primary.
+    package func change(for arguments: Arguments, isRepeated: Bool) throws(ScriptError)
+        -> FunctionSet.Change
+    {
+        let tooMany = ScriptError(
+            "ERR unknown subcommand or wrong number of arguments for '\(arguments[1].text)'. Try FUNCTION HELP."
+        )
+        switch CommandTable.namedSubcommand(of: .function, arguments) {
+        case .functionDelete: return .delete(arguments[2].text)
+        case .functionFlush:
+            guard arguments.count <= 3 else { throw tooMany }
+            guard arguments.count == 2 || arguments[2].isFlushMode else {
+                throw ScriptError("ERR FUNCTION FLUSH only supports SYNC|ASYNC option")
+            }
+            return .replaceAll([])
+        case .functionLoad:
+            let last = arguments.count - 1
+            for place in 2..<last where !arguments[place].spells("replace") {
+                throw ScriptError("ERR Unknown option given: \(arguments[place].text.prefix(128))")
+            }
+            return .add(
+                try libraries([arguments[last].copied()], isRepeated: isRepeated), replacing: last > 2)
+        case .functionRestore:
+            guard arguments.count <= 4 else { throw tooMany }
+            let policy = arguments.count == 4 ? arguments[3].text.lowercased() : "append"
+            guard ["append", "flush", "replace"].contains(policy) else {
+                throw ScriptError(
+                    "ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.")
+            }
+            guard let codes = FunctionPayload.libraries(in: arguments[2]) else {
+                throw ScriptError("ERR DUMP payload version or checksum are wrong")
+            }
+            let restored = try libraries(codes, isRepeated: isRepeated)
+            return policy == "flush" ? .replaceAll(restored) : .add(restored, replacing: policy == "replace")
+        default: throw tooMany
+        }
+    }
+
+    /// A snapshot's libraries take the place of the node's.
+    package func change(toSnapshot codes: [[UInt8]]) throws(ScriptError) -> FunctionSet.Change {
+        .replaceAll(try libraries(codes, isRepeated: true))
+    }
+
+    private func libraries(_ codes: [[UInt8]], isRepeated: Bool) throws(ScriptError) -> [Library] {
+        try codes.map { code throws(ScriptError) in
+            guard isRepeated else {
+                return try Library(code, memoryLimit: memoryLimit, withinMillis: Library.loadMillisMax)
+            }
+            let library = try Library.reloading(code, memoryLimit: memoryLimit)
+            if let failure = library.failure {
+                logger.error(
+                    "function library '\(library.name)' failed to load (\(failure)); it has no functions until FUNCTION LOAD REPLACE"
+                )
+            }
+            return library
+        }
+    }
+}
+
+extension RawSpan {
+    var isFlushMode: Bool { spells("sync") || spells("async") }
+}
