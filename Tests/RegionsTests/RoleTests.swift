@@ -38,7 +38,9 @@ private final class TwoCores {
     }
 
     var file: String? {
-        (try? disk.read(context.path, from: 0, count: disk.size(context.path))).map { String(decoding: $0, as: UTF8.self) }
+        (try? disk.read(context.path, from: 0, count: disk.size(context.path))).map {
+            String(decoding: $0, as: UTF8.self)
+        }
     }
 
     private static func request(_ words: [String]) -> RequestCopy {
@@ -56,7 +58,8 @@ private final class TwoCores {
         let outcome = cores[core].perform(
             command, request.arguments, as: .primary, now: UnixMillis(rawValue: 0), reply: &reply)
         if outcome.needsFirstCore {
-            cores[core].ask(outcome, client: client, pending: PendingReply(client: .none, ticket: 0, version: .v2))
+            cores[core].ask(
+                outcome, client: client, pending: PendingReply(client: .none, ticket: 0, version: .v2))
         } else {
             replies.append(String(decoding: reply.buffer.bytes.copied(), as: UTF8.self))
         }
@@ -65,14 +68,17 @@ private final class TwoCores {
 
     /// A greeting from `east`, which says that it is active.
     func hello(epoch: Int = 0, claims: Bool, on core: Int, client: UInt64 = 1) {
-        let words = ["east", "west", "\(epoch)", "east", "0", "", "node", "0"] + (claims ? ["0", "16383"] : [])
+        let words =
+            ["east", "west", "\(epoch)", "east", "0", "", "node", "0"] + (claims ? ["0", "16383"] : [])
         send(.regionHello, words, on: core, client: client)
     }
 
     func refusal(on core: Int, link: UInt64? = nil) -> String? {
         let request = Self.request(["SET", "key", "value"])
         let sender = RegionSender(id: link ?? 99, isLink: link != nil)
-        return cores[core].refusal(of: .set, request.arguments, from: sender).map { String($0.prefix { $0 != " " }) }
+        return cores[core].refusal(of: .set, request.arguments, from: sender).map {
+            String($0.prefix { $0 != " " })
+        }
     }
 
     func tick(atMillis millis: UInt64) {
@@ -103,7 +109,9 @@ private final class TwoCores {
             case .send(let message, let recipient): mail.append((recipient.index, message))
             case .broadcast(let message): mail += [(0, message), (1, message)]
             case .step(let step):
-                for message in [step.prepare, step.onEachCore].compactMap(\.self) { mail += [(0, message), (1, message)] }
+                for message in [step.prepare, step.onEachCore].compactMap(\.self) {
+                    mail += [(0, message), (1, message)]
+                }
                 if let message = step.finish { mail.append((core, message)) }
             case .runBlocking(_, let work): fileWrites.append(work)
             case .request: break
@@ -177,7 +185,9 @@ private final class TwoCores {
         let node = try TwoCores(mode: "active")
         node.tick(atMillis: 1)
         #expect(node.refusal(on: 1) == "LOADING")
-        if isDemoted { node.mail.append((0, .change(.heard(RegionRole(epoch: 1, active: "east"), from: "east")))) }
+        if isDemoted {
+            node.mail.append((0, .change(.heard(RegionRole(epoch: 1, active: "east"), from: "east"))))
+        }
         node.deliverMail()
         node.tick(atMillis: 4000)
         #expect(node.refusal(on: 1) == (isDemoted ? "LOADING" : nil))

@@ -38,7 +38,9 @@ package final class RegionContext: Sendable {
     let history = Atomic<Int>(0)
 
     /// Nil without the `region` directive.
-    package static func open(_ settings: Settings, disk: any Disk = SystemDisk()) throws(Failure) -> RegionContext? {
+    package static func open(_ settings: Settings, disk: any Disk = SystemDisk()) throws(Failure)
+        -> RegionContext?
+    {
         let region = settings.region
         guard !region.name.isEmpty else {
             if region.peerWords.isEmpty, region.prefixes.isEmpty, region.isActive { return nil }
@@ -50,7 +52,10 @@ package final class RegionContext: Sendable {
         return RegionContext(region, seeds: try seeds(in: region), role: role, path: path, disk: disk)
     }
 
-    private init(_ region: RegionSettings, seeds: [String: [PeerAddress]], role: RegionRole, path: String, disk: any Disk) {
+    private init(
+        _ region: RegionSettings, seeds: [String: [PeerAddress]], role: RegionRole, path: String,
+        disk: any Disk
+    ) {
         (self.seeds, self.path, self.disk) = (seeds, path, disk)
         identity = RegionIdentity(
             name: region.name, peers: seeds.keys.sorted(), prefixes: region.prefixes,

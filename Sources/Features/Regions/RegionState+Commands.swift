@@ -36,14 +36,16 @@ package struct RegionOutcome {
 
 extension RegionState {
     /// Why a write is refused: the region is passive, the key cannot be merged, or the link has been replaced.
-    package func refusal(of command: CommandID, _ arguments: Arguments, from sender: RegionSender) -> String? {
+    package func refusal(of command: CommandID, _ arguments: Arguments, from sender: RegionSender) -> String?
+    {
         guard let prefixes = writer?.prefixes else { return nil }
         if sender.isLink {
             if !prefixes.isEmpty {
                 return command == .regionMerge ? nil : "ERR a merging link sends only REGION.MERGE"
             }
             let slot = arguments.count > 1 ? Int(Slot.of(key: arguments[1]).rawValue) : 0
-            return view.mayWrite(slot: slot, client: sender.id) ? nil : "FENCED another link has taken over this slot"
+            return view.mayWrite(slot: slot, client: sender.id)
+                ? nil : "FENCED another link has taken over this slot"
         }
         if command == .regionApply || command == .regionMerge {
             return "ERR only a region link may send this command"
@@ -84,7 +86,9 @@ extension RegionState {
             reply.error("REGION \(reason)")
             return RegionOutcome(isLink: false)
         }
-        if hello.lagMillis != nil { actions.append(.send(.heartbeat(hello, nowMillis: now.rawValue), to: .first)) }
+        if hello.lagMillis != nil {
+            actions.append(.send(.heartbeat(hello, nowMillis: now.rawValue), to: .first))
+        }
         // The link's writes wait behind the reply, so they begin when no core admits those of the slots' former owner.
         let claimsSlots = !identity.merges && !hello.slots.isEmpty
         if claimsSlots || identity.role(view.role, hearing: hello.role) != view.role {
@@ -117,7 +121,8 @@ extension RegionState {
     private func welcome(as kind: RegionWelcome.Kind) -> RegionWelcome? {
         member.map {
             RegionWelcome(
-                history: "\($0.runID)-\($0.context.history.load(ordering: .relaxed))", role: view.role, kind: kind)
+                history: "\($0.runID)-\($0.context.history.load(ordering: .relaxed))", role: view.role,
+                kind: kind)
         }
     }
 }

@@ -35,9 +35,11 @@ extension RegionState {
             $0.positions.isEmpty ? RegionExporter.Position() : $0.positions[member.core.index]
         }
         var exporter = RegionExporter(
-            job.export, for: job.peer, prefixes: writer.prefixes, databaseCount: facts.databaseCount, now: facts.now)
+            job.export, for: job.peer, prefixes: writer.prefixes, databaseCount: facts.databaseCount,
+            now: facts.now)
         if !isBeingReplaced {
-            exporter.run(on: &shard, position: &position, owns: { member.owns($0, facts) }, isLocked: isLocked)
+            exporter.run(
+                on: &shard, position: &position, owns: { member.owns($0, facts) }, isLocked: isLocked)
         }
         return ExportPart(number: job.number, exporter: exporter, position: position)
     }
@@ -46,7 +48,8 @@ extension RegionState {
     package mutating func finishExport(_ part: borrowing ExportPart) {
         guard let member else { return }
         if let database = part.exporter.lastDatabase {
-            member.journal.append(part.exporter.records.buffer.bytes, for: .regions, databases: (database, database))
+            member.journal.append(
+                part.exporter.records.buffer.bytes, for: .regions, databases: (database, database))
         }
         actions.append(.send(.exported(number: part.number, by: member.core, part.position), to: .first))
     }
@@ -57,7 +60,8 @@ extension RegionState {
         on shard: inout Shard, effects: inout EffectLog, _ facts: RegionShardFacts, olderThanMillis: Int64,
         memory: (limit: Int, used: Int), isLocked: (KeyHash) -> Bool
     ) {
-        guard let writer, isTick || memory.limit > 0 && purge.isBehind(writer), !slots.isEmpty, let member else { return }
+        guard let writer, isTick || memory.limit > 0 && purge.isBehind(writer), !slots.isEmpty, let member
+        else { return }
         var budget = purge.takeBudget(writer, hasShare: memory.limit > 0, isTick: isTick)
         // Tombstones cannot be evicted, so near the limit they go early.
         let isTight = memory.limit > 0 && memory.used > memory.limit / 10 * 9
@@ -67,7 +71,8 @@ extension RegionState {
             let isEmpty = shard.count(in: DatabaseIndex(number: purge.database)) == 0
             let step =
                 !isEmpty && slots.contains(purge.slot) && member.owns(purge.slot, facts)
-                ? purgeTable(before: horizon, at: facts.now, on: &shard, effects: &effects, isLocked: isLocked)
+                ? purgeTable(
+                    before: horizon, at: facts.now, on: &shard, effects: &effects, isLocked: isLocked)
                 : (cursor: 0, seen: 0)
             budget -= 1 + step.seen
             if purge.advance(to: step.cursor, skipsDatabase: isEmpty, databaseCount: facts.databaseCount) {
@@ -89,9 +94,11 @@ extension RegionState {
             at: now, on: &shard)
         let old = found.old.filter { !isHeld($0.key) }
         let peersAreCurrent =
-            now.rawValue - horizon >= 10_000 && member?.context.peersAreCurrent.load(ordering: .relaxed) == true
+            now.rawValue - horizon >= 10_000
+            && member?.context.peersAreCurrent.load(ordering: .relaxed) == true
         StampTable.purge(
-            old, slot: slot, in: database, peersAreCurrent: peersAreCurrent, at: now, on: &shard, effects: &effects)
+            old, slot: slot, in: database, peersAreCurrent: peersAreCurrent, at: now, on: &shard,
+            effects: &effects)
         return (found.cursor, found.seen)
     }
 }

@@ -50,7 +50,8 @@ package struct RegionState {
         logger: Logger, now: UnixMillis
     ) {
         let identity = context.identity
-        member = Membership(context: context, core: core, coreCount: coreCount, runID: runID, journal: journal)
+        member = Membership(
+            context: context, core: core, coreCount: coreCount, runID: runID, journal: journal)
         writer = RegionWriter(
             prefixes: MergedPrefixes(identity.prefixes), writer: .random(in: 1 ... .max),
             skewMillisMax: identity.skewMillisMax)
@@ -103,7 +104,9 @@ package struct RegionState {
         driver.prepare(role: view.role, slots: slots, login: isTick ? login : nil, at: moment)
         driver.takeReplies(links)
         for link in driver.links {
-            if let heard = link.heardRole.take() { coordinator?.submit(.heard(heard, from: link.peer), &actions) }
+            if let heard = link.heardRole.take() {
+                coordinator?.submit(.heard(heard, from: link.peer), &actions)
+            }
             link.advance()
         }
         driver.send(upTo: end, over: &links, usesTLS: usesTLS, &actions)
@@ -123,7 +126,8 @@ package struct RegionState {
             member?.context.state.withLock { $0.inbox.note(hello, nowMillis: nowMillis) }
         case .roleFileWritten(let error): coordinator?.fileWritten(error, &actions)
         case .exported(let number, let core, let position): driver?.noteExported(number, by: core, position)
-        case .activated(let caller): actions.append(.send(.answer(caller.pending, error: nil), to: caller.core))
+        case .activated(let caller):
+            actions.append(.send(.answer(caller.pending, error: nil), to: caller.core))
         case .adopt(let newer, let caller):
             adopt(newer)
             if let caller { actions.append(.send(.adopted(caller.pending), to: caller.core)) }

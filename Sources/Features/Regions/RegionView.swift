@@ -24,6 +24,7 @@ package struct RegionView: Sendable {
             return "READONLY region \(name) is passive; write to "
                 + (role.active.map { "the active region, \($0)" } ?? "the active region")
         }
-        return isStarting ? "LOADING region \(name) is asking its peers whether it is still the active one" : nil
+        return isStarting
+            ? "LOADING region \(name) is asking its peers whether it is still the active one" : nil
     }
 }

@@ -72,7 +72,11 @@ struct RoleCoordinator {
 
     private mutating func hear(_ other: RegionRole, in change: RoleChange, _ actions: inout RegionActions) {
         let role = context.identity.role(view.role, hearing: other)
-        if role.epoch > view.role.epoch { write(role, for: change, &actions) } else { apply(change, role, &actions) }
+        if role.epoch > view.role.epoch {
+            write(role, for: change, &actions)
+        } else {
+            apply(change, role, &actions)
+        }
     }
 
     private mutating func write(_ role: RegionRole, for change: RoleChange, _ actions: inout RegionActions) {
@@ -89,7 +93,9 @@ struct RoleCoordinator {
             context.history.add(1, ordering: .relaxed)
             logger.notice("region \(role.active ?? "") is active (epoch \(role.epoch))")
         }
-        if case .hello(let hello, let client, _) = change, view.role.active == hello.from, !hello.slots.isEmpty {
+        if case .hello(let hello, let client, _) = change, view.role.active == hello.from,
+            !hello.slots.isEmpty
+        {
             view.claim(hello.slots, for: client)
         }
         publish()

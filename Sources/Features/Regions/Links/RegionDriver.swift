@@ -80,7 +80,8 @@ final class RegionDriver {
             link.context.clockMillis = moment.now.rawValue
             guard let login else { continue }
             link.context.login =
-                login.password.isEmpty ? [] : ["AUTH", login.user.isEmpty ? "default" : login.user, login.password]
+                login.password.isEmpty
+                ? [] : ["AUTH", login.user.isEmpty ? "default" : login.user, login.password]
         }
     }
 
@@ -100,7 +101,8 @@ final class RegionDriver {
                 openExports[exportsBegun] = OpenExport(
                     link: index, target: export.target, positions: Array(repeating: nil, count: coreCount),
                     coresAwaited: coreCount)
-                actions.append(.broadcast(.export(ExportJob(number: exportsBegun, peer: link.peer, export: export))))
+                actions.append(
+                    .broadcast(.export(ExportJob(number: exportsBegun, peer: link.peer, export: export))))
             }
         }
         flushChannels(over: &network, usesTLS: usesTLS)

@@ -61,8 +61,7 @@ final class RegionLink {
     var writesSent = 0
     private(set) var pastFullSyncs = 0
 
-    init(peer: String, seeds: [PeerAddress], identity: RegionIdentity, node: String, context: Context)
-    {
+    init(peer: String, seeds: [PeerAddress], identity: RegionIdentity, node: String, context: Context) {
         precondition(!seeds.isEmpty, "a peer has an address")
         self.peer = peer
         self.seeds = seeds

@@ -6,7 +6,9 @@ import Wire
 
 extension SharedScripting {
     /// The subcommands of SCRIPT and FUNCTION that need neither an interpreter nor a place in the journal.
-    package func perform(_ command: SubcommandID, _ arguments: Arguments, now: UnixMillis, reply: inout ReplyWriter)
+    package func perform(
+        _ command: SubcommandID, _ arguments: Arguments, now: UnixMillis, reply: inout ReplyWriter
+    )
         throws(ScriptError)
     {
         switch command {

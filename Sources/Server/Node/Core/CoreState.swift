@@ -104,8 +104,7 @@ struct CoreState: ~Copyable {
     /// What keeps ordinary commands from running.
     var conditions: Conditions = []
     /// The node's monitors.
-    var monitors: [Monitor] = []
-    var monitorFeeds: MonitorFeeds
+    var monitors: MonitorState
     var background = BackgroundState()
     var memory: CoreMemory
     var clientBudget = ClientBudget()
@@ -143,7 +142,7 @@ struct CoreState: ~Copyable {
         memory = CoreMemory(id: id, node: node.memory)
         pubsub = CorePubSub(id: id, directory: node.subscriptions)
         outbox = Outbox(id: id, coreCount: node.coreCount)
-        monitorFeeds = MonitorFeeds(coreCount: node.coreCount)
+        monitors = MonitorState(core: id, coreCount: node.coreCount)
         office = PostOffice(id: id, grid: node.mail)
         links = Links(resolver: node.resolver) { node.tls.source(for: .links) }
         flushList.reserveCapacity(1024)

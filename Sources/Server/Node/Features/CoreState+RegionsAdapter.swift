@@ -40,13 +40,15 @@ extension CoreState {
                 followOwnSlots()
             }
             regions.driveLinks(
-                upTo: end, over: &links, login: tuning.replication, usesTLS: tuning.tls.coversReplication, at: moment)
+                upTo: end, over: &links, login: tuning.replication, usesTLS: tuning.tls.coversReplication,
+                at: moment)
             performRegionActions()
         }
         guard shard.reservesKeys, !pause.isActive, !ordering.locks.isWholeShardLocked else { return }
         let (facts, memory) = (regionShardFacts, (tuning.maxMemory, pressure.used))
         regions.purgeTombstones(
-            on: &shard, effects: &effects, facts, olderThanMillis: tuning.region.tombstoneMillis, memory: memory
+            on: &shard, effects: &effects, facts, olderThanMillis: tuning.region.tombstoneMillis,
+            memory: memory
         ) { !ordering.locks.isIdle && ordering.locks.isLocked(.init(hash: $0.rawValue)) }
     }
 
@@ -56,7 +58,8 @@ extension CoreState {
             replication.isReplica || awaitsStart || conditions.contains(.loading)
             || cluster.routes.table.isRecovering
         regions.followSlots(
-            cluster.isOn ? cluster.routes.table.owned : .all, routesVersion: isIdle ? nil : cluster.routes.version)
+            cluster.isOn ? cluster.routes.table.owned : .all,
+            routesVersion: isIdle ? nil : cluster.routes.version)
     }
 
     func regionRefusal(_ index: Int, _ command: CommandID, _ flags: CommandFlags, _ arguments: Arguments)
@@ -73,7 +76,8 @@ extension CoreState {
     /// REGION HELLO, REGION ACTIVATE
     mutating func performRegion(_ index: Int, _ command: SubcommandID, _ call: borrowing Call) -> Progress {
         let kind: RegionWelcome.Kind = cluster.isOn ? .cluster : replication.isReplica ? .replica : .primary
-        let outcome = regions.perform(command, call.arguments, as: kind, now: now, reply: &connections[index].reply)
+        let outcome = regions.perform(
+            command, call.arguments, as: kind, now: now, reply: &connections[index].reply)
         if outcome.isLink == true { connections[index].flags.insert(.regionLink) }
         if outcome.isLink == false { connections[index].flags.remove(.regionLink) }
         if outcome.needsFirstCore {
@@ -106,7 +110,9 @@ extension CoreState {
     }
 
     private mutating func journalExport(_ job: ExportJob) {
-        let (facts, isBeingReplaced) = (regionShardFacts, replication.isReplica || conditions.contains(.loading))
+        let (facts, isBeingReplaced) = (
+            regionShardFacts, replication.isReplica || conditions.contains(.loading)
+        )
         let part = regions.readExport(job, on: &shard, facts, isBeingReplaced: isBeingReplaced) {
             !ordering.locks.isIdle && ordering.locks.isLocked(.init(hash: $0.rawValue))
         }

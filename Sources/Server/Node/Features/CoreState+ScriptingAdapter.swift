@@ -15,7 +15,9 @@ extension CoreState {
                 connections[index].reply.bulk(name.span.raw)
             case .functionLoad, .functionDelete, .functionFlush, .functionRestore:
                 return try changeFunctions(index, call)
-            default: try node.scripting.perform(command, call.arguments, now: now, reply: &connections[index].reply)
+            default:
+                try node.scripting.perform(
+                    command, call.arguments, now: now, reply: &connections[index].reply)
             }
         } catch {
             connections[index].reply.error(error.text)
@@ -28,10 +30,14 @@ extension CoreState {
     }
 
     /// Admits a change, and has it made while all shards are held.
-    private mutating func changeFunctions(_ index: Int, _ call: borrowing Call) throws(ScriptError) -> Progress {
+    private mutating func changeFunctions(_ index: Int, _ call: borrowing Call) throws(ScriptError)
+        -> Progress
+    {
         guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
         // A transaction has been admitted as a whole.
-        if FunctionLoader.addsCode(call.arguments), isOverMemory, !isPrimaryLink(index), !call.flags.contains(.holdsKeys) {
+        if FunctionLoader.addsCode(call.arguments), isOverMemory, !isPrimaryLink(index),
+            !call.flags.contains(.holdsKeys)
+        {
             let room = makeRoom(for: call.arguments.byteCount)
             if room == .none { throw ScriptError("\(Refusal.outOfMemory)") }
         }
@@ -59,7 +65,9 @@ extension CoreState {
         return .stopAfter
     }
 
-    private mutating func apply(_ change: FunctionSet.Change, _ request: RequestCopy, in database: DatabaseIndex) -> [UInt8] {
+    private mutating func apply(
+        _ change: FunctionSet.Change, _ request: RequestCopy, in database: DatabaseIndex
+    ) -> [UInt8] {
         node.scripting.apply(change, of: request, in: database, now: now, shard: &shard, effects: &effects)
     }
 

@@ -95,8 +95,6 @@ extension CoreState {
         case .script(let request, let copy): runLocalScript(request, copy)
         case .scriptReply(let reply, let caller, let ticket, let hasWritten):
             deliverScriptReply(reply.span.raw, to: caller, ticket: ticket, hasWritten: hasWritten)
-        case .monitorLines(let mail): showLines(mail)
-        case .monitorLinesShown(let mail): takeBack(mail)
         }
     }
 

@@ -20,10 +20,6 @@ enum Message {
     /// Run a script that needs only your shard.
     indirect case script(ScriptRequest, RequestCopy)
     indirect case scriptReply([UInt8], SocketID, ticket: UInt32, hasWritten: Bool)
-    /// Lines for the recipient's monitors.
-    case monitorLines(MonitorMail)
-    /// They are shown: the sender may fill the mail again.
-    case monitorLinesShown(MonitorMail)
 
     var isReplies: Bool { if case .replies = self { true } else { false } }
 }

@@ -1,5 +1,4 @@
 import Access
-import Admin
 import CacheTables
 import ClusterProtocol
 import Commands
@@ -212,16 +211,5 @@ extension CoreState {
             }
             if run.slot == nil { run.slot = slot }
         }
-    }
-
-    /// Shows the monitors of all cores a script, or one of its commands.
-    mutating func showMonitors(
-        _ command: CommandID, _ words: Arguments, in database: DatabaseIndex, from address: String
-    ) {
-        let line = MonitorLine.text(
-            micros: monitorFeeds.clock.micros(now, instant), database: database.number, address: address,
-            words, isRedacted: Secrets(of: command, words).contains)
-        for monitor in monitors where monitor.core == id { push(monitor.socket, line.bytes) }
-        monitorFeeds.add(line.bytes)
     }
 }

@@ -1,7 +1,7 @@
 import Testing
 import Wire
 
-@testable import Node
+@testable import Admin
 
 @Suite struct MonitorLineTests {
     @Test func everyByteIsPrintable() {
