@@ -16,6 +16,9 @@ package final class SharedScripting: Sendable {
     /// The code of each library.
     package var libraries: [[UInt8]] { functions.current.libraries.map(\.source.text) }
 
+    /// The size of the code that the node keeps, for MEMORY STATS.
+    package var codeBytes: (scripts: Int, functions: Int) { (scripts.size.bytes, functions.current.bytes) }
+
     /// The lines of INFO memory.
     package var infoLines: InfoLines {
         let (cached, functions) = (scripts.size, functions.current)

@@ -34,6 +34,7 @@ extension CoreState {
         facts.nowMicros = SystemClock.wallNanos / 1000
         facts.startedAt = node.identity.startedAt
         facts.scripts = node.scripting.infoLines
+        facts.codeBytes = node.scripting.codeBytes
         facts.runID = node.identity.runID
         facts.denials = node.admin.denials
         facts.subscribedNames = SubscriptionKind.allCases.map(node.subscriptions.nameCount)

@@ -34,6 +34,7 @@ struct NodeReport: Sendable {
         var persistence = PersistenceFigures()
         var log = LogFacts()
         var scripts = InfoLines()
+        var codeBytes = (scripts: 0, functions: 0)
     }
 
     var cores: [CoreReport]

@@ -1,5 +1,4 @@
 import Hooks
-import Scripting
 import Wire
 
 /// MEMORY STATS: the figures of INFO memory under the names that this command gives them, in Redis's order.
@@ -29,8 +28,8 @@ struct MemoryStats {
         add("clients.normal", report.bytesOfClients)
         add("cluster.links", report.facts.clusterLinkBytes)
         add("aof.buffer", report.cores.reduce(0) { $0 + $1.log.pendingBytes })
-        add("lua.caches", report.facts.scripts.scripts.bytes)
-        add("functions.caches", report.facts.scripts.functions.bytes)
+        add("lua.caches", report.facts.codeBytes.scripts)
+        add("functions.caches", report.facts.codeBytes.functions)
         for database in report.databases {
             fields.append(
                 (
