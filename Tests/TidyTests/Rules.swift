@@ -104,7 +104,7 @@ enum Rules {
         "Service/Process/ServiceManager.swift": "getenv(3), and a datagram from arrays",
         "Node/Program/Semaphore.swift": "a semaphore of the C library must not move",
         "Service/Process/ProcessReport.swift": "getrusage(2), getrlimit(2) and their like fill structs",
-        "Node/Cluster/ClusterContext.swift": "open(2) of the lock file",
+        "Cluster/ClusterContext.swift": "open(2) of the lock file",
         "NodeProgram/NodeListeners.swift": "unlink(2) of the Unix socket",
         "Node/Core/Core+Flush.swift": "a reply buffer is lent to the ring until its send is over",
         "Node/Connections/ZeroCopyReplies.swift": "a reply buffer is registered with the ring by address",

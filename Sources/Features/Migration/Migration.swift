@@ -1,2 +1,6 @@
-// Migration: moving slots and keys to other nodes.
-// A feature: it has one state per core, and answers with actions (see Hooks).
+// Migration: sending keys to other nodes.
+//
+//   MigrationState     one core's part, and all that Node calls
+//   Migrate/           the MIGRATE command
+//   Slots/             the source's side of a slot migration, on core 0; the machine in ClusterProtocol directs it
+//   +Pieces            reads large keys piece by piece on their cores, for both of these and for region links

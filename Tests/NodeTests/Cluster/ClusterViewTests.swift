@@ -1,4 +1,3 @@
-import Hooks
 import Reactor
 import Testing
 import Wire
@@ -56,12 +55,5 @@ import Wire
                 #expect(fields[2] == (index == core ? "myself,master" : "master"))
             }
         }
-    }
-
-    @Test func hostsAreCutOutOfAddresses() {
-        #expect(SocketAddress.host(of: "10.0.0.1:6379") == "10.0.0.1")
-        #expect(SocketAddress.host(of: "[::1]:6379") == "::1")
-        #expect(SocketAddress.host(of: "[::ffff:10.0.0.1]:6379") == "10.0.0.1")
-        #expect(SocketAddress.host(of: "") == "127.0.0.1")
     }
 }

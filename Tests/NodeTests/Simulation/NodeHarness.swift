@@ -1,4 +1,5 @@
 import BasicContainers
+import Cluster
 import Hooks
 import Keyspace
 import Regions

@@ -3,6 +3,7 @@ import Reactor
 import Testing
 import Wire
 
+@testable import Cluster
 @testable import ClusterProtocol
 @testable import Node
 

@@ -1,6 +1,7 @@
 import Reactor
 import Testing
 
+@testable import Cluster
 @testable import ClusterProtocol
 @testable import Node
 

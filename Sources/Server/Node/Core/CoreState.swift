@@ -1,9 +1,11 @@
 import Admin
 import BasicContainers
+import Cluster
 import Commands
 import Hooks
 import Keyspace
 import MemoryBudget
+import Migration
 import PubSub
 import Reactor
 import Regions
@@ -41,7 +43,7 @@ struct CoreState: ~Copyable {
     var blocking = BlockingState()
     var regions = RegionState()
     var cluster: ClusterState
-    var keyTransfers = KeyTransfers()
+    var migration: MigrationState
 
     /// Set once per turn, right after the wait, and followed where something took milliseconds (`followTime`).
     var now = UnixMillis(rawValue: 0)
@@ -135,7 +137,13 @@ struct CoreState: ~Copyable {
         coreCount = node.coreCount
         self.shard = shard
         self.tuning = tuning
-        cluster = ClusterState(core: id, node: node)
+        cluster = ClusterState(
+            core: id, coreCount: node.coreCount, firstCorePort: node.corePorts.first ?? 0,
+            context: node.cluster,
+            settings: tuning.cluster, logger: node.logger)
+        migration = MigrationState(
+            core: id, coreCount: node.coreCount, stripeWidth: node.cluster?.stripeWidth,
+            logger: node.sink.logger(core: id.index))
         slice = TurnSlice(length: tuning.sliceCycles)
         statistics = CoreStatistics()
         admin = Administration(core: id, coreCount: node.coreCount, shared: node.admin)

@@ -1,3 +1,4 @@
+import Cluster
 import Commands
 import Configuration
 import Hooks
@@ -14,6 +15,7 @@ extension CoreTuning {
         parserLimits = RequestParser.Limits(maxBulkLength: Int(min(settings.maxBulkBytes, 512 << 20)))
         queryBufferLimit = Int(settings.queryBufferLimitBytes)
         maxClients = Int(settings.maxClients)
+        cluster = ClusterSettings(settings)
         // As in Redis, no less than a few clients need.
         clientBytesMax =
             settings.clientBytesMax == 0 ? 0 : Int(clamping: max(settings.clientBytesMax, 128 << 10))

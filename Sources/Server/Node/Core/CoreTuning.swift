@@ -1,3 +1,4 @@
+import Cluster
 import Commands
 import Configuration
 import Keyspace
@@ -57,6 +58,7 @@ struct CoreTuning: Sendable {
     var replication = ReplicationSettings()
     var access = AccessSettings()
     var tls = TLSSettings()
+    var cluster = ClusterSettings()
     var scripts = ScriptSettings()
     var caching = CachingSettings()
     var values = ValueSettings()

@@ -1,5 +1,6 @@
 import Access
 import Admin
+import Cluster
 import Commands
 import Configuration
 import Durability
@@ -40,8 +41,6 @@ final class NodeContext: Sendable {
     let logFigures = LogFigures()
     let aofStatus: AOFStatus
     let diskThread = DiskThread()
-    /// Saves nodes.conf and nothing else: a vote leaves only after that, so no other work may queue before it.
-    let nodesFileThread = DiskThread()
     let resolver = NameResolver()
     let shutdownLock = ShutdownLock()
     /// It is not decided yet what the node starts from: `logStart`, and what `persistence` is to load.

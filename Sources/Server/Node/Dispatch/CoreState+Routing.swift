@@ -1,3 +1,4 @@
+import Cluster
 import ClusterProtocol
 import Commands
 import Hooks
@@ -25,15 +26,10 @@ struct TransactionRouting {
 // Decides on the connection's core whether a request is served here: MOVED, ASK, TRYAGAIN, CROSSSLOT, CLUSTERDOWN.
 extension CoreState {
     mutating func refreshRoutes() {
-        guard let routes = node.cluster?.routes.withLock({ $0 }) else { return }
-        if routes.version != cluster.routes.version {
-            pubsub.noteNewRoutes()
-            applyMigration(routes)
-            followSlots(from: cluster.routes.table, to: routes.table)
-            cluster.servedWords = routes.table.served.subtracting(routes.waiting).words
-            cluster.readableWords = routes.table.readable.subtracting(routes.waiting).words
-        }
-        cluster.routes = routes
+        guard let change = cluster.refreshRoutes(on: &shard) else { return }
+        pubsub.noteNewRoutes()
+        if let source = change.formerSource { requestClose(source) }
+        followSlots(from: change.oldTable, to: cluster.routes.table)
     }
 
     /// Refuses or postpones a request; or returns nil and sets `cluster.target`.
@@ -122,6 +118,24 @@ extension CoreState {
         case .serve, .checkKeys: break
         }
         return nil
+    }
+
+    /// In a slot that is migrating or importing, MIGRATE runs here whether or not the keys exist.
+    mutating func checkSlot(_ connection: Int, ofMigrating keys: Range<Int>, _ arguments: Arguments)
+        -> Progress?
+    {
+        let slot = Slot.of(key: arguments[keys.lowerBound])
+        var crossesSlots = false
+        for index in keys where Slot.of(key: arguments[index]) != slot { crossesSlots = true }
+        var request = request(connection, slot, isWrite: true)
+        request.isAsking = true
+        switch crossesSlots ? .refuse(RoutingTable.crossSlot) : verdict(on: request) {
+        case nil: return postpone(connection)
+        case .refuse(let error):
+            connections[connection].reply.error(error)
+            return .goOn
+        case .serve, .checkKeys: return nil
+        }
     }
 
     func request(_ connection: Int, _ slot: Slot, isWrite: Bool) -> RoutingTable.Request {

@@ -1,3 +1,4 @@
+import Cluster
 import Configuration
 import Hooks
 import Logging
@@ -42,7 +43,7 @@ package struct NodeHandle: Sendable {
         do throws(PinnedThread.Failure) {
             try context.diskThread.begin()
             try context.admin.fileThread.begin(name: "config-files")
-            if context.cluster != nil { try context.nodesFileThread.begin(name: "nodes-file") }
+            try context.cluster?.fileThread.begin(name: "nodes-file")
             try context.region?.fileThread.begin(name: "region-file")
             try context.resolver.begin()
             try preparation.begin()

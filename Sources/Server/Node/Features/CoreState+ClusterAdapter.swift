@@ -1,14 +1,202 @@
+import Cluster
+import ClusterProtocol
+import Commands
 import Hooks
+import Keyspace
+import Migration
+import PubSub
 import Reactor
+import ReplicationProtocol
+import Synchronization
+import Wire
 
 extension CoreState {
-    var isClusterInUse: Bool { true }
+    /// Constant, so the feature never leaves `active` on a cluster node.
+    var isClusterInUse: Bool { cluster.isOn }
 
-    mutating func runClusterFeature() {
-        if cluster.isOn { runCluster() }
+    mutating func prepareCluster() {
+        shard.countKeys(inGroups: Slot.count) { Int(Slot.of(key: $0).rawValue) }
+        if cluster.runsBus { replication.refusesSync = true }
     }
 
-    mutating func clusterFeatureDeadline() -> Instant? {
-        cluster.isOn ? clusterDeadline : nil
+    @inline(never)
+    mutating func runClusterFeature() {
+        if cluster.hasKeyJobs {
+            let isPaused = pause.isActive || conditions.contains(.loading)
+            for key in cluster.nextKeysToPurge(on: shard, isPaused: isPaused) where !isKeyLocked(key) {
+                cluster.purge(key, from: &shard)
+            }
+            cluster.continueListing(on: shard, at: instant)
+        }
+        if !cluster.importConnections.isEmpty {
+            for (client, socket) in cluster.importConnections where !isCurrent(socket) {
+                cluster.importClosed(client: client)
+            }
+        }
+        performClusterActions()
+        if migration.isExporting { continueExport() }
+        guard cluster.isBusDue(at: instant, hasLinkEvents: !links.changedBusLinks.isEmpty) else { return }
+        cluster.runBus(clusterInputs, links: &links)
+        performClusterActions()
+    }
+
+    mutating func clusterFeatureDeadline() -> Instant? { cluster.deadline(at: instant) }
+
+    mutating func acceptBusLink(_ socket: SocketID, descriptor: Int32) {
+        let link = links.adopt(socket, descriptor: descriptor)
+        cluster.accept(link, isProtected: admitsLoopbackOnly, clusterInputs, links: &links)
+    }
+
+    /// Sends a pub/sub message to the other members. From any core.
+    mutating func publishToCluster(_ message: Publication) {
+        tell(.first) {
+            $0.cluster.publish(
+                channel: message.channel, payload: message.payload, isSharded: message.isSharded)
+        }
+    }
+
+    /// On core 0.
+    mutating func acknowledgeMessages(batch: UInt64, of origin: CoreID) {
+        cluster.acknowledgeMessages(batch: batch, of: origin)
+        performClusterActions()
+    }
+
+    /// Answers a request of the bus, on core 0. An answer adds no action, so it may come while actions are being carried out.
+    mutating func tellBus(_ event: BusEvent) { cluster.handle(event, clusterInputs) }
+
+    // MARK: Commands
+
+    /// Whether clients see a cluster: of nodes, or of the cores of this one.
+    var hasCluster: Bool { cluster.isOn || !node.corePorts.isEmpty }
+
+    /// CLUSTER outside cluster mode.
+    mutating func performCluster(_ index: Int, _ subcommand: SubcommandID, _ call: borrowing Call) {
+        guard hasCluster else { return refuseCluster(index) }
+        if ClusterQuery.answerAtOnce(subcommand, call.arguments, reply: &connections[index].reply) { return }
+        let view = ClusterView(
+            address: cluster.address(forClientAt: tcpDescriptor(index)), ids: node.identity.endpointIDs,
+            ports: corePorts(for: index), own: id)
+        view.answer(subcommand, reply: &connections[index].reply)
+    }
+
+    /// CLUSTER in cluster mode.
+    mutating func performClusterMode(_ index: Int, _ subcommand: SubcommandID, _ call: borrowing Call)
+        -> Progress
+    {
+        if ClusterQuery.answerAtOnce(subcommand, call.arguments, reply: &connections[index].reply) {
+            return .goOn
+        }
+        // It must see the connection's earlier writes.
+        guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
+        let flags = connections[index].flags
+        let query: ClusterQuery
+        do throws(ClusterQuery.Failure) {
+            query = try ClusterQuery(subcommand, call.arguments, isInTransaction: flags.contains(.executing))
+        } catch {
+            connections[index].reply.error(error.text)
+            return .goOn
+        }
+        let client = ClusterClient(
+            socket: connections[index].socket, id: connections[index].id, descriptor: tcpDescriptor(index),
+            isOnCorePort: flags.contains(.corePort), usesOtherPort: usesOtherPort(index))
+        let pending = awaitClusterReply(index)
+        cluster.submit(query, from: client, for: pending)
+        performClusterActions()
+        return .stopAfter
+    }
+
+    /// READONLY, READWRITE
+    mutating func setReadOnly(_ index: Int, _ isReadOnly: Bool) {
+        guard hasCluster else { return refuseCluster(index) }
+        if isReadOnly {
+            connections[index].flags.insert(.readOnly)
+        } else {
+            connections[index].flags.remove(.readOnly)
+        }
+        connections[index].reply.ok()
+    }
+
+    /// ASKING
+    mutating func asking(_ index: Int) {
+        guard hasCluster else { return refuseCluster(index) }
+        if cluster.isOn { connections[index].flags.insert(.asking) }
+        connections[index].reply.ok()
+    }
+
+    private mutating func refuseCluster(_ index: Int) {
+        connections[index].reply.error("ERR This instance has cluster support disabled")
+    }
+
+    private func tcpDescriptor(_ index: Int) -> Int32? {
+        connections[index].flags.contains(.unixSocket) ? nil : connections[index].descriptor
+    }
+
+    /// Blocks the connection on a control round with one answer, which any core may give. The round counts the command's statistics.
+    private mutating func awaitClusterReply(_ index: Int) -> PendingClusterReply {
+        let version = connections[index].reply.version
+        control.begun += 1
+        control.rounds[control.begun] = ControlRound(
+            asker: connections[index].socket, ticket: awaitPlace(slot: index), version: version, coreCount: 1,
+            settlesWrites: false
+        ) { _, answers, reply in
+            for case let bytes as [UInt8] in answers { reply.buffer.append(bytes) }
+        }
+        block(slot: index)
+        return PendingClusterReply(origin: id, number: control.begun, version: version)
+    }
+
+    // MARK: Actions
+
+    private var clusterInputs: ClusterInputs {
+        var inputs = ClusterInputs(at: moment)
+        guard cluster.runsBus else { return inputs }
+        let progress = replicationProgress
+        inputs.isServing = node.isServing.load(ordering: .acquiring)
+        inputs.flushCount = shard.flushCount
+        inputs.hasKeys = cluster.servesWithoutData && publishedKeyCount > 0
+        (inputs.replicationOffset, inputs.isPrimaryLinkUp) = (progress.offset, progress.isLinkUp)
+        inputs.millisSinceContact = progress.millisSinceContact
+        inputs.holdsLoadedData = replication.coordinator.holdsLoadedData
+        inputs.loadedPosition = replication.coordinator.loaded?.saved?.position
+        return inputs
+    }
+
+    private mutating func receive(cluster message: ClusterMessage) {
+        cluster.receive(message, clusterInputs, on: &shard)
+        performClusterActions()
+    }
+
+    private mutating func performClusterActions() {
+        while let action = cluster.actions.next() {
+            if let request = perform(action, deliver: { $0.receive(cluster: $1) }) { serve(cluster: request) }
+        }
+    }
+
+    private mutating func serve(cluster request: ClusterRequest) {
+        switch request {
+        case .refreshRoutes: refreshRoutes()
+        case .answer(let pending, let bytes):
+            perform(ControlCall(origin: pending.origin, round: pending.number, core: .first) { _ in bytes })
+        case .refuseSync(let refuses):
+            replication.refusesSync = refuses
+            if !refuses { settleHistory() }
+        case .follow(let host, let port): followPrimary(host: host, port: port)
+        case .becomePrimary(let change): becomePrimary { $0.tellBus(.promoted(roleChange: change)) }
+        case .pauseWrites(let millis):
+            pauseWritesForFailover(millis: millis) { $0.tellBus(.writesPaused(offset: $1)) }
+        case .resumeWrites: resumeWritesAfterFailover()
+        case .describeCopy:
+            lookForKeys { state, hasKeys in
+                state.tellBus(
+                    .copy(DataCopy(source: .memory, hasKeys: hasKeys, position: state.currentPosition)))
+            }
+        case .settleWrites(let job):
+            stepAfterPendingWrites(
+                { $0.refreshRoutes() }, step: { _ in }, finish: { $0.tellBus(.writesSettled(job: job)) })
+        case .export(let action): performForExport(action)
+        case .deliver(let channel, let payload, let isSharded):
+            broadcast(Publication(channel: channel, payload: payload, isSharded: isSharded))
+        case .acknowledgeMessages(let batch, let origin): tell(origin) { $0.delivered(batch, to: []) }
+        }
     }
 }

@@ -84,7 +84,7 @@ extension CoreState {
         let start = beginReply(slot: index)
         connections[index].lastCommand = StatIndex(call.command)
         noteExecution(index, of: StatIndex(call.command), replySince: start, call)
-        let awaitsBus = usesBus && cluster.bus?.heldMessages.isFull != false
+        let awaitsBus = usesBus && !cluster.takesMessagesAtOnce
         if pubsub.canAnswerAtOnce(socket, awaitsBus: awaitsBus) {
             connections[index].reply.integer(receivers)
             endReply(slot: index, since: start)

@@ -119,7 +119,8 @@ extension CoreState {
             return .goOn
         }
         if call.arguments.count == 3, call.arguments[1].spells("primary-id") {
-            guard node.cluster?.nodeID.withLock({ $0 }) == call.arguments[2].text else {
+            refreshRoutes()
+            guard cluster.isOn, cluster.routes.nodeID == call.arguments[2].text else {
                 throw ReplicationError("\(PrimaryCheck.wrongNodeCode) this is another node")
             }
             connections[index].reply.ok()

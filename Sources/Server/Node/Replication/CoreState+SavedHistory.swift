@@ -186,8 +186,8 @@ extension CoreState {
     /// What to ask the primary before PSYNC; nil while the node cannot connect yet.
     mutating func nextPrimaryCheck() -> PrimaryCheck? {
         let coordinator = replication.coordinator
-        if let bus = cluster.bus {
-            return bus.machine.confirmedPrimaryID.map { PrimaryCheck(nodeID: "\($0)") }
+        if cluster.runsBus {
+            return cluster.confirmedPrimaryID.map { PrimaryCheck(nodeID: $0) }
         }
         guard let refusal = FullSyncRefusal(rawValue: tuning.replication.refusedFullSyncs), refusal != .no,
             !coordinator.acceptsAnyPrimary

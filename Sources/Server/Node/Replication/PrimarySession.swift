@@ -177,7 +177,7 @@ extension CoreState {
         guard session.address == replication.coordinator.target else { return }
         replication.coordinator.lastContact = replicationClock
         replication.coordinator.acceptsAnyPrimary = false
-        if let bus = cluster.bus { (bus.hasSynced, bus.hasEvents) = (true, true) }
+        cluster.noteSynced()
         setLinkUp(true)
     }
 

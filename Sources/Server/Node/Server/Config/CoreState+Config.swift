@@ -98,7 +98,7 @@ extension CoreState {
         shard.eventClasses = new.keyEvents
         tuneCaching()
         applyMemorySettings()
-        cluster.bus?.configure(from: node)
+        cluster.apply(new.cluster)
         updateConditions()
         admin.trimSlowLog(to: new.slowLogEntriesMax)
         applyUsers(after: old.access.users)

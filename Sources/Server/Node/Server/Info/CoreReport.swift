@@ -102,11 +102,11 @@ extension CoreState {
         report.counters = statistics.counters
         report.expirySlicesCutShort = statistics.expirySlicesCutShort
         report.primaryCommandFailures = statistics.primaryCommandFailures
-        report.idleMigrationLinks = keyTransfers.idleLinks.count
+        report.idleMigrationLinks = migration.idleLinkCount
         report.log = logReport
         report.replication = replicationReport
         report.caching = cachingReport
-        (report.cluster, report.monitoring) = (cluster.bus?.machine.summary, monitoring)
+        (report.cluster, report.monitoring) = (cluster.report(), monitoring)
         report.rates = statistics.rates.perSecond
         report.commands = (0..<StatIndex.count).map { statistics.byCommand[$0] }
         if withLatencies { report.latencies = (0..<StatIndex.count).map { statistics.latencies[$0] } }

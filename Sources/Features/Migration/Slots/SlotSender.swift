@@ -29,7 +29,10 @@ final class SlotSender {
     var journalCursor: Journal.Cursor?
     /// By core; nil once its scan is complete.
     var scanCursors: [UInt64?] = []
-    var isRoundUnderWay = false
+    /// The answers so far to the round that is under way; nil between rounds.
+    var round: [SlotChunk]?
+    /// The last `readChanges` has reached the end of the journal.
+    var hasReadJournal = false
     var keysSent = 0
     var bytesSent = 0
     var commandsSent = 0

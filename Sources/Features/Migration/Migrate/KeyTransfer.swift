@@ -1,8 +1,6 @@
 import Commands
 import Hooks
-import Journal
 import Keyspace
-import Reactor
 import Wire
 
 /// One MIGRATE in progress. Lives on the core of its connection, which has one at most.
@@ -34,13 +32,13 @@ final class KeyTransfer {
     /// Unacknowledged pieces. The target applies all that have arrived in one turn.
     static let window = 4
 
-    let socket: SocketID
-    let ticket: UInt32
+    let pending: PendingReply
     let destination: Destination
     let timeoutMillis: Int64
-    let options: MigrateRequest
-    /// Holds the keys' locks.
-    let call: MultiCall
+    let keepsKeys: Bool
+    let keys: KeySelection
+    /// Node's handle of the keys' locks.
+    var locks: (any Sendable)?
     /// Nil until the keys have been serialized.
     var link: Link?
     /// Replies to AUTH and SELECT that are outstanding. No key is sent before they have succeeded.
@@ -71,13 +69,9 @@ final class KeyTransfer {
     var error: String?
     var deadline = Int64.max
 
-    init(
-        socket: SocketID, ticket: UInt32, to destination: Destination, timeoutMillis: Int64,
-        options: MigrateRequest,
-        call: MultiCall
-    ) {
-        (self.socket, self.ticket, self.destination) = (socket, ticket, destination)
-        (self.timeoutMillis, self.options, self.call) = (timeoutMillis, options, call)
+    init(_ command: MigrateCommand, keys: KeySelection, for pending: PendingReply) {
+        (destination, timeoutMillis) = (command.destination, command.timeoutMillis)
+        (keepsKeys, self.keys, self.pending) = (command.options.keepsKeys, keys, pending)
     }
 
     var isAnswered: Bool {
@@ -90,6 +84,31 @@ final class KeyTransfer {
         write(&writer)
         commands += writer.buffer.bytes.copied()
         unanswered.append(request)
+    }
+
+    func add(_ serialized: SerializedKeys) {
+        if commands.isEmpty { commands = serialized.commands } else { commands += serialized.commands }
+        unanswered += serialized.found.map { .restore($0) }
+        largeKeys += serialized.large
+        fieldTTLs.merge(serialized.fieldTTLs) { $1 }
+    }
+
+    /// Takes the large key that was being serialized whole.
+    func addLarge(_ serialized: SerializedKeys, now: Int64) {
+        add(serialized)
+        (isSerializing, deadline) = (false, now + timeoutMillis)
+    }
+
+    /// Sends a part of `commands`, because the timeout bounds each wait for progress and not the whole transfer.
+    func sendSome(on link: Link, now: Int64, _ links: inout Links) {
+        let (all, partBytes) = (commands, 512 << 10)
+        guard sentBytes < all.count, link.unsentBytes <= partBytes else { return }
+        let end = min(all.count, sentBytes + partBytes)
+        links.send(all.span.raw.extracting(sentBytes..<end), on: link)
+        (sentBytes, deadline) = (end, now + timeoutMillis)
+        // What has been sent is dropped once it is the larger part.
+        guard end == all.count || current != nil && 2 * end > all.count else { return }
+        (commands, sentBytes) = (Array(all[end...]), 0)
     }
 
     /// Adds the pieces of the current large key that are ready, and the deletion of failed ones.
@@ -121,7 +140,7 @@ final class KeyTransfer {
     /// Adds HPEXPIREAT commands for the hashes that the target has restored without their field TTLs.
     func addFieldTTLs(isCluster: Bool) {
         guard let isCoronet = takesPieces, !isSerializing else { return }
-        let request = call.request
+        let request = keys.request
         while unanswered.count < Self.fieldTTLWindow, let key = restored.last {
             guard !isCoronet, let (field, deadline) = fieldTTLs[key]?.popLast() else {
                 stored.append(restored.removeLast())
@@ -216,20 +235,4 @@ final class KeyTransfer {
         if position > 0 { input.removePrefix(position) }
         return true
     }
-}
-
-/// One core's MIGRATE commands, and the links kept for the next ones.
-struct KeyTransfers {
-    static let idleLinksMax = 64
-    static let idleMillis: Int64 = 10_000
-
-    var active: [UInt64: KeyTransfer] = [:]
-    var begun: UInt64 = 0
-    /// The warning about lost field TTLs is logged once a minute at most.
-    var nextWarningAt = Int64.min
-    var idleLinks: [(destination: KeyTransfer.Destination, link: Link, end: Int64)] = []
-    /// The large keys that this core is sending, for MIGRATE, a slot migration or region links.
-    var senders: [(sender: KeySender, audience: Journal.Audience)] = []
-
-    var isInUse: Bool { !active.isEmpty || !idleLinks.isEmpty || !senders.isEmpty }
 }

@@ -1,3 +1,4 @@
+import Commands
 import Hooks
 import Wire
 
@@ -10,7 +11,9 @@ struct CoreEndpoint {
 }
 
 /// The node as a cluster of its cores (`core-ports yes`), as told to one client.
-struct ClusterView {
+///
+/// Any cluster client then sends each key to the core that owns it. The node's own port serves all keys, and no core answers MOVED.
+package struct ClusterView {
     /// Where the client reaches all of them.
     let address: String
     /// In the order of the cores, which is that of the slots.
@@ -18,13 +21,34 @@ struct ClusterView {
     /// The core that the client talks to.
     let own: CoreID
 
-    /// CLUSTER NODES: a line for each core. One is always `myself`, also for who came to the node's shared port:
+    /// - Parameters:
+    ///   - ids: one for each core.
+    ///   - ports: one for each core.
+    package init(address: String, ids: [String], ports: [UInt16], own: CoreID) {
+        (self.address, self.own) = (address, own)
+        endpoints = ids.indices.map {
+            CoreEndpoint(id: ids[$0], port: ports[$0], slots: Slot.owned(by: $0, of: ids.count))
+        }
+    }
+
+    package func answer(_ subcommand: SubcommandID, reply: inout ReplyWriter) {
+        switch subcommand {
+        case .clusterMyID: reply.bulk(endpoints[own.index].id)
+        case .clusterSlots: writeSlots(into: &reply)
+        case .clusterShards: writeShards(into: &reply)
+        case .clusterNodes: reply.verbatim(nodesText)
+        case .clusterInfo: reply.verbatim(infoText)
+        default: reply.error("ERR This subcommand requires cluster-enabled yes")
+        }
+    }
+
+    /// CLUSTER NODES: a line for each core. One is always `myself`, also for a client of the node's shared port:
     /// redis-cli and lettuce do not work without. (redis-benchmark takes the address it called for that of
     /// `myself`; give it the port of a core.)
     var nodesText: String {
         var text = ""
         for (index, endpoint) in endpoints.enumerated() {
-            // Port 0 stands for the cluster bus that there is not.
+            // The bus port is 0, since there is no cluster bus.
             text += "\(endpoint.id) \(address):\(endpoint.port)@0 "
             text += index == own.index ? "myself,master" : "master"
             text +=

@@ -1,0 +1,89 @@
+import ClusterProtocol
+import Configuration
+import Glibc
+import Hooks
+import Reactor
+import Service
+import Synchronization
+
+/// What the cores of a cluster node share.
+package final class ClusterContext: Sendable {
+    package struct Failure: Error {
+        package let message: String
+    }
+
+    /// Far more than the largest cluster needs.
+    private static let fileBytesMax = 16 << 20
+
+    /// Absolute, because `dir` can change.
+    let path: String
+    /// nodes.conf as found or created at the start. It parses.
+    let initialText: String
+    package let stripeWidth: Int
+    /// Makes a simulated node repeatable.
+    let seed: UInt64?
+    let disk: any Disk
+    /// Saves nodes.conf and nothing else: a vote leaves only after that, so no other work may queue before it.
+    package let fileThread = DiskThread()
+    /// Where a new core joins the list of routes. No request takes this lock.
+    let latestRoutes = Mutex(PublishedRoutes(Routes()))
+    /// Bus connections and the bytes of their buffers, for INFO; as of the last tick.
+    package let linkCount = Atomic<Int>(0)
+    package let linkBytes = Atomic<Int>(0)
+    /// nodes.conf cannot be saved, and no more messages may wait for it (`HeldMessages`).
+    package let refusesMessages = Atomic<Bool>(false)
+
+    /// Reads nodes.conf, or creates it with a new node ID.
+    package init(_ settings: Settings, disk: any Disk, seed: UInt64? = nil) throws(Failure) {
+        let path = absolutePath(settings.cluster.fileName)
+        var text = try Self.read(path, disk)
+        if text.isEmpty {
+            var random = Self.generator(seed: seed.map { ~$0 })
+            text = NodesFile(newNode: NodeID(using: &random)).text
+        }
+        do throws(NodesFile.Failure) {
+            _ = try NodesFile(parsing: text)
+        } catch {
+            throw Failure(
+                message:
+                    "\(path): line \(error.line): \(error.reason). Repair the file, or move it away to start as a new node"
+            )
+        }
+        if let error = disk.replaceFile(path, with: text) {
+            throw Failure(message: "cannot write \(path): \(error)")
+        }
+        (self.path, initialText, stripeWidth, self.seed) = (path, text, settings.cluster.stripeWidth, seed)
+        self.disk = disk
+    }
+
+    /// For the node of this process; nil outside cluster mode.
+    package static func open(_ settings: Settings) throws(Failure) -> ClusterContext? {
+        guard settings.cluster.isOn else { return nil }
+        // The lock is on a file of its own, since nodes.conf is replaced at every save. It is held until the process ends.
+        let path = absolutePath(settings.cluster.fileName)
+        let descriptor = unsafe Glibc.open(path + ".lock", O_RDWR | O_CREAT | O_CLOEXEC, 0o644)
+        guard descriptor >= 0, flock(descriptor, LOCK_EX | LOCK_NB) == 0 else {
+            let code = errno
+            throw Failure(
+                message: code == EWOULDBLOCK
+                    ? "\(path) is in use by another node; give each node its own dir or cluster-config-file"
+                    : "cannot lock \(path).lock: \(errorName(code))")
+        }
+        return try ClusterContext(settings, disk: SystemDisk())
+    }
+
+    static func generator(seed: UInt64?) -> any RandomNumberGenerator {
+        if let seed { SimulatedRandom(seed: seed) } else { SystemRandomNumberGenerator() }
+    }
+
+    private static func read(_ path: String, _ disk: any Disk) throws(Failure) -> String {
+        do throws(DiskError) {
+            let size = try disk.size(path)
+            guard size <= fileBytesMax else { throw DiskError(errno: EFBIG) }
+            return size == 0 ? "" : String(decoding: try disk.read(path, from: 0, count: size), as: UTF8.self)
+        } catch {
+            guard error == .notFound else { throw Failure(message: "cannot read \(path): \(error)") }
+            return ""
+        }
+    }
+}
