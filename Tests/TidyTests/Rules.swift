@@ -138,7 +138,7 @@ enum Rules {
         "Bench/Program/Output.swift": "system calls that take paths and buffers",
         "Durability/RDB/LZF.swift": "liblzf takes addresses",
         "Durability/RDB/CRC64.swift": "the shim of the processor's instruction takes an address",
-        "Node/Persistence/Core+Snapshot.swift": "a chunk is lent to the ring until it is written",
+        "Persistence/Snapshots/Snapshots+Ring.swift": "a chunk is lent to the ring until it is written",
         "PersistenceFiles/FileRepair.swift": "system calls that take paths and buffers",
     ]
 

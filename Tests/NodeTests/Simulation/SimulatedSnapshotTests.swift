@@ -4,6 +4,7 @@ import Reactor
 import Testing
 
 @testable import Node
+@testable import Persistence
 
 /// Snapshots over the simulated disk, which may be as slow as a test wants.
 @Suite struct SimulatedSnapshotTests {
@@ -68,7 +69,8 @@ import Testing
         #expect(written > 20 && written < Self.keys, "\(written) writes were let through")
         let held = harness.cores[0].state.snapshotBytesHeld
         #expect(
-            held > SnapshotShare.heldMin && held < SnapshotShare.heldMin + 4 << 20, "\(held) bytes are held")
+            held > SnapshotShare.heldBytesLimitMin && held < SnapshotShare.heldBytesLimitMin + 4 << 20,
+            "\(held) bytes are held")
 
         // Nobody else waits but for writes.
         let other = harness.connect(core: 0)
@@ -95,7 +97,7 @@ import Testing
         for number in 0..<Self.keys { peer.send(RequestText.bytes(["DEL", "key:\(number)"])) }
         harness.settle()
         let held = harness.cores[0].state.snapshotBytesHeld
-        #expect(held < SnapshotShare.heldMin + 4 << 20, "\(held) bytes are held")
+        #expect(held < SnapshotShare.heldBytesLimitMin + 4 << 20, "\(held) bytes are held")
         let answered = peer.read().count / 4
         #expect(answered > 20 && answered < Self.keys, "\(answered) of them were answered")
         disk.faults.writeMillis = 0

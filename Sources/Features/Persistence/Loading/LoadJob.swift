@@ -10,14 +10,14 @@ package final class LoadJob: Sendable {
     package let size: Int
     package let startedSeconds: Int64
     package let startedAt: Instant
-    /// Who waits for it; nil at the start of the node, which ends if it fails.
-    package let waiter: SaveWaiter?
+    /// The client of a DEBUG RELOAD.
+    let waiter: SnapshotWaiter?
     /// Set for a full sync. `size` is 0 then if the primary has not said it.
     package let incoming: IncomingSnapshot?
 
     /// How far each core is.
     package let progress: [LoadProgress]
-    /// What the server that wrote the file used then, once the file has said it.
+    /// The AUX field `used-mem`, once it has been read.
     package let usedMemory = Atomic<Int>(0)
     package let queues: LoadQueues<RDBBatch>
     /// Used by the core that `queues` lets read, which also creates it.
@@ -31,24 +31,24 @@ package final class LoadJob: Sendable {
         var outcome = Outcome()
     }
 
-    /// What all cores together have come to.
+    /// The result over all cores.
     package struct Outcome: Sendable {
         package var keysLoaded = 0
         package var keysExpired = 0
         package var failure: RDBReader.Failure?
-        package var facts: [String: String] = [:]
+        package var auxiliaryFields: [String: String] = [:]
         package var libraries: [[UInt8]] = []
         package var moduleRecordsSkipped = 0
 
         package var summary: LoadedSnapshot {
             LoadedSnapshot(
-                auxiliaryFields: facts, keysLoaded: keysLoaded, keysExpired: keysExpired,
+                auxiliaryFields: auxiliaryFields, keysLoaded: keysLoaded, keysExpired: keysExpired,
                 failure: failure.map { "at offset \($0.offset) \($0.error.sentence)" })
         }
     }
 
-    package init(
-        path: String, size: Int, coreCount: Int, startedSeconds: Int64, waiter: SaveWaiter?,
+    init(
+        path: String, size: Int, coreCount: Int, startedSeconds: Int64, waiter: SnapshotWaiter?,
         startedAt: Instant, incoming: IncomingSnapshot? = nil
     ) {
         self.incoming = incoming
@@ -62,7 +62,7 @@ package final class LoadJob: Sendable {
         shared = Mutex(Shared(coresAwaited: coreCount))
     }
 
-    /// The file to load when a node starts: nil where there is none. Throws where it cannot be looked at.
+    /// The file to load when a node starts: nil if there is none. Throws if it cannot be accessed.
     /// - Parameter end: where the snapshot ends if it is not the whole file.
     package static func atStart(
         _ path: String, upTo end: Int? = nil, on disk: any Disk, coreCount: Int
@@ -83,12 +83,12 @@ package final class LoadJob: Sendable {
     /// The size, or more than any if the primary has not said it.
     package var sizeMax: Int { incoming != nil && size == 0 ? 1 << 50 : size }
 
-    /// Bytes of the file that have been worked off.
+    /// Bytes of the file that have been processed.
     package var bytesLoaded: Int {
         progress.reduce(bytesPassed.load(ordering: .relaxed)) { $0 + $1.bytes.load(ordering: .relaxed) }
     }
 
-    /// Keys stored so far, and passed over because their time was over.
+    /// Keys stored so far, and skipped because they had expired.
     package var keysLoaded: Int { progress.reduce(0) { $0 + $1.keysLoaded.load(ordering: .relaxed) } }
     package var keysExpired: Int { progress.reduce(0) { $0 + $1.keysExpired.load(ordering: .relaxed) } }
 
@@ -103,7 +103,7 @@ package final class LoadJob: Sendable {
     package func endReading(_ loader: borrowing RDBLoader, checksum: UInt64?, end: Int) {
         let (facts, libraries, skipped) = (loader.facts, loader.libraries, loader.moduleRecordsSkipped)
         shared.withLock { shared in
-            shared.outcome.facts = facts
+            shared.outcome.auxiliaryFields = facts
             shared.outcome.libraries = libraries
             shared.outcome.moduleRecordsSkipped = skipped
         }
@@ -113,7 +113,7 @@ package final class LoadJob: Sendable {
         fail(RDBReader.Failure(.checksum(found: checksum, computed: loader.computedChecksum), at: end - 8))
     }
 
-    /// A core is done, or has failed. Answers the outcome if it was the last.
+    /// A core is done, or has failed. Returns the outcome if it was the last.
     package func end(of store: borrowing RDBEntryStore) -> Outcome? {
         let (loaded, expired) = (store.keysLoaded, store.keysExpired)
         return shared.withLock { shared in

@@ -29,7 +29,7 @@ package final class SnapshotJob: Sendable {
     /// threads that the kernel needs for buffered writes; the price is some padding, and a disk that is waited for.
     package let isDirect: Bool
     /// Whether to force what has been written to the disk on the way, so that the end does not have it all to do.
-    package let syncsOnTheWay: Bool
+    package let syncsIncrementally: Bool
     package let isInBackground: Bool
     /// The rewrite of the log that this is the base of.
     package let rewrite: AOFRewrite?
@@ -49,10 +49,6 @@ package final class SnapshotJob: Sendable {
     package let isFailed = Atomic<Bool>(false)
     /// It failed because it was not wanted any more.
     private let wasGivenUp = Atomic<Bool>(false)
-    /// The code of the function libraries at the snapshot point.
-    package let libraries = Mutex<[[UInt8]]>([])
-    /// The AUX fields with the replication ID and offset at the snapshot point.
-    package let positionFields = Mutex<[(name: String, value: String)]>([])
     /// Whether any core has met hash fields that expire.
     package let hasFieldTTLs = Atomic<Bool>(false)
     private let shared = Mutex(Shared())
@@ -62,6 +58,9 @@ package final class SnapshotJob: Sendable {
         /// With room from the beginning: it is filled while all clients wait.
         var databases = [Int: (keys: Int, expiring: Int)](minimumCapacity: 16)
         var failure: Failure?
+        /// The code of the function libraries, and the AUX fields with the replication ID and offset, at the snapshot point.
+        var libraries: [[UInt8]] = []
+        var replicationFields: [(name: String, value: String)] = []
     }
 
     /// What went wrong.
@@ -110,7 +109,7 @@ package final class SnapshotJob: Sendable {
         self.options = options
         isSummed = settings.hasChecksum
         // What goes past the page cache leaves nothing to do there.
-        syncsOnTheWay = settings.syncsIncrementally && !isDirect
+        syncsIncrementally = settings.syncsIncrementally && !isDirect
         delayMicros = settings.keyDelayMicros
         self.isInBackground = isInBackground
         self.startedAt = startedAt
@@ -171,16 +170,31 @@ package final class SnapshotJob: Sendable {
     /// Keys of all databases at the instant of the snapshot.
     package var keys: Int { shared.withLock { $0.databases.values.reduce(0) { $0 + $1.keys } } }
 
+    func ageSeconds(at instant: Instant) -> Int64 {
+        Int64(instant.nanoseconds(since: startedAt) / 1_000_000_000)
+    }
+
+    /// Takes what the header needs from the snapshot point, while all shards are held. A field for replicas replaces the
+    /// position's field of the same name.
+    package func notePoint(
+        libraries: [[UInt8]], position: [(name: String, value: String)],
+        forReplicas: [(name: String, value: String)]
+    ) {
+        let fields =
+            position.filter { field in !forReplicas.contains { $0.name == field.name } } + forReplicas
+        shared.withLock { ($0.libraries, $0.replicationFields) = (libraries, fields) }
+    }
+
     /// The first bytes of the file.
-    package func header(facts: [(name: String, value: String)]) -> [UInt8] {
-        let libraries = libraries.withLock { $0 }
+    func header(auxiliaryFields: [(name: String, value: String)]) -> [UInt8] {
+        let (libraries, replicationFields) = shared.withLock { ($0.libraries, $0.replicationFields) }
         if options.writesRecords {
             return SnapshotLayout.headerOfRecords(summed: options.sumsRecords)
                 + FunctionPayload.commands(loading: libraries)
         }
         let databases = shared.withLock { $0.databases }
         return SnapshotLayout.header(
-            facts: facts,
+            facts: auxiliaryFields + replicationFields,
             databases: databases.sorted { $0.key < $1.key }.map {
                 ($0.key, $0.value.keys, $0.value.expiring)
             },

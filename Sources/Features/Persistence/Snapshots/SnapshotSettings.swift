@@ -5,8 +5,8 @@ import Keyspace
 /// The settings that snapshots and loading go by. Each core has a copy.
 package struct SnapshotSettings: Sendable {
     /// `dbfilename`; empty if snapshots are disabled.
-    package var fileName = "dump.rdb"
-    package var savePoints: [Settings.SavePoint] = []
+    var fileName = "dump.rdb"
+    var savePoints: [Settings.SavePoint] = []
     var stopsWritesAfterFailure = true
     var compresses = true
     var hasChecksum = true
@@ -14,9 +14,12 @@ package struct SnapshotSettings: Sendable {
     var hasRecordChecksums = false
     /// What a snapshot stores about the use of a key: what the eviction policy goes by, as in Redis.
     var usage = SnapshotOptions.Usage.none
-    var directBytesMin = Int.max
+    var directBytesMin = 32 << 20
     var syncsIncrementally = true
     var keyDelayMicros: UInt64 = 0
+    var databases = 16
+    /// Whether `maxmemory` or active defragmentation limits the pages that a shard prepares in advance.
+    var limitsSpareMemory = false
 
     package init() {}
 
@@ -24,6 +27,8 @@ package struct SnapshotSettings: Sendable {
         fileName = settings.snapshotFile
         savePoints = settings.savePoints
         stopsWritesAfterFailure = settings.stopsWritesAfterFailedSave
+        databases = settings.databases
+        limitsSpareMemory = settings.maxMemoryBytes > 0 || settings.activeDefrag
         compresses = settings.snapshotCompresses
         hasChecksum = settings.snapshotSums
         hasRecordChecksums = settings.log.hasChecksums

@@ -51,6 +51,11 @@ package final class SnapshotStatus: Sendable {
             LoadFigures(startedSeconds: seconds, bytesTotal: 0, bytesLoaded: 0, nowSeconds: seconds))
     }
 
+    /// Whether a BGSAVE, or the snapshot of a save point, is under way.
+    var isSavingInBackground: Bool {
+        startedSeconds.load(ordering: .relaxed) >= 0 && isInBackground.load(ordering: .relaxed)
+    }
+
     /// Whether a snapshot is being loaded. Takes a lock.
     package var isLoading: Bool { load.withLock { $0 != nil } }
 

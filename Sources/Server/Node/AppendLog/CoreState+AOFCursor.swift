@@ -78,7 +78,7 @@ extension CoreState {
     /// before that finds the old data. Call it in the body of an all-shard step.
     mutating func stopAOFForFullSync() {
         guard id == Self.director else { return }
-        if let job = snapshots.director.job, job.rewrite != nil {
+        if let job = snapshots.job, job.rewrite != nil {
             job.fail("a full sync replaces the data")
             job.giveUp()
         }

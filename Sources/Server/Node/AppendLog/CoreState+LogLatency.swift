@@ -17,7 +17,7 @@ extension CoreState {
     /// What a write that begins now is noted as, besides `aof-write`.
     var logWriteEvent: LatencyEvent {
         if log.stream.isSyncing { return .aofWritePendingFsync }
-        return snapshots.share == nil ? .aofWriteAlone : .aofWriteActiveChild
+        return !snapshots.hasShare ? .aofWriteAlone : .aofWriteActiveChild
     }
 
     /// A write has ended, well or badly.

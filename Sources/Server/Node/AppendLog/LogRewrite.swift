@@ -16,8 +16,8 @@ extension CoreState {
     /// Its answer comes when there are files to go on in.
     private mutating func requestRewrite(_ waiter: SaveWaiter) {
         // Loading may have begun since the request was sent, and what is loaded does not pass through the journal.
-        if snapshots.director.job != nil || conditions.contains(.loading) {
-            if snapshots.director.job?.rewrite != nil {
+        if snapshots.job != nil || conditions.contains(.loading) {
+            if snapshots.job?.rewrite != nil {
                 return reply(to: waiter) {
                     $0.error("ERR Background append only file rewriting already in progress" as StaticString)
                 }
@@ -53,7 +53,7 @@ extension CoreState {
         // Before clients are served nothing is acknowledged that could be lost.
         figures.isBeginning.store(begins && node.isServing.load(ordering: .relaxed), ordering: .relaxed)
         figures.startedSeconds.store(now.rawValue / 1000, ordering: .relaxed)
-        let job = beginJob(isInBackground: true, rewrite: rewrite)
+        let job = beginBase(of: rewrite)
         if begins { return openBase(of: job, for: waiter) }
         let (folder, hasChecksums) = (node.logFolder, tuning.log.hasChecksums)
         onDiskThread { () -> DiskError? in
@@ -96,7 +96,7 @@ extension CoreState {
 
     /// There are files for what comes after the instant: now that of the base.
     private mutating func openBase(of job: SnapshotJob, for waiter: SaveWaiter?) {
-        openSnapshotFile(of: job, .replace)
+        createSnapshotFile(of: job)
         reply(to: waiter, failure: nil)
         logger.notice("Background append only file rewriting started")
     }
@@ -207,7 +207,7 @@ extension CoreState {
     /// or somebody has asked for one, log or no log.
     mutating func rewriteIfDue() {
         let figures = node.logFigures
-        guard id == Self.director, snapshots.director.job == nil, !isStopping,
+        guard id == Self.director, snapshots.job == nil, !isStopping,
             tuning.log.isOn || figures.isScheduled.load(ordering: .relaxed), !conditions.contains(.loading)
         else { return }
         let seconds = instant.seconds - figures.lastTrySeconds.load(ordering: .relaxed)
@@ -274,7 +274,7 @@ extension CoreState {
         guard id == Self.director, tuning.log.isOn, !log.takesRecords, !isStopping,
             !conditions.contains(.loading)
         else { return }
-        guard !log.isOn, snapshots.director.job == nil else {
+        guard !log.isOn, snapshots.job == nil else {
             return node.logFigures.awaitsBeginning.store(true, ordering: .relaxed)
         }
         try startRewrite()

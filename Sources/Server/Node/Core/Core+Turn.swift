@@ -74,8 +74,7 @@ extension CoreState {
     /// - Parameter usedNanos: the processor time of this thread so far.
     mutating func choosePriority(usedNanos: UInt64) {
         if tuning.realtime == .no { return }
-        let isSaving = snapshots.savingSpan.contains(
-            instant, isUnderWay: node.persistence.isUnderWay.load(ordering: .relaxed))
+        let isSaving = snapshots.isKernelBusy(at: instant)
         let hasChanged = priority.choose(
             at: instant, isWanted: tuning.realtime == .yes || isSaving,
             busyNanos: usedNanos &+ Affinity.waitedNanosOfThisThread)

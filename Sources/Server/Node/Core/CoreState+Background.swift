@@ -96,8 +96,8 @@ extension CoreState {
         saveIfDue()
         rewriteIfDue()
         if id == Self.director {
-            if !reportLogProgress() { reportLoading() }
-            reportSaving()
+            if !reportLogProgress() { snapshots.logLoadProgress(at: moment) }
+            snapshots.logSaveProgress(at: instant)
             flushIfDue()
         }
         panel.rounds.add(1, ordering: .relaxed)

@@ -1,3 +1,4 @@
+import Persistence
 import Admin
 import BasicContainers
 import Cluster
@@ -98,9 +99,7 @@ struct CoreState: ~Copyable {
     var gatherings = GatheringState()
     var control = ControlState()
     var pause = PauseState() { didSet { active.insert(.pause) } }
-    var snapshots = SnapshotsOfCore()
-    /// The file that is being loaded.
-    var loading: LoadShare?
+    var snapshots: Snapshots
     /// It is not decided yet what the node starts from.
     var awaitsStart = false
     /// What keeps ordinary commands from running.
@@ -149,6 +148,9 @@ struct CoreState: ~Copyable {
         admin = Administration(core: id, coreCount: node.coreCount, shared: node.admin)
         memory = CoreMemory(id: id, node: node.memory)
         pubsub = CorePubSub(id: id, directory: node.subscriptions)
+        snapshots = Snapshots(
+            core: id, coreCount: node.coreCount, status: node.persistence, settings: tuning.snapshots,
+            aofFolder: node.logFolder, disk: node.disk, logger: node.sink.logger(core: id.index))
         outbox = Outbox(id: id, coreCount: node.coreCount)
         monitors = MonitorState(core: id, coreCount: node.coreCount)
         office = PostOffice(id: id, grid: node.mail)

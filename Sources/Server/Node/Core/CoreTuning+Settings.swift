@@ -1,4 +1,5 @@
 import Cluster
+import Persistence
 import Commands
 import Configuration
 import Hooks
@@ -53,8 +54,7 @@ extension CoreTuning {
         realtime = settings.realtime
         timeoutSeconds = Int64(settings.clientTimeoutSeconds)
         shutdownSeconds = Int(settings.shutdownSeconds)
-        savePoints = settings.savePoints
-        stopsWritesAfterFailedSave = settings.stopsWritesAfterFailedSave
+        snapshots = SnapshotSettings(settings)
         allowsDebug = settings.debugCommand
         admitsToProtectedConfigs = settings.protectedConfigs
         outputLimits = settings.outputBufferLimits

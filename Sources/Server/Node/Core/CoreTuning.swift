@@ -1,4 +1,5 @@
 import Cluster
+import Persistence
 import Commands
 import Configuration
 import Keyspace
@@ -50,8 +51,7 @@ struct CoreTuning: Sendable {
     /// `pipeline-order strict`.
     var hasStrictOrder = false
     var expiresActively = true
-    var savePoints: [Settings.SavePoint] = []
-    var stopsWritesAfterFailedSave = true
+    var snapshots = SnapshotSettings()
     var allowsDebug = Settings.Admission.no
     var admitsToProtectedConfigs = Settings.Admission.no
     var log = LogTuning()

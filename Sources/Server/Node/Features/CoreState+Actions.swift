@@ -1,9 +1,16 @@
+import Logging
 import Hooks
 import Keyspace
 import Reactor
 import Wire
 
 extension CoreState {
+    /// The core that does what the node does once.
+    static var director: CoreID { .first }
+
+    /// For lines that the operator reads.
+    var logger: Logger { node.sink.logger(core: id.index) }
+
     var moment: Moment { Moment(now: now, instant: instant) }
 
     /// Takes the place of a reply that a feature writes later, and blocks the client until then. The command returns `.stopAfter`.

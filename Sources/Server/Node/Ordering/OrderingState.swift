@@ -17,6 +17,8 @@ struct OrderingState: ~Copyable {
     var releases = ReleaseTimes()
     /// Since when transactions hold keys here. For them nothing expires that had not then.
     var heldSince: [UnixMillis] = []
+    /// The step of a DEBUG RELOAD, which keeps all shards until the file is loaded. On the first core.
+    var reloadStep: MultiCall?
 
     /// The latest small calls that this core began, in a ring. It keeps them until the other cores have let go, so that it is the
     /// one to free them: the allocator is much faster when a thread frees its own memory.

@@ -175,7 +175,7 @@ extension CoreState {
             due = min(due, replicationClock + 1)
         }
         // Snapshot bytes pass between cores without a wake-up.
-        if loading != nil || replication.feeds.contains(where: { $0.snapshot != nil })
+        if snapshots.isLoading || replication.feeds.contains(where: { $0.snapshot != nil })
             || !replication.coordinator.snapshotFiles.isEmpty
         {
             due = min(due, replicationClock + 1)

@@ -99,7 +99,7 @@ extension CoreState {
         tuneCaching()
         applyMemorySettings()
         cluster.apply(new.cluster)
-        updateConditions()
+        applySnapshotSettings()
         admin.trimSlowLog(to: new.slowLogEntriesMax)
         applyUsers(after: old.access.users)
     }

@@ -38,8 +38,7 @@ extension CoreState {
     mutating func memoryPurge(_ slot: Int) -> Progress {
         askAllCores(slot: slot) {
             $0.shard.purge()
-            if !$0.snapshots.chunks.isEmpty { $0.snapshots.steps.append(.unregisterBuffers) }
-            $0.snapshots.chunks = []
+            $0.purgeSnapshotMemory()
         } finish: { _, _, reply in
             // And what buffers of long replies have left in the C library's heaps.
             _ = malloc_trim(0)

@@ -1,7 +1,7 @@
 import Reactor
 import Testing
 
-@testable import Node
+@testable import Persistence
 
 @Suite("The span in which the kernel works for files of data")
 struct SavingSpanTests {

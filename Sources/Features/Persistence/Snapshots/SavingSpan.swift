@@ -1,7 +1,7 @@
 import Reactor
 
-/// When the kernel has work with files of data: from the beginning of a job until a second after its end, since it is only then that it
-/// gives back what a new file has replaced. Lives on one core.
+/// The time in which the kernel works for a snapshot: from the beginning of a job until a second after its end, since only then
+/// does it free the blocks of the replaced file. Lives on one core.
 struct SavingSpan {
     private var end = Instant.past
 

@@ -1,5 +1,4 @@
 import Durability
-import Persistence
 
 /// One core's part in loading. Lives on its core.
 final class LoadShare {

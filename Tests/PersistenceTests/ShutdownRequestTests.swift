@@ -1,7 +1,7 @@
 import Testing
 import Wire
 
-@testable import Node
+@testable import Persistence
 
 /// The words after SHUTDOWN.
 struct ShutdownRequestTests {

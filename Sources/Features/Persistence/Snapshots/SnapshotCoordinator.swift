@@ -1,0 +1,59 @@
+import Durability
+import Hooks
+import Reactor
+
+/// A client, or the signal to stop, that waits for the first core.
+package struct SnapshotWaiter: Sendable {
+    package enum Purpose: Sendable, Equatable {
+        /// SAVE.
+        case save
+        /// BGSAVE, which waits for the snapshot point only.
+        case backgroundSave(schedules: Bool)
+        /// SHUTDOWN, or the signal. `isForced`: stop even if the snapshot fails.
+        case stop(isForced: Bool)
+        /// DEBUG RELOAD.
+        case reload(saves: Bool)
+    }
+
+    let purpose: Purpose
+    /// Nil for the signal.
+    let client: (core: CoreID, reply: PendingReply)?
+
+    var wantsStop: Bool { if case .stop = purpose { true } else { false } }
+}
+
+/// The state of the snapshot jobs, which run one at a time. Lives on the first core.
+struct SnapshotCoordinator {
+    var job: SnapshotJob?
+    /// Cores whose share of the job is not finished.
+    var coresAwaited = 0
+    /// Who waits for the end of the job under way, and who came too late for its snapshot point.
+    var waiters: [SnapshotWaiter] = []
+    var queuedWaiters: [SnapshotWaiter] = []
+    /// BGSAVE clients that wait for the snapshot point of the job under way, and those that came during a SAVE or a full sync.
+    var pointWaiters: [SnapshotWaiter] = []
+    var queuedPointWaiters: [SnapshotWaiter] = []
+    /// BGSAVE SCHEDULE: another job follows the one under way.
+    var isScheduled = false
+    /// The main thread's request to stop has been taken up.
+    var isStopping = false
+
+    /// When the step for the snapshot point began, in cycles.
+    var stepBegan: UInt64 = 0
+    /// The job's age at which its progress is logged next.
+    var nextProgressSeconds = Self.progressIntervalSeconds
+    static let progressIntervalSeconds: Int64 = 5
+
+    /// The last bytes of the file, while the kernel writes them.
+    var lastChunk: SnapshotChunk?
+    /// The file that the new one replaces, and their folder, while they are open.
+    var oldFile: FileID?
+    var folder: FileID?
+    /// The rename or removal of the job's file that is under way, and when it began, in cycles.
+    var naming: FileID?
+    var namingBegan: UInt64 = 0
+    var isRenamed = false
+    /// The paths of the AOF files that the new base has replaced, while the ring removes them.
+    var removals: [FileID: String] = [:]
+    var removalsAwaited = 0
+}

@@ -1,0 +1,152 @@
+import Durability
+import Glibc
+import Hooks
+import Reactor
+
+// File operations out, file events in.
+extension Snapshots {
+    mutating func openFile(of job: SnapshotJob, _ mode: FileMode) {
+        file = .requested
+        operations.append(.open(path: job.temporaryPath, mode, isDirect: job.isDirect))
+    }
+
+    mutating func closeFile() {
+        guard let id = file.id else { return }
+        operations.append(.close(id))
+        file = .closed
+    }
+
+    /// Hands the ring the operations of this turn. Returns whether a job has begun, so that the core should choose its priority.
+    /// - Parameter sharesLockedMemory: whether registered buffers count against a limit that other processes need too.
+    package mutating func submitOperations<Ring: FileDriver & ~Copyable>(
+        to ring: inout Ring, sharesLockedMemory: Bool
+    ) -> Bool {
+        var (due, choosesPriority) = ([FileOperation](), false)
+        swap(&due, &operations)
+        for operation in due {
+            if case .choosePriority = operation { choosesPriority = true }
+            submit(operation, to: &ring, sharesLockedMemory: sharesLockedMemory)
+        }
+        return choosesPriority
+    }
+
+    private mutating func submit<Ring: FileDriver & ~Copyable>(
+        _ operation: FileOperation, to ring: inout Ring, sharesLockedMemory: Bool
+    ) {
+        switch operation {
+        case .choosePriority: break
+        case .open(let path, let mode, let isDirect):
+            file = .opening(ring.openFile(path, mode, isDirect: isDirect))
+        case .write(let chunk, let tag):
+            guard let id = file.id else { return }
+            // The share or the coordinator keeps the chunk, unchanged, until the event.
+            unsafe ring.write(
+                id, chunk.content.bytes.unsafeBytes, at: Int64(chunk.offset), tag: tag, .passing)
+        case .syncIncrementally:
+            if let id = file.id { ring.sync(id, dataOnly: true, tag: FileOperation.incrementalSyncTag) }
+        case .sync: if let id = file.id { ring.sync(id, dataOnly: false, tag: FileOperation.syncTag) }
+        case .allocate(let end, let folder): allocate(upTo: end, in: folder, on: &ring)
+        case .truncate(let length): if let id = file.id { ring.cut(id, to: Int64(length)) }
+        case .close(let id): ring.closeFile(id)
+        case .openOld(let path): coordinator.oldFile = ring.openFile(path, .read)
+        case .rename(let job):
+            coordinator.namingBegan = Cycles.now()
+            coordinator.naming = ring.renameFile(job.temporaryPath, to: job.path)
+        case .openFolder(let path): coordinator.folder = ring.openFile(path, .read)
+        case .syncFolder(let folder): ring.sync(folder, dataOnly: false, tag: 0)
+        case .remove(let path):
+            coordinator.namingBegan = Cycles.now()
+            coordinator.naming = ring.removeFile(path)
+        case .removeReplaced(let path): coordinator.removals[ring.removeFile(path)] = path
+        case .registerBuffers(let encoder): register(encoder, with: &ring)
+        case .unregisterBuffers: unregisterChunks(from: &ring)
+        case .keepBuffers(let encoder):
+            // They stay registered if possible: on Linux 6.1 to 6.3, unregistering blocks the core.
+            if sharesLockedMemory { unregisterChunks(from: &ring) }
+            chunks = encoder.fixedChunks
+            operations.append(.releaseChunk(encoder))
+        case .releaseChunk(let encoder):
+            // One a turn: all together would keep clients waiting.
+            if encoder.releaseChunk() { operations.append(operation) }
+        }
+    }
+
+    /// Without preallocation the file grows with each write, which is only slower.
+    private func allocate<Ring: FileDriver & ~Copyable>(upTo end: Int, in folder: String, on ring: inout Ring)
+    {
+        let free = (try? ring.disk.freeBytes(in: folder)) ?? 0
+        if let id = file.id, free >= SnapshotShare.freeBytesMin {
+            ring.allocate(id, upTo: Int64(end))
+        } else {
+            share?.isAllocating = false
+        }
+    }
+
+    private mutating func unregisterChunks<Ring: FileDriver & ~Copyable>(from ring: inout Ring) {
+        ring.unregisterFileBuffers()
+        registeredChunks = []
+    }
+
+    /// Lets the ring write the encoder's fixed chunks without mapping their memory each time. Writes also work without that.
+    private mutating func register<Ring: FileDriver & ~Copyable>(
+        _ encoder: SnapshotEncoder, with ring: inout Ring
+    ) {
+        if registeredChunks.first === encoder.fixedChunks.first { return }
+        unregisterChunks(from: &ring)
+        // Their memory stays in place while they are held here.
+        registeredChunks = encoder.fixedChunks
+        let regions = unsafe encoder.fixedChunks.map { chunk in
+            unsafe UnsafeRawBufferPointer(
+                start: chunk.content.bytes.baseAddress, count: chunk.content.bytes.capacity)
+        }
+        let failure = unsafe ring.registerFileBuffers(regions)
+        if failure == 0 || hasLoggedRegistrationFailure { return }
+        hasLoggedRegistrationFailure = true
+        logger.notice(
+            "Snapshots use ordinary writes: cannot register io_uring fixed buffers (\(DiskError(errno: failure))); check ulimit -l"
+        )
+    }
+
+    /// Takes a file event of the ring. Events of other files are ignored.
+    package mutating func handle(_ event: Event, at moment: Moment) {
+        if file == .opening(event.file) { return fileOpened(event.file, failure: event.failure, at: moment) }
+        if event.file == coordinator.oldFile || event.file == coordinator.folder {
+            return nameFile(after: event, at: moment)
+        }
+        if event.file == coordinator.naming {
+            coordinator.naming = nil
+            return event.kind == .fileRemoved
+                ? temporaryFileRemoved(failure: event.failure, at: moment)
+                : nameFile(after: event, at: moment)
+        }
+        if let path = coordinator.removals.removeValue(forKey: event.file) {
+            return replacedFileRemoved(path, failure: event.failure, at: moment)
+        }
+        guard event.file == file.id else { return }
+        switch event.kind {
+        case .fileWritten where event.tag < FileOperation.lastChunkTag:
+            share?.chunkWritten(tag: event.tag, failure: event.failure)
+        case .fileSynced where event.tag == FileOperation.incrementalSyncTag:
+            share?.isSyncing = false
+            if event.failure != 0 { share?.job.fail("sync", DiskError(errno: event.failure)) }
+        case .fileAllocated: share?.isAllocating = false
+        case .fileWritten, .fileCut, .fileSynced: finishFile(after: event, at: moment)
+        default: break
+        }
+    }
+
+    /// The job's file is open on this core, or could not be opened.
+    private mutating func fileOpened(_ id: FileID, failure: Int32, at moment: Moment) {
+        file = failure == 0 ? .open(id) : .closed
+        guard let job = coordinator.job ?? share?.job else {
+            preconditionFailure("a core's share of a snapshot waits for its file")
+        }
+        if failure != 0 {
+            job.fail("opening \(job.temporaryPath)", DiskError(errno: failure))
+            // If the first core cannot create the file, no share has begun.
+            if share == nil { endJob(job, at: moment) }
+        } else if core == .first, share == nil {
+            fixSnapshotPoint(of: job)
+        }
+    }
+}

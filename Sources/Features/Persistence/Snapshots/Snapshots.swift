@@ -1,0 +1,98 @@
+import Durability
+import Hooks
+import Keyspace
+import Logging
+import Reactor
+
+/// A core's part in writing and loading snapshots. Lives on one core; the first core also coordinates the jobs.
+///
+/// Node carries out the actions of one call in order, and each completely, with all that it causes, before the next. Where the rest of
+/// a method depends on the effect of an action, that rest follows as `Request.resume`.
+package struct Snapshots {
+    package var actions = Actions<Message, Request>()
+    /// Whether this core has an unfinished share of a job, so that writes may have to encode the old value first.
+    /// Every write reads it.
+    package internal(set) var isWalking = false
+
+    let core: CoreID
+    let coreCount: Int
+    let status: SnapshotStatus
+    let aofFolder: LogFolder
+    let disk: any Disk
+    let logger: Logger
+    var settings: SnapshotSettings
+
+    /// The part in the job under way. The first core keeps its own until the file is complete.
+    var share: SnapshotShare?
+    /// The part in the load under way.
+    var load: LoadShare?
+    /// Used on the first core only.
+    var coordinator = SnapshotCoordinator()
+    var file = SnapshotFile.closed
+    /// What the ring has to do at the end of the turn.
+    var operations: [FileOperation] = []
+    /// The memory that snapshots are written from, up to 6 MB, kept between jobs. `MEMORY PURGE` frees it.
+    var chunks: [SnapshotChunk] = []
+    /// The chunks last registered with the ring. It knows them by address, so they must outlive the registration.
+    var registeredChunks: [SnapshotChunk] = []
+    var hasLoggedRegistrationFailure = false
+    private var savingSpan = SavingSpan()
+
+    package init(
+        core: CoreID, coreCount: Int, status: SnapshotStatus, settings: SnapshotSettings,
+        aofFolder: LogFolder,
+        disk: any Disk, logger: Logger
+    ) {
+        (self.core, self.coreCount, self.status, self.settings) = (core, coreCount, status, settings)
+        (self.aofFolder, self.disk, self.logger) = (aofFolder, disk, logger)
+    }
+
+    /// The job under way. On the first core.
+    package var job: SnapshotJob? { coordinator.job }
+    /// Whether a job is under way. On the first core.
+    package var isSaving: Bool { coordinator.job != nil }
+    /// Whether this core takes part in writing a snapshot.
+    package var hasShare: Bool { share != nil }
+    /// Whether this core takes part in loading one.
+    package var isLoading: Bool { load != nil }
+
+    package var isInUse: Bool { isWalking || load != nil || !operations.isEmpty }
+
+    package func deadline(at instant: Instant) -> Instant? {
+        if !operations.isEmpty || load?.isStarved == false { return .past }
+        guard isWalking, let share else { return nil }
+        if share.hasWork(at: instant, isFileOpen: file.id != nil) { return .past }
+        return share.restsUntil > instant ? share.restsUntil : nil
+    }
+
+    package mutating func apply(_ settings: SnapshotSettings) {
+        self.settings = settings
+        updateWriteRefusal()
+    }
+
+    /// Refuses writes while the last snapshot has failed, if the settings say so.
+    mutating func updateWriteRefusal() {
+        let refuses =
+            status.hasFailed.load(ordering: .relaxed) && settings.stopsWritesAfterFailure
+            && !settings.savePoints.isEmpty
+        actions.append(.setCondition(.cannotPersist, isOn: refuses))
+    }
+
+    /// Whether the kernel is working for a snapshot of this node, which `core-realtime saving` goes by.
+    package mutating func isKernelBusy(at instant: Instant) -> Bool {
+        savingSpan.contains(instant, isUnderWay: status.isUnderWay.load(ordering: .relaxed))
+    }
+
+    /// Does what the first snapshot would otherwise keep clients waiting for. Call it on the core's thread before there are clients.
+    /// The chunks take no memory until they are used.
+    package mutating func warmUp() {
+        chunks = SnapshotEncoder.makeFixedChunks()
+        LZF.warmUp()
+    }
+
+    /// `MEMORY PURGE`
+    package mutating func purgeMemory() {
+        if !chunks.isEmpty { operations.append(.unregisterBuffers) }
+        chunks = []
+    }
+}
