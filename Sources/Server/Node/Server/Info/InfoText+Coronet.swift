@@ -23,6 +23,7 @@ extension InfoText {
         field("hop_batches", report.sum(\.counters.hopBatchesServed))
         field("core_messages", report.sum(\.counters.messagesSent))
         field("multi_shard_calls", report.sum(\.counters.multiShardCalls))
+        field("hand_overs", report.sum(\.counters.handOvers))
         field("gatherings_repeated", report.sum(\.counters.gatheringsRepeated))
         field("requests_delayed_by_calls", report.sum(\.counters.requestsDelayedByCalls))
         field("wakes_sent", report.sum(\.counters.wakesSent))
