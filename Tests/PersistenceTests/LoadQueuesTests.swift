@@ -6,7 +6,7 @@ import Testing
 
 @Suite struct LoadQueuesTests {
     /// Cores take steps in a random order, and one that waits moves only when it is woken.
-    @Test(arguments: TestTier.seeds(20), [1, 2, 8, 32])
+    @Test(arguments: 1...20 as ClosedRange<UInt64>, [1, 2, 8, 32])
     func everyBatchArrivesInOrderWithinTheBound(seed: UInt64, cores: Int) {
         var random = SimulatedRandom(seed: seed)
         let queues = LoadQueues<Int>(coreCount: cores)
