@@ -129,7 +129,7 @@ let package = Package(
         module("Features/Replication", belowFeatures),
         module("Features/Scripting", belowFeatures + ["CLua"]),
 
-        module("Server/Node", belowFeatures + features + ["Monitoring"]),
+        module("Server/Node", belowFeatures + features),
         module("Server/NodeProgram", belowFeatures + features + ["Monitoring", "Node"]),
 
         module("Tools/Etcd", ["CCurl", "Wire"]),

@@ -26,6 +26,8 @@ package struct Administration {
     package var ring = RingCounters()
     /// What the kernel grants the ring; nil in simulations.
     package var ringFeatures: RingFeatures?
+    /// Changes from replica to primary; counted on the first core.
+    package var promotions = 0
 
     let core: CoreID
     let coreCount: Int

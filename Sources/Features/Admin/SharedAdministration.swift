@@ -11,6 +11,7 @@ package final class SharedAdministration: Sendable {
     /// Runs ACL SAVE, ACL LOAD and CONFIG REWRITE one after the other. They have a thread of their own, so that a stalled
     /// configuration file does not hold up the AOF or a snapshot.
     package let fileThread = DiskThread()
+    package let metrics = ReportExchange()
 
     /// Nil without `aclfile`, which only the start can set.
     let aclPath: String?
@@ -23,9 +24,9 @@ package final class SharedAdministration: Sendable {
     }
 
     /// Denials since the start or CONFIG RESETSTAT.
-    package var denials: [Denial.Reason: Int] { accessLog.withLock { $0.totals } }
+    var denials: [Denial.Reason: Int] { accessLog.withLock { $0.totals } }
 
-    package func resetStatistics() { accessLog.withLock { $0.totals = [:] } }
+    func resetStatistics() { accessLog.withLock { $0.totals = [:] } }
 
     /// Adds to the ACL log, which keeps `entriesMax` entries.
     package func record(

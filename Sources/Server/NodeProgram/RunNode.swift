@@ -80,7 +80,7 @@ package enum NodeProgram {
         let gate = StartGate(coreCount: cpus.count)
         let metrics: HTTPServer?
         do {
-            metrics = try node.openMetricsPort(settings, gate)
+            metrics = try MetricsPort.open(node, settings, gate)
         } catch {
             logger.critical("\(error.message)")
             listeners.close()

@@ -60,14 +60,13 @@ extension CoreState {
     }
 }
 
-extension InfoText {
+extension InfoLines {
     /// Redis's fields; what is copied on write elsewhere is what a rewrite holds beside the data here.
-    mutating func writeLog() {
-        let facts = report.facts.log
-        let isOn = report.cores.allSatisfy { $0.log.isOn }
+    mutating func writeLog(_ facts: LogFacts, cores: [CoreLogReport]) {
+        let isOn = cores.allSatisfy { $0.isOn }
         // Who has switched the log on looks at these three until nothing is to come any more: then it has begun.
         let isScheduled =
-            facts.isScheduled || !facts.isRewriting && report.cores.contains { $0.log.isAwaited }
+            facts.isScheduled || !facts.isRewriting && cores.contains { $0.isAwaited }
         field("aof_enabled", isOn ? 1 : 0)
         field("aof_rewrite_in_progress", facts.isRewriting ? 1 : 0)
         field("aof_rewrite_scheduled", isScheduled ? 1 : 0)
@@ -76,15 +75,15 @@ extension InfoText {
         field("aof_last_bgrewrite_status", facts.failures > 0 ? "err" : "ok")
         field("aof_rewrites", facts.rewrites)
         field("aof_rewrites_consecutive_failures", facts.failures)
-        field("aof_last_write_status", report.cores.contains { $0.log.refusal != 0 } ? "err" : "ok")
+        field("aof_last_write_status", cores.contains { $0.refusal != 0 } ? "err" : "ok")
         field("aof_last_cow_size", facts.lastBytesHeld)
         zeros("module_fork_in_progress", "module_fork_last_cow_size")
         guard isOn else { return }
         field("aof_current_size", facts.bytes)
         field("aof_base_size", facts.baseBytes)
         field("aof_pending_rewrite", isScheduled ? 1 : 0)
-        field("aof_buffer_length", report.cores.reduce(0) { $0 + $1.log.pendingBytes })
-        field("aof_pending_bio_fsync", report.cores.count { $0.log.isSyncing })
-        field("aof_delayed_fsync", report.cores.reduce(0) { $0 + $1.log.delayedSyncs })
+        field("aof_buffer_length", cores.reduce(0) { $0 + $1.pendingBytes })
+        field("aof_pending_bio_fsync", cores.count { $0.isSyncing })
+        field("aof_delayed_fsync", cores.reduce(0) { $0 + $1.delayedSyncs })
     }
 }

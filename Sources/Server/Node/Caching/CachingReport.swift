@@ -1,4 +1,5 @@
 import CacheTables
+import Hooks
 import Keyspace
 
 /// One core's share of the `INFO` fields of leases, client-side caching and hot keys.
@@ -39,28 +40,28 @@ extension CoreState {
     }
 }
 
-extension InfoText {
+extension InfoLines {
     /// Redis's own fields, in the section `stats`. Every core has all prefixes.
-    mutating func writeTracking() {
-        field("tracking_total_keys", report.sum(\.caching.trackedKeys))
-        field("tracking_total_items", report.sum(\.caching.trackedItems))
-        field("tracking_total_prefixes", report.largest(\.caching.prefixes))
+    mutating func writeTracking(_ cores: [CachingReport]) {
+        field("tracking_total_keys", cores.reduce(0) { $0 + $1.trackedKeys })
+        field("tracking_total_items", cores.reduce(0) { $0 + $1.trackedItems })
+        field("tracking_total_prefixes", cores.map(\.prefixes).max() ?? 0)
     }
 
     /// In the section `coronet`.
-    mutating func writeCaching() {
-        let fields: KeyValuePairs<String, KeyPath<CoreReport, Int>> = [
-            "leases_active": \.caching.leases, "lease_waiters": \.caching.leaseWaiters,
-            "leases_granted": \.caching.counts.granted, "leases_fulfilled": \.caching.counts.fulfilled,
-            "leases_released": \.caching.counts.released, "leases_expired": \.caching.counts.expired,
-            "leases_voided": \.caching.counts.voided, "lease_sets_refused": \.caching.counts.setsRefused,
-            "lease_stale_replies": \.caching.counts.staleReplies,
-            "lease_busy_replies": \.caching.counts.busyReplies,
-            "tracking_invalidations": \.caching.invalidations, "hot_keys": \.caching.hotKeys,
-            "hot_key_announcements": \.caching.announcements, "hot_key_copies": \.caching.copies,
-            "hot_key_copies_made": \.caching.copiesMade, "hot_key_copy_reads": \.caching.copyReads,
-            "mem_caching": \.caching.bytes,
+    mutating func writeCaching(_ cores: [CachingReport]) {
+        let fields: KeyValuePairs<String, KeyPath<CachingReport, Int>> = [
+            "leases_active": \.leases, "lease_waiters": \.leaseWaiters,
+            "leases_granted": \.counts.granted, "leases_fulfilled": \.counts.fulfilled,
+            "leases_released": \.counts.released, "leases_expired": \.counts.expired,
+            "leases_voided": \.counts.voided, "lease_sets_refused": \.counts.setsRefused,
+            "lease_stale_replies": \.counts.staleReplies,
+            "lease_busy_replies": \.counts.busyReplies,
+            "tracking_invalidations": \.invalidations, "hot_keys": \.hotKeys,
+            "hot_key_announcements": \.announcements, "hot_key_copies": \.copies,
+            "hot_key_copies_made": \.copiesMade, "hot_key_copy_reads": \.copyReads,
+            "mem_caching": \.bytes,
         ]
-        for (name, path) in fields { field(name, report.sum(path)) }
+        for (name, path) in fields { field(name, cores.reduce(0) { $0 + $1[keyPath: path] }) }
     }
 }

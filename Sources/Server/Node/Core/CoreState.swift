@@ -40,7 +40,6 @@ struct CoreState: ~Copyable {
     var pubsub: CorePubSub
     var scripting = ScriptingState()
     var caching = CachingState()
-    var monitoring = MonitoringState()
     var blocking = BlockingState()
     var regions = RegionState()
     var cluster: ClusterState

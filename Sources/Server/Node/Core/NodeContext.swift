@@ -35,7 +35,6 @@ final class NodeContext: Sendable {
     let tls = SharedTLS()
     let scripting = SharedScripting()
     let caching = SharedCaching()
-    let monitoring = SharedMonitoring()
     let disk: any Disk
     let logFolder: LogFolder
     let logFigures = LogFigures()

@@ -103,7 +103,7 @@ extension CoreState {
         case .regionHello, .regionActivate: return performRegion(slot, command, call)
         case .configGet: admin.configGet(call.arguments, reply: &connections[slot].reply)
         case .configSet: return configSet(slot, call)
-        case .configResetStat: return resetStatistics(slot)
+        case .configResetStat: return changeAllCores(slot) { $0.resetStatistics() }
         case .configRewrite: return beginFileCommand(slot, .rewriteConfiguration)
         case .clientTracking, .clientCaching: return performTracking(slot, command, call)
         case .clientUnblock: return clientUnblock(slot, call)

@@ -1,8 +1,8 @@
+import Admin
 import Cluster
 import Configuration
 import Hooks
 import Logging
-import Monitoring
 import Reactor
 import Regions
 import Service
@@ -30,12 +30,6 @@ package struct NodeHandle: Sendable {
             corePorts: corePorts, listeners: listeners, cluster: cluster, region: region)
     }
 
-    package func openMetricsPort(_ settings: Settings, _ gate: StartGate) throws(Failure) -> HTTPServer? {
-        do { return try MetricsPort.open(context, settings, gate) } catch {
-            throw Failure(message: error.message)
-        }
-    }
-
     /// Starts the threads that do blocking work, and begins to examine the data files.
     /// - Returns: false if the node must not start. The reason has been logged.
     package func prepareStart(_ settings: Settings, _ gate: StartGate) -> Bool {
@@ -55,6 +49,7 @@ package struct NodeHandle: Sendable {
     }
 
     package var coreCount: Int { context.coreCount }
+    package var admin: SharedAdministration { context.admin }
     package var tls: SharedTLS { context.tls }
     /// The directives in force. Takes a lock.
     package var settings: Settings { context.settings }

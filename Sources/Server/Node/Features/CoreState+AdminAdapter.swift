@@ -1,4 +1,5 @@
 import Admin
+import CShims
 import Commands
 import Glibc
 import Hooks
@@ -80,6 +81,30 @@ extension CoreState {
             $0.admin.answer(command)
         } finish: { _, answers, reply in
             command.write(answers, to: &reply)
+        }
+    }
+
+    // MARK: MEMORY
+
+    /// MEMORY USAGE key [SAMPLES count]: a data command, but for its name and where its key stands.
+    mutating func memoryUsage(_ index: Int, _ call: borrowing Call) -> Progress {
+        let key = call.arguments[2]
+        let keyed = Call(
+            call.command, call.arguments, hash: shard.hash(key), database: call.database, now: call.now,
+            flags: call.flags)
+        let owner = owner(of: key)
+        return owner == id ? executeInTurn(index, keyed) : hop(index, keyed, to: owner)
+    }
+
+    /// MEMORY PURGE
+    mutating func memoryPurge(_ index: Int) -> Progress {
+        askAllCores(slot: index) {
+            $0.shard.purge()
+            $0.purgeSnapshotMemory()
+        } finish: { _, _, reply in
+            // Also returns what the buffers of long replies have left in the C library's heaps.
+            _ = malloc_trim(0)
+            reply.ok()
         }
     }
 

@@ -132,7 +132,7 @@ extension CoreState {
             state.shard.raiseVersions(at: state.now)
         } finish: { state in
             state.replication.coordinator.isBusy = false
-            state.monitoring.promotions += 1
+            state.admin.promotions += 1
             state.logger.notice("replication: this node is now a primary, from offset \(offset)")
         }
     }

@@ -106,16 +106,8 @@ extension CoreState {
     }
 }
 
-extension NodeReport {
-    var replication: ReplicationReport { cores.first?.replication ?? ReplicationReport() }
-
-    /// The part of the journal's memory that the backlog accounts for; replicas hold the rest.
-    var backlogBytes: Int { min(replication.memoryBytes, settings.replication.backlogBytes) }
-}
-
-extension InfoText {
-    mutating func writeReplication() {
-        let (status, settings) = (report.replication, report.settings.replication)
+extension InfoLines {
+    mutating func writeReplication(_ status: ReplicationReport, _ settings: ReplicationSettings) {
         field("role", status.primary == nil ? "master" : "slave")
         if let primary = status.primary { writeLink(to: primary, status, settings) }
         field("connected_slaves", status.roster.replicas.count)

@@ -1,5 +1,7 @@
+import Wire
+
 /// The sections of INFO, in the order in which they appear: Redis's, then ours, because tools take the first match.
-enum InfoSection: CaseIterable, Sendable {
+package enum InfoSection: CaseIterable, Sendable {
     case server, clients, memory, persistence, stats, replication, cpu, modules, commandstats, errorstats,
         latencystats, cluster, keyspace, coronet, cores, regions
 
@@ -31,6 +33,11 @@ enum InfoSection: CaseIterable, Sendable {
         case .commandstats, .latencystats, .cores: false
         default: true
         }
+    }
+
+    /// INFO [section ...]
+    package static func chosen(by arguments: Arguments) -> [InfoSection] {
+        chosen(by: arguments.texts(from: 1))
     }
 
     /// The sections that the words after INFO ask for. `all` and `everything` are the same here: the difference is the

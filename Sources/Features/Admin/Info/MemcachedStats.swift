@@ -1,37 +1,22 @@
-import BasicContainers
 import Commands
 import Configuration
 import Keyspace
 import Memcached
 import Service
-import Wire
-
-extension CoreState {
-    /// MCSTATS [settings | items | slabs | reset]
-    mutating func memcachedStats(_ index: Int, _ call: borrowing Call) -> Progress {
-        guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
-        let group = call.arguments.count > 1 ? call.arguments[1].text : ""
-        return askAllCores(slot: index) { state -> (CoreReport, ItemCounts) in
-            if group == "reset" { state.shard.itemCounts = ItemCounts() }
-            return (state.report(), state.shard.itemCounts)
-        } finish: { state, cores, reply in
-            let stats = MemcachedStats(
-                report: state.nodeReport(cores.map(\.0)), counts: cores.map(\.1),
-                valueBytesMax: state.tuning.parserLimits.maxBulkLength)
-            reply.bulk(stats.text(of: group))
-        }
-    }
-}
 
 /// The responses to `stats`.
-private struct MemcachedStats {
+package struct MemcachedStats {
     typealias Fields = [(name: String, value: any CustomStringConvertible)]
 
     let report: NodeReport
     let counts: [ItemCounts]
     let valueBytesMax: Int
 
-    func text(of group: String) -> String {
+    package init(_ report: NodeReport, valueBytesMax: Int) {
+        (self.report, counts, self.valueBytesMax) = (report, report.cores.map(\.items), valueBytesMax)
+    }
+
+    package func text(of group: String) -> String {
         switch group {
         case "": lines(process + commands + storage)
         case "settings": lines(settings)

@@ -3,7 +3,7 @@ import Service
 extension InfoText {
     mutating func writeMemory() {
         writeUse()
-        append(report.facts.scripts)
+        append(report.features.scripts)
         bytes("maxmemory", Int(clamping: report.settings.maxMemoryBytes))
         field("maxmemory_policy", report.settings.maxMemoryPolicy.rawValue)
         writeAllocator()
@@ -41,11 +41,11 @@ extension InfoText {
         // All of `used_memory` counts: the journal is not part of it.
         field("mem_not_counted_for_evict", 0)
         field("mem_replication_backlog", report.backlogBytes)
-        field("mem_total_replication_buffers", report.replication.memoryBytes)
-        field("mem_clients_slaves", report.replication.memoryBytes - report.backlogBytes)
+        field("mem_total_replication_buffers", report.features.replicationBytes)
+        field("mem_clients_slaves", report.features.replicationBytes - report.backlogBytes)
         field("mem_clients_normal", report.bytesOfClients)
-        field("mem_cluster_links", report.facts.clusterLinkBytes)
-        field("mem_aof_buffer", report.cores.reduce(0) { $0 + $1.log.pendingBytes })
+        field("mem_cluster_links", report.features.clusterLinks.bytes)
+        field("mem_aof_buffer", report.features.aofBufferBytes)
         field("mem_allocator", "arena")
         // Percent of a core's time, as in Redis.
         field("active_defrag_running", report.largest(\.compactionEffort))

@@ -2,6 +2,7 @@ import Configuration
 import Glibc
 import Hooks
 import Monitoring
+import Node
 import Reactor
 
 /// A node's `metrics-port`. Main thread.
@@ -9,7 +10,7 @@ enum MetricsPort {
     struct Failure: Error { let message: String }
 
     /// Listens on each address of `bind`. Nil if the port is off.
-    static func open(_ node: NodeContext, _ settings: Settings, _ gate: StartGate) throws(Failure)
+    static func open(_ node: NodeHandle, _ settings: Settings, _ gate: StartGate) throws(Failure)
         -> HTTPServer?
     {
         let port = settings.monitoring.metricsPort

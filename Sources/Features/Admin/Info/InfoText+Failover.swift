@@ -3,7 +3,7 @@ import ClusterProtocol
 extension InfoText {
     /// Failovers, and in cluster mode this node's view of members, slots and migrations.
     mutating func writeFailover() {
-        field("promotions", report.sum(\.monitoring.promotions))
+        field("promotions", report.sum(\.promotions))
         guard let cluster = report.cores.first?.cluster else { return }
         field("cluster_up", cluster.isUp ? 1 : 0)
         field("cluster_members", cluster.nodes.count)

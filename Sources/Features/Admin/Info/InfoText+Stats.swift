@@ -11,20 +11,20 @@ extension InfoText {
         field("instantaneous_ops_per_sec", Int(rates.reduce(0) { $0 + $1.commands }.rounded()))
         field("total_net_input_bytes", report.sum(\.counters.bytesReceived))
         field("total_net_output_bytes", report.sum(\.counters.bytesSent))
-        field("total_net_repl_input_bytes", report.replication.bytesReceived)
-        field("total_net_repl_output_bytes", report.replication.bytesSent)
+        field("total_net_repl_input_bytes", report.features.replicationTraffic.input)
+        field("total_net_repl_output_bytes", report.features.replicationTraffic.output)
         field("instantaneous_input_kbps", FixedText.decimals(rates.reduce(0) { $0 + $1.input } / 1024, 2))
         field("instantaneous_output_kbps", FixedText.decimals(rates.reduce(0) { $0 + $1.output } / 1024, 2))
         field(
             "instantaneous_input_repl_kbps",
-            FixedText.decimals(report.replication.bytesPerSecond.input / 1024, 2))
+            FixedText.decimals(report.features.replicationBytesPerSecond.input / 1024, 2))
         field(
             "instantaneous_output_repl_kbps",
-            FixedText.decimals(report.replication.bytesPerSecond.output / 1024, 2))
+            FixedText.decimals(report.features.replicationBytesPerSecond.output / 1024, 2))
         field("rejected_connections", report.sum(\.counters.connectionsRejected))
-        field("sync_full", report.replication.syncCounts.full)
-        field("sync_partial_ok", report.replication.syncCounts.partialAccepted)
-        field("sync_partial_err", report.replication.syncCounts.partialRefused)
+        field("sync_full", report.features.syncCounts.full)
+        field("sync_partial_ok", report.features.syncCounts.partialAccepted)
+        field("sync_partial_err", report.features.syncCounts.partialRefused)
         field("expired_subkeys", report.sum(\.expiredFields))
         field("expired_keys", report.sum(\.expired))
         let expiring = report.databases.reduce(0) { $0 + $1.expiring }
@@ -42,14 +42,14 @@ extension InfoText {
         field("current_eviction_exceeded_time", report.cores.map(\.exceededMillisNow).max() ?? 0)
         field("keyspace_hits", report.sum(\.hits))
         field("keyspace_misses", report.sum(\.misses))
-        for (name, count) in zip(
-            ["pubsub_channels", "pubsub_patterns", "pubsubshard_channels"], report.facts.subscribedNames)
-        { field(name, count) }
+        field("pubsub_channels", report.features.subscribedNames.channels)
+        field("pubsub_patterns", report.features.subscribedNames.patterns)
+        field("pubsubshard_channels", report.features.subscribedNames.shardChannels)
         zeros("latest_fork_usec", "total_forks")
         field("migrate_cached_sockets", report.sum(\.idleMigrationLinks))
         zeros("slave_expires_tracked_keys")
         writeCompaction()
-        writeTracking()
+        append(report.features.tracking)
         field("unexpected_error_replies", report.sum(\.primaryCommandFailures))
         field("total_error_replies", report.sum(\.counters.errorReplies))
         // RESTORE checks every payload in full.

@@ -1,10 +1,10 @@
+import Hooks
 import Service
-import Persistence
 
 /// What INFO says about snapshots and loading, as found when the question was asked.
-struct PersistenceFigures: Sendable {
+package struct SnapshotStatistics: Sendable {
     /// How far the load under way is, or the last one was.
-    var load = LoadFigures()
+    package var load = LoadFigures()
     var changesSaved: UInt64 = 0
     var isSavingInBackground = false
     var savingSeconds: Int64 = -1
@@ -17,8 +17,8 @@ struct PersistenceFigures: Sendable {
     var lastBytesHeld = 0
 }
 
-extension PersistenceFigures {
-    init(_ persistence: SnapshotStatus, nowSeconds: Int64) {
+extension SnapshotStatistics {
+    package init(_ persistence: SnapshotStatus, nowSeconds: Int64) {
         load = persistence.loadFigures(nowSeconds: nowSeconds)
         changesSaved = persistence.changesSaved.load(ordering: .relaxed)
         let started = persistence.startedSeconds.load(ordering: .relaxed)
@@ -34,35 +34,32 @@ extension PersistenceFigures {
     }
 }
 
-extension InfoText {
+extension InfoLines {
     /// The fields about copying on write show what a snapshot holds beside the data: chunks that are not written yet.
-    mutating func writePersistence() {
-        let figures = report.facts.persistence
-        let isLoading = report.cores.contains(where: \.isLoading)
-        field("loading", isLoading ? 1 : 0)
-        field("async_loading", 0)
-        field("current_cow_peak", report.sum(\.snapshotBytesPeak))
-        field("current_cow_size", report.sum(\.snapshotBytes))
+    package mutating func writeSnapshots(
+        _ statistics: SnapshotStatistics, heldBytes: Int, heldBytesPeak: Int, changes: UInt64
+    ) {
+        field("current_cow_peak", heldBytesPeak)
+        field("current_cow_size", heldBytes)
         field("current_cow_size_age", 0)
-        let share = figures.keysTotal == 0 ? 0 : Double(figures.keysDone) / Double(figures.keysTotal) * 100
+        let share =
+            statistics.keysTotal == 0 ? 0 : Double(statistics.keysDone) / Double(statistics.keysTotal) * 100
         field("current_fork_perc", FixedText.decimals(share, 2))
-        field("current_save_keys_processed", figures.keysDone)
-        field("current_save_keys_total", figures.keysTotal)
-        field("rdb_changes_since_last_save", report.sum(\.changes) &- figures.changesSaved)
-        field("rdb_bgsave_in_progress", figures.isSavingInBackground ? 1 : 0)
-        field("rdb_last_save_time", figures.lastSaveSeconds)
-        field("rdb_last_bgsave_status", figures.hasFailed ? "err" : "ok")
-        field("rdb_last_bgsave_time_sec", figures.lastDurationSeconds)
-        field("rdb_current_bgsave_time_sec", figures.savingSeconds)
-        field("rdb_saves", figures.saves)
-        field("rdb_last_cow_size", figures.lastBytesHeld)
-        field("rdb_last_load_keys_expired", figures.load.keysExpired)
-        field("rdb_last_load_keys_loaded", figures.load.keysLoaded)
-        writeLog()
-        if isLoading { writeLoading(figures.load) }
+        field("current_save_keys_processed", statistics.keysDone)
+        field("current_save_keys_total", statistics.keysTotal)
+        field("rdb_changes_since_last_save", changes &- statistics.changesSaved)
+        field("rdb_bgsave_in_progress", statistics.isSavingInBackground ? 1 : 0)
+        field("rdb_last_save_time", statistics.lastSaveSeconds)
+        field("rdb_last_bgsave_status", statistics.hasFailed ? "err" : "ok")
+        field("rdb_last_bgsave_time_sec", statistics.lastDurationSeconds)
+        field("rdb_current_bgsave_time_sec", statistics.savingSeconds)
+        field("rdb_saves", statistics.saves)
+        field("rdb_last_cow_size", statistics.lastBytesHeld)
+        field("rdb_last_load_keys_expired", statistics.load.keysExpired)
+        field("rdb_last_load_keys_loaded", statistics.load.keysLoaded)
     }
 
-    private mutating func writeLoading(_ load: LoadFigures) {
+    package mutating func writeLoading(_ load: LoadFigures) {
         field("loading_start_time", load.startedSeconds)
         field("loading_total_bytes", load.bytesTotal)
         field("loading_rdb_used_mem", load.usedMemory)

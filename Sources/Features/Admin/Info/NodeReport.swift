@@ -7,42 +7,34 @@ import Service
 
 /// All that INFO shows: what the cores said, and what belongs to the whole process. A plain value, so that the text is
 /// a pure function of it.
-struct NodeReport: Sendable {
+package struct NodeReport: Sendable {
     /// What belongs to the process, as found when the question was asked.
-    struct Facts: Sendable {
+    package struct Facts: Sendable {
         var nowMicros: Int64 = 0
-        var startedAt = UnixMillis(rawValue: 0)
-        var runID = ""
-        /// By `SubscriptionKind`.
-        var subscribedNames = [0, 0, 0]
+        package var startedAt = UnixMillis(rawValue: 0)
+        package var runID = ""
         var denials: [Denial.Reason: Int] = [:]
         var processID: Int32 = 0
         var isSupervised = false
         var system = ""
         var executable = ""
         var configFile = ""
-        var corePorts: [UInt16] = []
-        var tls: TLSReport?
-        var clusterLinks = 0
-        var clusterLinkBytes = 0
+        package var corePorts: [UInt16] = []
+        package var tls: TLSReport?
         var residentBytes = 0
         var machineBytes = 0
-        var usedBytesPeak = 0
-        var usedBytesAtStart = 0
+        package var usedBytesPeak = 0
+        package var usedBytesAtStart = 0
         var processTime = ProcessReport.CPUTime()
         var childrenTime = ProcessReport.CPUTime()
-        var persistence = PersistenceFigures()
-        var log = LogFacts()
-        var scripts = InfoLines()
-        var codeBytes = (scripts: 0, functions: 0)
     }
 
-    var cores: [CoreReport]
+    package var cores: [CoreReport]
     /// The core whose own port was asked: `keyspace` is its own, as that of any node of a cluster.
-    var endpoint: CoreID?
+    package var endpoint: CoreID?
     var settings: Settings
-    var facts: Facts
-    var regionFields: [(name: String, value: String)] = []
+    package var facts: Facts
+    package var features = FeatureInfo()
 
     /// The sum over all cores.
     func sum<Number: AdditiveArithmetic>(_ path: KeyPath<CoreReport, Number>) -> Number {
@@ -60,7 +52,7 @@ struct NodeReport: Sendable {
 
     /// What the clients take that are there.
     var bytesOfClients: Int {
-        sum(\.clientBytes) - sum(\.spareBufferBytes) - sum(\.caching.bytes) - sum(\.scriptBytes)
+        sum(\.clientBytes) - sum(\.spareBufferBytes) - features.cachingBytes - sum(\.scriptBytes)
     }
 
     /// Pages with something in them: `used_memory` and the waste between blocks.
@@ -80,10 +72,13 @@ struct NodeReport: Sendable {
     static let tableBytesPerKey = 12
     static let timerBytesPerKey = 16
 
+    /// The part of the journal's memory that the backlog accounts for; replicas hold the rest.
+    var backlogBytes: Int { min(features.replicationBytes, settings.replication.backlogBytes) }
+
     var uptimeSeconds: Int64 { max(0, facts.nowMicros / 1000 - facts.startedAt.rawValue) / 1000 }
 
     /// One row per command over all cores.
-    var commands: [CommandStatistic] {
+    package var commands: [CommandStatistic] {
         var rows = [CommandStatistic](repeating: CommandStatistic(), count: StatIndex.count)
         for core in cores {
             for (index, row) in core.commands.enumerated() { rows[index].add(row) }
@@ -91,7 +86,7 @@ struct NodeReport: Sendable {
         return rows
     }
 
-    var latencies: [LatencyHistogram] {
+    package var latencies: [LatencyHistogram] {
         var rows = [LatencyHistogram](repeating: LatencyHistogram(), count: StatIndex.count)
         for core in cores {
             for (index, row) in core.latencies.enumerated() { rows[index].add(row) }

@@ -1,11 +1,12 @@
+import Admin
 import CacheTables
 import ClusterProtocol
 import Commands
 import Hooks
 import Monitoring
+import Node
 import Reactor
 import Service
-import Synchronization
 
 /// A node as its metrics port sees it. Lives on the metrics thread, and formats there what the cores have reported.
 final class NodeMetrics: MetricsSource {
@@ -13,7 +14,7 @@ final class NodeMetrics: MetricsSource {
     /// A core counts a round every second. Without one for this long it is stuck.
     private static let stallSeconds: UInt64 = 10
 
-    let node: NodeContext
+    let node: NodeHandle
     private let gate: StartGate
     /// Only a ring can wake a ring.
     private var ring: IORing?
@@ -21,16 +22,15 @@ final class NodeMetrics: MetricsSource {
     private var askedAt: Instant?
     private var progress: [(rounds: Int, since: Instant)]
 
-    init(_ node: NodeContext, _ gate: StartGate) {
+    init(_ node: NodeHandle, _ gate: StartGate) {
         (self.node, self.gate) = (node, gate)
         progress = Array(repeating: (0, SystemClock.monotonic), count: node.coreCount)
     }
 
     func healthProblem() -> String? {
         let now = SystemClock.monotonic
-        for core in progress.indices {
-            let rounds = node.cores[core].rounds.load(ordering: .relaxed)
-            if rounds != progress[core].rounds { progress[core] = (rounds, now) }
+        for (core, rounds) in node.vitals.rounds.enumerated() where rounds != progress[core].rounds {
+            progress[core] = (rounds, now)
         }
         return progress.firstIndex { now.nanoseconds(since: $0.since) > Self.stallSeconds * 1_000_000_000 }
             .map { "core \($0) has been stuck for more than \(Self.stallSeconds) s" }
@@ -65,12 +65,12 @@ final class NodeMetrics: MetricsSource {
     }
 
     private func reasonNotReady(_ report: NodeReport) -> String? {
-        if node.persistence.isAskedToStop.load(ordering: .relaxed) { return "shutting down" }
-        if !node.isServing.load(ordering: .acquiring) || report.cores.contains(where: \.isLoading) {
+        if node.isSavingBeforeStop { return "shutting down" }
+        if !node.isServing || report.cores.contains(where: \.isLoading) {
             return "loading"
         }
-        if report.replication.primary != nil, report.replication.linkState != .connected {
-            return report.replication.linkState == .sync ? "syncing" : "primary link down"
+        if let link = report.features.primaryLink, link != .up {
+            return link == .syncing ? "syncing" : "primary link down"
         }
         return report.cores.first?.cluster?.isUp == false ? "cluster down" : nil
     }
@@ -89,19 +89,18 @@ final class NodeMetrics: MetricsSource {
 
     /// One question is out at a time. While it is overdue, callers fail at once and so do not hold up /healthz.
     private func collect() -> MetricsReport? {
-        let shared = node.monitoring
+        let shared = node.admin.metrics
         // An answer that came after its deadline is out of date.
-        if shared.report.withLock({ $0.take() }) != nil { askedAt = nil }
-        if askedAt == nil { shared.isWanted.store(true, ordering: .sequentiallyConsistent) }
+        if shared.takeReport() != nil { askedAt = nil }
+        if askedAt == nil { shared.request(hotKeysMax: Snapshot.hotKeysMax) }
         let start = askedAt ?? SystemClock.monotonic
         askedAt = start
         while SystemClock.monotonic < start.advanced(byMillis: Self.reportMillisMax),
-            !node.isStopping.load(ordering: .relaxed)
+            !node.isStopping
         {
             // Repeated, because a core that has had a turn in this millisecond does not look.
-            if shared.isWanted.load(ordering: .relaxed) { wakeFirstCore() }
-            shared.delivered.wait(millisMax: 5)
-            if let report = shared.report.withLock({ $0.take() }) {
+            if shared.isWanted { wakeFirstCore() }
+            if let report = shared.waitForReport() {
                 askedAt = nil
                 return report
             }

@@ -1,18 +1,18 @@
 import Access
+import Admin
 import Commands
 import Configuration
 import Hooks
 import Monitoring
-import Synchronization
 import Wire
 
 extension NodeMetrics {
     /// The names that HOTKEYS would give this caller on the node's plain port.
     func keyAccess(for request: HTTPRequest) -> KeyAccess {
-        let store = node.configuration.withLock { $0 }
+        let store = node.admin.settings.withLock { $0 }
         let settings = Settings(store)
         // Without a plain port, clients need a certificate or the Unix socket, and no secret may travel in the clear.
-        guard settings.port != 0, !node.renames.hidden.contains(.hotkeys) else { return .refused }
+        guard settings.port != 0, !store.renames.hidden.contains(.hotkeys) else { return .refused }
         let isLocal = !request.isForwarded && SocketAddress.isLoopback(peerOf: request.descriptor)
         if settings.protectedMode, store.users.defaultUser.needsNoPassword, !isLocal { return .refused }
 

@@ -1,8 +1,7 @@
-import Hooks
 import Wire
 
-/// MEMORY STATS: the figures of INFO memory under the names that this command gives them, in Redis's order.
-struct MemoryStats {
+/// MEMORY STATS: the statistics of INFO memory under the names that this command gives them, in Redis's order.
+package struct MemoryStats {
     private enum Value {
         case integer(Int)
         case double(Double)
@@ -12,7 +11,7 @@ struct MemoryStats {
 
     private var fields: [(name: String, value: Value)] = []
 
-    init(_ report: NodeReport) {
+    package init(_ report: NodeReport) {
         let (used, startup) = (report.usedBytes, report.facts.usedBytesAtStart)
         let keys = report.databases.reduce(0) { $0 + $1.keys }
         let resident = report.facts.residentBytes
@@ -24,12 +23,12 @@ struct MemoryStats {
         add("total.allocated", used)
         add("startup.allocated", startup)
         add("replication.backlog", report.backlogBytes)
-        add("clients.slaves", report.replication.memoryBytes - report.backlogBytes)
+        add("clients.slaves", report.features.replicationBytes - report.backlogBytes)
         add("clients.normal", report.bytesOfClients)
-        add("cluster.links", report.facts.clusterLinkBytes)
-        add("aof.buffer", report.cores.reduce(0) { $0 + $1.log.pendingBytes })
-        add("lua.caches", report.facts.codeBytes.scripts)
-        add("functions.caches", report.facts.codeBytes.functions)
+        add("cluster.links", report.features.clusterLinks.bytes)
+        add("aof.buffer", report.features.aofBufferBytes)
+        add("lua.caches", report.features.scriptCacheBytes)
+        add("functions.caches", report.features.functionBytes)
         for database in report.databases {
             fields.append(
                 (
@@ -67,7 +66,7 @@ struct MemoryStats {
 
     private static func ratio(_ a: Int, _ b: Int) -> Double { b > 0 ? Double(a) / Double(b) : 0 }
 
-    func write(to reply: inout ReplyWriter) {
+    package func write(to reply: inout ReplyWriter) {
         reply.map(fields.count)
         for (name, value) in fields {
             reply.bulk(name)

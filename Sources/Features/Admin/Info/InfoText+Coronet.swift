@@ -30,10 +30,8 @@ extension InfoText {
         field("wakes_received", report.sum(\.counters.wakeUps))
         // No core runs another core's turn. The field stays for programs that read it.
         field("borrowed_turns", 0)
-        writeCaching()
-        if report.cores.contains(where: { $0.log.isOn }) {
-            field("log_commit_method", report.facts.log.commitMethod.rawValue)
-        }
+        append(report.features.caching)
+        if let method = report.features.aofCommitMethod { field("log_commit_method", method) }
         field("monitors", report.sum(\.monitors))
         field("protocol_errors", report.sum(\.counters.protocolErrors))
         field("accepts_failed", report.sum(\.counters.acceptsFailed))

@@ -1,14 +1,14 @@
 import Keyspace
 
-/// What MEMORY DOCTOR says. Pure: figures in, prose out.
-struct MemoryDoctor {
+/// What MEMORY DOCTOR says. Pure: statistics in, prose out.
+package struct MemoryDoctor {
     private let findings: [String]
     private let isEmpty: Bool
 
     /// Below this there is nothing to judge.
     private static let bytesMin = 5 << 20
 
-    init(_ report: NodeReport) {
+    package init(_ report: NodeReport) {
         let used = report.usedBytes
         isEmpty = used < Self.bytesMin
         var findings: [String] = []
@@ -53,7 +53,7 @@ struct MemoryDoctor {
         self.findings = findings
     }
 
-    var text: String {
+    package var text: String {
         if isEmpty { return "There is hardly anything stored yet: nothing to judge.\n" }
         if findings.isEmpty { return "No problem with memory was found.\n" }
         return (["What was found:", ""] + findings.map { "- \($0)" } + [""]).joined(separator: "\n")

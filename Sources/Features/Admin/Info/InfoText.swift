@@ -2,16 +2,16 @@ import Hooks
 import Service
 
 /// Writes INFO: a pure function of a report. Redis's fields stand in Redis's order, since tools read them by place as
-/// well as by name; what does not exist here yet (scripts, modules) shows the value of a Redis without it.
-struct InfoText {
+/// well as by name; what does not exist here (modules, forks) shows the value of a Redis without it.
+package struct InfoText {
     let report: NodeReport
     private(set) var text = ""
 
     init(_ report: NodeReport) { self.report = report }
 
-    static func write(_ sections: [InfoSection], of report: NodeReport) -> String {
+    package static func write(_ sections: [InfoSection], of report: NodeReport) -> String {
         var info = InfoText(report)
-        for section in sections where section != .regions || !report.regionFields.isEmpty {
+        for section in sections where section != .regions || !report.features.regions.isEmpty {
             info.write(section)
         }
         return info.text
@@ -26,7 +26,7 @@ struct InfoText {
         case .memory: writeMemory()
         case .persistence: writePersistence()
         case .stats: writeStats()
-        case .replication: writeReplication()
+        case .replication: append(report.features.replication)
         case .cpu: writeCPU()
         case .modules: break
         case .commandstats: writeCommands()
@@ -37,7 +37,7 @@ struct InfoText {
         case .keyspace: writeKeyspace()
         case .coronet: writeCoronet()
         case .cores: writeCores()
-        case .regions: for (name, value) in report.regionFields { field(name, value) }
+        case .regions: append(report.features.regions)
         }
     }
 
@@ -66,13 +66,19 @@ struct InfoText {
 extension InfoText {
     private mutating func writeClients() {
         field("connected_clients", report.sum(\.clients))
-        field("cluster_connections", report.facts.clusterLinks)
+        field("cluster_connections", report.features.clusterLinks.count)
         field("maxclients", report.settings.maxClients)
         field("client_recent_max_input_buffer", report.largest(\.inputBufferMax))
         field("client_recent_max_output_buffer", report.largest(\.outputBufferMax))
         field("blocked_clients", report.sum(\.clientsBlocked))
-        field("tracking_clients", report.sum(\.caching.trackingClients))
+        field("tracking_clients", report.features.trackingClients)
         field("clients_in_timeout_table", report.sum(\.clientsTimed))
+    }
+
+    private mutating func writePersistence() {
+        field("loading", report.cores.contains(where: \.isLoading) ? 1 : 0)
+        field("async_loading", 0)
+        append(report.features.persistence)
     }
 
     private mutating func writeCPU() {

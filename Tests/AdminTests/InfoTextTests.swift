@@ -3,7 +3,7 @@ import Keyspace
 @testable import Configuration
 import Testing
 
-@testable import Node
+@testable import Admin
 
 /// INFO is text made of a value: what stands where, and what it says.
 struct InfoTextTests {

@@ -1,0 +1,95 @@
+import Keyspace
+import Reactor
+import Service
+
+extension Administration {
+    /// The part of a core's report that its shard, its statistics and its ring give. Node adds the clients and the memory budget.
+    package func report(
+        of shard: borrowing Shard, _ statistics: borrowing CoreStatistics, databaseCount: Int,
+        withLatencies: Bool,
+        at now: UnixMillis
+    ) -> CoreReport {
+        var report = CoreReport()
+        (report.core, report.promotions, report.ring) = (core.index, promotions, ring)
+        report.ioBackend = ringFeatures?.backend ?? .ioUring
+        report.ringFeatures = ringFeatures?.description ?? "simulated"
+        report.processorTime = ProcessReport.threadTime
+        report.add(statistics, withLatencies: withLatencies)
+        report.add(shard, databaseCount: databaseCount, at: now)
+        report.hits = shard.hits &- statistics.shardAtReset.hits
+        report.misses = shard.misses &- statistics.shardAtReset.misses
+        report.expired = shard.expired &- statistics.shardAtReset.expired
+        report.expiredFields = shard.expiredFields &- statistics.expiredFieldsAtReset
+        report.evicted = shard.evicted &- statistics.shardAtReset.evicted
+        return report
+    }
+
+    /// The report of the node, from those of all cores in their order. Reads what belongs to the process.
+    package mutating func nodeReport(_ cores: [CoreReport], features: FeatureInfo, nowMicros: Int64)
+        -> NodeReport
+    {
+        let settings = currentSettings()
+        var facts = NodeReport.Facts()
+        facts.nowMicros = nowMicros
+        facts.denials = shared.denials
+        facts.processID = ProcessReport.processID
+        facts.isSupervised = ServiceManager.isPresent
+        facts.system = ProcessReport.system
+        facts.executable = ProcessReport.executable
+        facts.configFile = settings.store.file ?? ""
+        facts.residentBytes = ProcessReport.residentBytes
+        facts.machineBytes = Int(clamping: MachineMemory.bytes)
+        facts.processTime = ProcessReport.processTime
+        facts.childrenTime = ProcessReport.childrenTime
+        return NodeReport(cores: cores, settings: settings.parsed, facts: facts, features: features)
+    }
+
+    /// CONFIG RESETSTAT on one core.
+    package func resetStatistics(_ statistics: inout CoreStatistics, of shard: inout Shard) {
+        let (mark, rates) = (statistics.cyclesMark, statistics.rates)
+        statistics = CoreStatistics()
+        statistics.cyclesMark = mark
+        statistics.rates = rates
+        statistics.rates.restart()
+        statistics.shardAtReset = (shard.hits, shard.misses, shard.expired, shard.evicted)
+        statistics.expiredFieldsAtReset = shard.expiredFields
+        shard.resetCompactionCounts()
+        shard.resetLazyFreeCount()
+        shard.itemCounts = ItemCounts()
+        if core == .first { shared.resetStatistics() }
+    }
+}
+
+extension CoreReport {
+    fileprivate mutating func add(_ statistics: borrowing CoreStatistics, withLatencies: Bool) {
+        counters = statistics.counters
+        expirySlicesCutShort = statistics.expirySlicesCutShort
+        primaryCommandFailures = statistics.primaryCommandFailures
+        rates = statistics.rates.perSecond
+        errors = statistics.errorsByCode
+        for row in 0..<StatIndex.count {
+            commands.append(statistics.byCommand[row])
+            if withLatencies { latencies.append(statistics.latencies[row]) }
+        }
+    }
+
+    fileprivate mutating func add(_ shard: borrowing Shard, databaseCount: Int, at now: UnixMillis) {
+        usedBytes = shard.usedBytes
+        committedBytes = shard.committedBytes
+        heldBytes = shard.heldBytes
+        bookkeepingBytes = shard.bookkeepingBytes
+        compaction = shard.compactionCounts
+        changes = shard.changes
+        lazyFree = shard.lazyFreeCounts
+        items = shard.itemCounts
+        for number in 0..<databaseCount {
+            let index = DatabaseIndex(number: number)
+            let expiring = shard.expiringCount(in: index)
+            expiredUnremoved += shard.estimateExpiredCount(in: index, at: now)
+            databases.append(
+                Database(
+                    keys: shard.count(in: index), expiring: expiring,
+                    millisLeft: Int128(shard.averageTTL(in: index, at: now)) * Int128(expiring)))
+        }
+    }
+}

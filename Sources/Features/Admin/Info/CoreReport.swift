@@ -1,0 +1,83 @@
+import ClusterProtocol
+import Service
+import Keyspace
+import Reactor
+
+/// What one core tells those who ask about the whole node (INFO, MEMORY STATS): a plain value, so that it can travel
+/// and be added up.
+package struct CoreReport: Sendable {
+    /// One database's share on this core.
+    struct Database: Sendable {
+        var keys = 0
+        var expiring = 0
+        /// The sum of the milliseconds that its expiring keys have left.
+        var millisLeft: Int128 = 0
+    }
+
+    package var core = 0
+    /// It tells clients to wait: the data is not there yet.
+    package var isLoading = false
+    package var clients = 0
+    /// Bytes of the table of connections and of their buffers.
+    package var clientBytes = 0
+    /// The part of them that scripts and functions take.
+    package var scriptBytes = 0
+    /// Those of them that no connection uses.
+    package var spareBufferBytes = 0
+    package var monitors = 0
+    /// Those that wait for keys, the end of a pause, or the disk (WAITAOF).
+    package var clientsBlocked = 0
+    /// Those of them whose wait has a time-out.
+    package var clientsTimed = 0
+    /// Connections kept for the next MIGRATE.
+    package var idleMigrationLinks = 0
+    var primaryCommandFailures: UInt64 = 0
+    /// The largest buffers that a connection holds now.
+    package var inputBufferMax = 0
+    package var outputBufferMax = 0
+
+    /// Bytes of keys, values, tables and timers: what `maxmemory` counts.
+    var usedBytes = 0
+    var committedBytes = 0
+    /// Pages with blocks in them.
+    var heldBytes = 0
+    var compaction = CompactionCounts()
+    /// Percent of the core's time that compaction takes now; milliseconds it has taken, and takes so far.
+    package var compactionEffort = 0
+    package var compactionMillis: UInt64 = 0
+    package var compactionMillisNow: UInt64 = 0
+    var spareBytes: Int { committedBytes - heldBytes }
+    var bookkeepingBytes = 0
+    var databases: [Database] = []
+    package var changes: UInt64 = 0
+    var hits: UInt64 = 0
+    var misses: UInt64 = 0
+    var expired: UInt64 = 0
+    var expiredFields: UInt64 = 0
+    /// An estimate of the keys that have expired and are not removed yet.
+    var expiredUnremoved = 0.0
+    var expirySlicesCutShort: UInt64 = 0
+    var lazyFree: (pending: Int, freed: UInt64) = (0, 0)
+    var evicted: UInt64 = 0
+    /// Milliseconds above `maxmemory`: in all, and without end so far.
+    package var exceededMillis: UInt64 = 0
+    package var exceededMillisNow: UInt64 = 0
+    var items = ItemCounts()
+
+    /// From the first core of a cluster node.
+    package var cluster: ClusterSummary?
+    var promotions = 0
+
+    var counters = CoreCounters()
+    var rates: (commands: Double, input: Double, output: Double) = (0, 0, 0)
+    var commands: [CommandStatistic] = []
+    /// Empty unless asked for: they are large.
+    var latencies: [LatencyHistogram] = []
+    var errors: [String: UInt64] = [:]
+
+    var processorTime = ProcessReport.CPUTime()
+    var ring = RingCounters()
+    /// What the kernel grants, in words.
+    var ringFeatures = ""
+    var ioBackend = IOBackend.ioUring
+}

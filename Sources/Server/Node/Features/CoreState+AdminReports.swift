@@ -1,0 +1,198 @@
+import Admin
+import Commands
+import Hooks
+import Keyspace
+import Persistence
+import PubSub
+import Reactor
+import Service
+import Wire
+
+/// One core's report for Admin, and those of its other features, which Admin does not know.
+private struct CoreAnswer: Sendable {
+    var report: CoreReport
+    var snapshotBytes: (held: Int, peak: Int)
+    var log: CoreLogReport
+    var replication: ReplicationReport
+    var caching: CachingReport
+}
+
+// Gathers what INFO, MEMORY, memcached's `stats` and the metrics port show.
+extension CoreState {
+    /// INFO
+    mutating func info(_ index: Int, _ call: borrowing Call) -> Progress {
+        let sections = InfoSection.chosen(by: call.arguments)
+        let endpoint = connections[index].flags.contains(.corePort) ? id : nil
+        let corePorts = corePorts(for: index)
+        return answerWithReport(index, withLatencies: sections.contains(.latencystats)) { report, reply in
+            var report = report
+            (report.facts.corePorts, report.endpoint) = (corePorts, endpoint)
+            reply.verbatim(InfoText.write(sections, of: report))
+        }
+    }
+
+    /// MEMORY STATS
+    mutating func memoryStats(_ index: Int) -> Progress {
+        answerWithReport(index) { MemoryStats($0).write(to: &$1) }
+    }
+
+    /// MEMORY DOCTOR
+    mutating func memoryDoctor(_ index: Int) -> Progress {
+        answerWithReport(index) { $1.verbatim(MemoryDoctor($0).text) }
+    }
+
+    /// MCSTATS [settings | items | slabs | reset]
+    mutating func memcachedStats(_ index: Int, _ call: borrowing Call) -> Progress {
+        guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
+        let group = call.arguments.count > 1 ? call.arguments[1].text : ""
+        let valueBytesMax = tuning.parserLimits.maxBulkLength
+        return askAllCores(slot: index) { state -> CoreAnswer in
+            if group == "reset" { state.shard.itemCounts = ItemCounts() }
+            return state.coreAnswer(withLatencies: false)
+        } finish: { state, cores, reply in
+            reply.bulk(MemcachedStats(state.nodeReport(cores), valueBytesMax: valueBytesMax).text(of: group))
+        }
+    }
+
+    /// For the metrics thread. On the first core, at most once a millisecond.
+    mutating func reportIfAsked() {
+        guard node.admin.metrics.isWanted else { return }
+        let hotKeysMax = node.admin.metrics.acceptRequest()
+        collectFromCores {
+            (answer: $0.coreAnswer(withLatencies: true), hotKeys: $0.hotKeys(count: hotKeysMax))
+        } then: { state, cores in
+            let report = state.nodeReport(cores.map(\.answer).sorted { $0.report.core < $1.report.core })
+            state.node.admin.metrics.deliver(MetricsReport(node: report, hotKeys: cores.flatMap(\.hotKeys)))
+        }
+    }
+
+    /// CONFIG RESETSTAT, on each core.
+    mutating func resetStatistics() {
+        admin.resetStatistics(&statistics, of: &shard)
+        memory.resetStatistics()
+        resetCachingStatistics()
+        log.stream.delayedSyncs = 0
+        guard id == .first else { return }
+        resetReplicationStatistics()
+        node.persistence.saves.store(0, ordering: .relaxed)
+        node.logFigures.rewrites.store(0, ordering: .relaxed)
+    }
+
+    private mutating func answerWithReport(
+        _ index: Int, withLatencies: Bool = false,
+        write: @escaping @Sendable (NodeReport, inout ReplyWriter) -> Void
+    ) -> Progress {
+        askAllCores(slot: index) {
+            $0.coreAnswer(withLatencies: withLatencies)
+        } finish: { state, cores, reply in
+            write(state.nodeReport(cores), &reply)
+        }
+    }
+
+    // MARK: One core
+
+    /// Visits every connection.
+    private mutating func coreAnswer(withLatencies: Bool) -> CoreAnswer {
+        countClientBytes()
+        var report = admin.report(
+            of: shard, statistics, databaseCount: tuning.databases, withLatencies: withLatencies, at: now)
+        report.isLoading = conditions.contains(.loading)
+        addClients(to: &report)
+        let budget = memory.report(at: instant)
+        report.compactionEffort = budget.compactionEffort
+        report.compactionMillis = budget.compactionMillis
+        report.compactionMillisNow = budget.compactionMillisNow
+        (report.exceededMillis, report.exceededMillisNow) = (budget.exceededMillis, budget.exceededMillisNow)
+        report.idleMigrationLinks = migration.idleLinkCount
+        report.cluster = cluster.report()
+        return CoreAnswer(
+            report: report,
+            snapshotBytes: (snapshotBytesHeld, snapshotBytesPeak),
+            log: logReport,
+            replication: replicationReport,
+            caching: cachingReport)
+    }
+
+    private func addClients(to report: inout CoreReport) {
+        report.clients = connectionCount
+        report.scriptBytes = memory.scriptBytes
+        (report.clientBytes, report.spareBufferBytes) = (memory.clientBytes, memory.spareBufferBytes)
+        report.clientsBlocked =
+            logWaits.count + blocking.waiters.count + caching.leaseWaits.count + replication.waits.count
+        report.clientsTimed = blocking.timed.count + caching.leaseWaits.count
+        report.clientsTimed += logWaits.values.count { $0.deadline != nil }
+        report.clientsTimed += replication.waits.count { $0.deadline != .max }
+        for slot in 0..<connections.count where connections[slot].flags.contains(.open) {
+            report.inputBufferMax = max(report.inputBufferMax, connections[slot].inputCapacity)
+            report.outputBufferMax = max(report.outputBufferMax, connections[slot].outputCapacity)
+            if connections[slot].flags.contains(.monitor) { report.monitors += 1 }
+            if connections[slot].flags.contains(.paused) { report.clientsBlocked += 1 }
+        }
+    }
+
+    // MARK: The node
+
+    private mutating func nodeReport(_ cores: [CoreAnswer]) -> NodeReport {
+        let nowMicros = SystemClock.wallNanos / 1000
+        var info = FeatureInfo()
+        addPersistence(cores, nowSeconds: nowMicros / 1_000_000, to: &info)
+        addReplication(cores[0].replication, to: &info)
+        addCaching(cores.map(\.caching), to: &info)
+        info.scripts = node.scripting.infoLines
+        (info.scriptCacheBytes, info.functionBytes) = node.scripting.codeBytes
+
+        let names = SubscriptionKind.allCases.map(node.subscriptions.nameCount)
+        info.subscribedNames = (names[0], names[1], names[2])
+
+        info.clusterLinks.count = node.cluster?.linkCount.load(ordering: .relaxed) ?? 0
+        info.clusterLinks.bytes = node.cluster?.linkBytes.load(ordering: .relaxed) ?? 0
+
+        let regionFields = node.region?.infoFields(journalEnd: node.journal.end, nowMillis: now.rawValue)
+        for (name, value) in regionFields ?? [] { info.regions.field(name, value) }
+
+        var report = admin.nodeReport(cores.map(\.report), features: info, nowMicros: nowMicros)
+        (report.facts.startedAt, report.facts.runID) = (node.identity.startedAt, node.identity.runID)
+        (report.facts.corePorts, report.facts.tls) = (node.corePorts, node.tls.report)
+        report.facts.usedBytesPeak = node.memory.updatePeak()
+        report.facts.usedBytesAtStart = node.memory.startupBytes
+        return report
+    }
+
+    private func addPersistence(_ cores: [CoreAnswer], nowSeconds: Int64, to info: inout FeatureInfo) {
+        var snapshots = SnapshotStatistics(node.persistence, nowSeconds: nowSeconds)
+        if let replay = LoadFigures(logOf: node, nowSeconds: nowSeconds) { snapshots.load = replay }
+        info.persistence.writeSnapshots(
+            snapshots, heldBytes: cores.reduce(0) { $0 + $1.snapshotBytes.held },
+            heldBytesPeak: cores.reduce(0) { $0 + $1.snapshotBytes.peak },
+            changes: cores.reduce(0) { $0 + $1.report.changes })
+
+        var aof = LogFacts(node.logFigures, nowSeconds: nowSeconds)
+        if feedsAOF { aof.bytes = node.logBytes }
+        info.persistence.writeLog(aof, cores: cores.map(\.log))
+        info.aofBufferBytes = cores.reduce(0) { $0 + $1.log.pendingBytes }
+        if cores.contains(where: \.log.isOn) { info.aofCommitMethod = aof.commitMethod.rawValue }
+
+        if cores.contains(where: \.report.isLoading) { info.persistence.writeLoading(snapshots.load) }
+    }
+
+    private mutating func addReplication(_ status: ReplicationReport, to info: inout FeatureInfo) {
+        info.replication.writeReplication(status, admin.currentSettings().parsed.replication)
+        if status.primary != nil {
+            info.primaryLink =
+                status.linkState == .connected ? .up : status.linkState == .sync ? .syncing : .down
+        }
+        info.replicationBytes = status.memoryBytes
+        info.replicationTraffic = (status.bytesReceived, status.bytesSent)
+        info.replicationBytesPerSecond = status.bytesPerSecond
+        info.syncCounts = (
+            status.syncCounts.full, status.syncCounts.partialAccepted, status.syncCounts.partialRefused
+        )
+    }
+
+    private func addCaching(_ cores: [CachingReport], to info: inout FeatureInfo) {
+        info.tracking.writeTracking(cores)
+        info.caching.writeCaching(cores)
+        info.trackingClients = cores.reduce(0) { $0 + $1.trackingClients }
+        info.cachingBytes = cores.reduce(0) { $0 + $1.bytes }
+    }
+}
