@@ -38,12 +38,41 @@ let features: [Target.Dependency] = [
     "Scripting",
 ]
 
+/// What a release build optimises a module for. The optimiser takes two thirds of the compiler's time.
+enum Optimization {
+    /// For code that runs for each request or write.
+    case speed
+    /// For code that runs on a core or handles much data, but not for each request.
+    case size
+    /// For start-up and the operator's tools.
+    case nothing
+
+    var flags: [String] {
+        switch self {
+        case .speed: []
+        case .size: ["-Osize"]
+        case .nothing: ["-Onone", "-assert-config", "Release"]
+        }
+    }
+
+    /// Backtraces need only line tables. `CORONET_DEBUG_INFO=full` keeps types and variables, for a debugger.
+    var settings: [SwiftSetting] {
+        let isFull = Context.environment["CORONET_DEBUG_INFO"] == "full"
+        let all = flags + (isFull ? [] : ["-Xfrontend", "-gline-tables-only"])
+        return all.isEmpty ? [] : [.unsafeFlags(all, .when(configuration: .release))]
+    }
+}
+
 /// The library in a folder such as `Engine/Wire` of Sources.
-func module(_ folder: String, _ dependencies: [Target.Dependency] = [], exclude: [String] = []) -> Target {
+/// A module of a library product names no `Optimization`: SwiftPM may refuse unsafe flags in a dependency.
+func module(
+    _ folder: String, _ dependencies: [Target.Dependency] = [], for optimization: Optimization? = nil,
+    exclude: [String] = []
+) -> Target {
     .target(
         name: String(folder.drop { $0 != "/" }.dropFirst()), dependencies: dependencies,
         path: "Sources/\(folder)",
-        exclude: exclude, swiftSettings: house)
+        exclude: exclude, swiftSettings: house + (optimization?.settings ?? []))
 }
 
 /// The tests of a module, in Tests.
@@ -101,56 +130,60 @@ let package = Package(
         module("Engine/Commands", ["CacheTables", "Durability", "Keyspace", "Memcached", "Wire"]),
 
         module("Protocols/Memcached", ["Wire"]),
-        module("Protocols/ReplicationProtocol", ["Wire"]),
-        module("Protocols/ClusterProtocol", ["ReplicationProtocol", "Wire"]),
+        module("Protocols/ReplicationProtocol", ["Wire"], for: .speed),
+        module("Protocols/ClusterProtocol", ["ReplicationProtocol", "Wire"], for: .speed),
 
-        module("Platform/Journal", ["Wire", containers]),
-        module("Platform/TLS", ["COpenSSL", "Reactor", "Wire"]),
-        module("Platform/Access", ["COpenSSL", "Commands", "Wire"]),
-        module("Platform/Configuration", ["Access", "Commands", "Durability", "Keyspace", "Wire"]),
+        module("Platform/Journal", ["Wire", containers], for: .speed),
+        module("Platform/TLS", ["COpenSSL", "Reactor", "Wire"], for: .speed),
+        module("Platform/Access", ["COpenSSL", "Commands", "Wire"], for: .speed),
+        module(
+            "Platform/Configuration", ["Access", "Commands", "Durability", "Keyspace", "Wire"], for: .nothing),
         module(
             "Platform/Hooks",
             [
                 "CLua", "CShims", "ClusterProtocol", "Commands", "Durability", "Journal", "Keyspace",
                 "Reactor", "Wire",
-            ]),
+            ], for: .speed),
         module(
             "Platform/Service",
-            ["CShims", "Commands", "Configuration", "Keyspace", "Reactor", "TLS", containers, logging]),
+            ["CShims", "Commands", "Configuration", "Keyspace", "Reactor", "TLS", containers, logging],
+            for: .speed),
 
-        module("Features/Admin", belowFeatures),
-        module("Features/Caching", belowFeatures),
-        module("Features/Cluster", belowFeatures),
-        module("Features/MemoryBudget", belowFeatures),
-        module("Features/Migration", belowFeatures),
-        module("Features/Persistence", belowFeatures),
-        module("Features/PubSub", belowFeatures),
-        module("Features/Regions", belowFeatures),
-        module("Features/Replication", belowFeatures),
-        module("Features/Scripting", belowFeatures + ["CLua"]),
+        module("Features/Admin", belowFeatures, for: .size),
+        module("Features/Caching", belowFeatures, for: .speed),
+        module("Features/Cluster", belowFeatures, for: .speed),
+        module("Features/MemoryBudget", belowFeatures, for: .speed),
+        module("Features/Migration", belowFeatures, for: .speed),
+        module("Features/Persistence", belowFeatures, for: .speed),
+        module("Features/PubSub", belowFeatures, for: .speed),
+        module("Features/Regions", belowFeatures, for: .speed),
+        module("Features/Replication", belowFeatures, for: .speed),
+        module("Features/Scripting", belowFeatures + ["CLua"], for: .speed),
 
-        module("Server/Node", belowFeatures + features),
-        module("Server/NodeProgram", belowFeatures + features + ["Monitoring", "Node"]),
+        module("Server/Node", belowFeatures + features, for: .speed),
+        module("Server/NodeProgram", belowFeatures + features + ["Monitoring", "Node"], for: .nothing),
 
-        module("Tools/Etcd", ["CCurl", "Wire"]),
-        module("Tools/ClusterAdmin", ["TLS", "Etcd", "Configuration", "Reactor", "Service", "Wire"]),
+        module("Tools/Etcd", ["CCurl", "Wire"], for: .size),
+        module(
+            "Tools/ClusterAdmin", ["TLS", "Etcd", "Configuration", "Reactor", "Service", "Wire"],
+            for: .nothing),
         module(
             "Tools/Monitoring",
-            ["CMicroHTTP", "Access", "ClusterAdmin", "Configuration", "Reactor", "Service", "Wire"]),
-        module("Tools/Doctor", ["Configuration", "Service", "Reactor"]),
+            ["CMicroHTTP", "Configuration", "Reactor", "Service", "Wire"], for: .size),
+        module("Tools/Doctor", ["Configuration", "Service", "Reactor"], for: .nothing),
         module(
             "Tools/Proxy",
             [
                 "Access", "CacheTables", "CShims", "ClusterAdmin", "Commands", "Etcd", "Memcached",
                 "Monitoring",
                 "Reactor", "Service", "TLS", "Wire", logging,
-            ]),
+            ], for: .speed),
         module(
             "Tools/Bench",
             [
                 "TLS", "Wire", "Reactor", containers,
                 .product(name: "Histogram", package: "hdrhistogram-swift"),
-            ]),
+            ], for: .speed),
 
         // The client libraries. They share no code with the server.
         module(
@@ -177,7 +210,7 @@ let package = Package(
                 .product(name: "Logging", package: "swift-log"),
             ],
             path: "Sources/Tools/coronet", exclude: ["functions.order"],
-            swiftSettings: house,
+            swiftSettings: house + Optimization.nothing.settings,
             linkerSettings: [orderedFunctions]),
         .executableTarget(
             name: "floor", dependencies: ["Reactor", "Wire"], path: "perf/floor", swiftSettings: house),

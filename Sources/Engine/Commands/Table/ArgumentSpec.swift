@@ -44,6 +44,7 @@ public struct ArgumentSpec: Hashable, Sendable {
     /// The parts of a block, the choices of a one-of.
     public var parts: [ArgumentSpec] = []
 
+    @inline(never)
     init(_ name: String, _ kind: Kind) {
         self.name = name
         self.kind = kind
@@ -51,6 +52,7 @@ public struct ArgumentSpec: Hashable, Sendable {
 
     // MARK: Words for the declarations in Families/
 
+    @inline(never)
     static func key(_ name: String = "key", spec: Int = 0) -> ArgumentSpec {
         var argument = ArgumentSpec(name, .key)
         argument.keySpecIndex = spec
@@ -64,16 +66,19 @@ public struct ArgumentSpec: Hashable, Sendable {
     static func unixTime(_ name: String) -> ArgumentSpec { ArgumentSpec(name, .unixTime) }
 
     /// A bare word, named after itself in lower case.
+    @inline(never)
     static func word(_ token: String, named name: String? = nil) -> ArgumentSpec {
         ArgumentSpec(name ?? token.lowercased(), .pureToken).after(token)
     }
 
+    @inline(never)
     static func oneOf(_ name: String, _ choices: ArgumentSpec...) -> ArgumentSpec {
         var argument = ArgumentSpec(name, .oneOf)
         argument.parts = choices
         return argument
     }
 
+    @inline(never)
     static func block(_ name: String, _ parts: ArgumentSpec...) -> ArgumentSpec {
         var argument = ArgumentSpec(name, .block)
         argument.parts = parts
@@ -88,6 +93,7 @@ public struct ArgumentSpec: Hashable, Sendable {
     func since(_ version: String) -> ArgumentSpec { with { $0.since = version } }
     func deprecated(since version: String) -> ArgumentSpec { with { $0.deprecatedSince = version } }
 
+    @inline(never)
     private func with(_ change: (inout ArgumentSpec) -> Void) -> ArgumentSpec {
         var copy = self
         change(&copy)

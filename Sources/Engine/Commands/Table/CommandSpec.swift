@@ -55,12 +55,14 @@ public struct CommandSpec: Sendable {
     private(set) var body: CommandBody?
 
     /// A command that does not write.
+    @inline(never)
     init(_ id: CommandID, _ name: String, _ arity: Int, _ flags: CommandFlags, _ group: Group, since: String)
     {
         precondition(!flags.contains(.write), "\(name) writes: its spec needs `propagates:`")
         self.init(id, name, arity, flags, group, since: since, propagates: .never)
     }
 
+    @inline(never)
     init(
         _ id: CommandID, _ name: String, _ arity: Int, _ flags: CommandFlags, _ group: Group, since: String,
         propagates propagation: Propagation, subcommand: SubcommandID? = nil
@@ -137,6 +139,7 @@ extension CommandSpec {
         withBody { $0.blocks = test }
     }
 
+    @inline(never)
     private func withBody(_ change: (inout CommandBody) -> Void) -> CommandSpec {
         var body = body ?? CommandBody()
         change(&body)
@@ -171,11 +174,12 @@ extension CommandSpec {
 
     var forSystem: CommandSpec { with { $0.isForSystem = true } }
 
-    func subcommands(@CommandFamily _ list: () -> [CommandSpec]) -> CommandSpec {
-        let list = list()
-        return with { $0.subcommands = list }
-    }
+    func subcommands(@CommandFamily _ list: () -> [CommandSpec]) -> CommandSpec { subcommands(list()) }
 
+    /// For a long list in a property of its own: a closure would be optimised.
+    func subcommands(_ list: [CommandSpec]) -> CommandSpec { with { $0.subcommands = list } }
+
+    @inline(never)
     private func with(_ change: (inout CommandSpec) -> Void) -> CommandSpec {
         var copy = self
         change(&copy)
@@ -184,6 +188,7 @@ extension CommandSpec {
 }
 
 /// A subcommand, under its full name `container|subcommand`.
+@inline(never)
 func subcommand(
     _ id: SubcommandID, _ name: String, _ arity: Int, _ flags: CommandFlags, _ group: CommandSpec.Group,
     since: String
@@ -193,6 +198,7 @@ func subcommand(
 }
 
 /// A subcommand that writes.
+@inline(never)
 func subcommand(
     _ id: SubcommandID, _ name: String, _ arity: Int, _ flags: CommandFlags, _ group: CommandSpec.Group,
     since: String, propagates: Propagation
@@ -201,6 +207,9 @@ func subcommand(
 }
 
 /// Lets a family be written as a plain sequence of declarations.
+///
+/// Mark a family `@_optimize(none)`. It runs once, and optimising the families doubles the module's compile time. The functions
+/// that they name stay optimised. For the same reason, the functions that build or copy a whole spec are `@inline(never)`.
 @resultBuilder
 enum CommandFamily {
     static func buildExpression(_ spec: CommandSpec) -> CommandSpec { spec }

@@ -1,6 +1,6 @@
 extension CommandTable {
     /// Strings taken as rows of bits and of small integers.
-    @CommandFamily static var bitmaps: [CommandSpec] {
+    @_optimize(none) @CommandFamily static var bitmaps: [CommandSpec] {
         CommandSpec(.bitcount, "bitcount", -2, [.readonly], .bitmap, since: "2.6.0")
             .summary(
                 "Counts the one bits of a string or of a part of it.",

@@ -1,6 +1,6 @@
 extension CommandTable {
     /// One connection and its state.
-    @CommandFamily static var connection: [CommandSpec] {
+    @_optimize(none) @CommandFamily static var connection: [CommandSpec] {
         CommandSpec(.asking, "asking", 1, [.fast], .cluster, since: "3.0.0")
             .summary("Lets the next command reach a slot that is being imported.", "O(1)")
             .also(.connection)

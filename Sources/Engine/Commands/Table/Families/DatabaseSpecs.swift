@@ -1,6 +1,6 @@
 extension CommandTable {
     /// Whole databases.
-    @CommandFamily static var databases: [CommandSpec] {
+    @_optimize(none) @CommandFamily static var databases: [CommandSpec] {
         CommandSpec(.dbsize, "dbsize", 1, [.readonly, .fast], .server, since: "1.0.0")
             .summary("Counts the keys of the selected database.", "O(1)")
             .also(.keyspace)

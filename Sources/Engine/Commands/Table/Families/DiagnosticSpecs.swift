@@ -1,6 +1,6 @@
 extension CommandTable {
     /// What was slow, and why.
-    @CommandFamily static var diagnostics: [CommandSpec] {
+    @_optimize(none) @CommandFamily static var diagnostics: [CommandSpec] {
         CommandSpec(.latency, "latency", -2, [], .server, since: "2.8.13")
             .summary("Looks at what made the server slow.", "As its subcommands")
             .subcommands {

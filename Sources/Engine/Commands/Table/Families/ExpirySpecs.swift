@@ -1,6 +1,6 @@
 extension CommandTable {
     /// When keys go.
-    @CommandFamily static var expiry: [CommandSpec] {
+    @_optimize(none) @CommandFamily static var expiry: [CommandSpec] {
         CommandSpec(.expire, "expire", -3, [.write, .fast], .generic, since: "1.0.0", propagates: .expiry)
             .summary("Lets a key expire after some seconds.", "O(1)")
             .keys(.at(1, [.readWrite, .update]))

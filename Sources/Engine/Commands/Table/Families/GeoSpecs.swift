@@ -1,6 +1,6 @@
 extension CommandTable {
     /// Sorted sets of places.
-    @CommandFamily static var geo: [CommandSpec] {
+    @_optimize(none) @CommandFamily static var geo: [CommandSpec] {
         CommandSpec(.geoadd, "geoadd", -5, [.write, .denyOOM], .geo, since: "3.2.0", propagates: .verbatim)
             .summary("Adds places to a geospatial index, or moves them.", "O(log N) for each place")
             .keys(.at(1, [.readWrite, .update]))
@@ -82,32 +82,34 @@ extension CommandTable {
 
     private static let searchCost = "O(log N + M), where M places lie near the area"
 
-    private static func stored(_ option: String, from index: Int) -> KeySpec {
+    @_optimize(none) private static func stored(_ option: String, from index: Int) -> KeySpec {
         .option(option, from: index, [.overwrite, .update])
     }
 
-    private static var unit: ArgumentSpec {
+    @_optimize(none) private static var unit: ArgumentSpec {
         .oneOf("unit", .word("M"), .word("KM"), .word("FT"), .word("MI"))
     }
-    private static var point: ArgumentSpec { .block("point", .double("longitude"), .double("latitude")) }
-    private static var radius: ArgumentSpec { .block("circle", .double("radius"), unit) }
-    private static var radiusOptions: ArgumentSpec { .block("options", details, selection) }
+    @_optimize(none) private static var point: ArgumentSpec {
+        .block("point", .double("longitude"), .double("latitude"))
+    }
+    @_optimize(none) private static var radius: ArgumentSpec { .block("circle", .double("radius"), unit) }
+    @_optimize(none) private static var radiusOptions: ArgumentSpec { .block("options", details, selection) }
 
-    private static var storeOption: ArgumentSpec {
+    @_optimize(none) private static var storeOption: ArgumentSpec {
         .oneOf("store", .key(spec: 1).after("STORE"), .key(spec: 2).after("STOREDIST")).optional
     }
 
-    private static var details: ArgumentSpec {
+    @_optimize(none) private static var details: ArgumentSpec {
         .block("details", .word("WITHCOORD").optional, .word("WITHDIST").optional, .word("WITHHASH").optional)
     }
 
-    private static var selection: ArgumentSpec {
+    @_optimize(none) private static var selection: ArgumentSpec {
         .block(
             "selection", .oneOf("order", .word("ASC"), .word("DESC")).optional,
             .block("count", .integer("count").after("COUNT"), .word("ANY").optional).optional)
     }
 
-    private static var searchArea: ArgumentSpec {
+    @_optimize(none) private static var searchArea: ArgumentSpec {
         .block(
             "area", .oneOf("from", .string("member").after("FROMMEMBER"), point.after("FROMLONLAT")),
             .oneOf(

@@ -1,6 +1,6 @@
 extension CommandTable {
     /// Fields with values under one key.
-    @CommandFamily static var hashes: [CommandSpec] {
+    @_optimize(none) @CommandFamily static var hashes: [CommandSpec] {
         CommandSpec(.hdel, "hdel", -3, [.write, .fast], .hash, since: "2.0.0", propagates: .verbatim)
             .summary("Removes fields from a hash, and its key with the last one.", "O(N) for N fields named")
             .keys(.at(1, [.readWrite, .delete]))
@@ -218,11 +218,11 @@ extension CommandTable {
         .runs(Hashes.hsetex)
     }
 
-    private static var namedFields: ArgumentSpec {
+    @_optimize(none) private static var namedFields: ArgumentSpec {
         .block("fields", .integer("numfields"), .string("field").multiple).after("FIELDS")
     }
 
-    private static var fieldCondition: ArgumentSpec {
+    @_optimize(none) private static var fieldCondition: ArgumentSpec {
         .oneOf("condition", .word("NX"), .word("XX"), .word("GT"), .word("LT")).optional
     }
 }

@@ -1,6 +1,6 @@
 extension CommandTable {
     /// Approximate counts of distinct elements, kept in strings.
-    @CommandFamily static var hyperLogLog: [CommandSpec] {
+    @_optimize(none) @CommandFamily static var hyperLogLog: [CommandSpec] {
         CommandSpec(
             .pfadd, "pfadd", -2, [.write, .denyOOM, .fast], .hyperloglog, since: "2.8.9",
             propagates: .verbatim

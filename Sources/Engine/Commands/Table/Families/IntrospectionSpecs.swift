@@ -1,6 +1,6 @@
 extension CommandTable {
     /// COMMAND: the table telling about itself.
-    @CommandFamily static var introspection: [CommandSpec] {
+    @_optimize(none) @CommandFamily static var introspection: [CommandSpec] {
         CommandSpec(.command, "command", -1, [.loading, .stale], .server, since: "2.8.13")
             .summary("Describes every command to client libraries.", "O(N) in the number of commands")
             .also(.connection)

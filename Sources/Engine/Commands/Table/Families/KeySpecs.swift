@@ -1,6 +1,6 @@
 extension CommandTable {
     /// Keys whatever their values.
-    @CommandFamily static var keys: [CommandSpec] {
+    @_optimize(none) @CommandFamily static var keys: [CommandSpec] {
         CommandSpec(.copy, "copy", -3, [.write, .denyOOM], .generic, since: "6.2.0", propagates: .verbatim)
             .summary("Stores a key's value under a second key.", "O(N) in the size of the value")
             .keys(.at(1, [.readOnly, .access]), .at(2, [.overwrite, .update]))
@@ -168,7 +168,7 @@ extension CommandTable {
             .arguments(.key().multiple)
     }
 
-    private static func restoring(_ spec: CommandSpec) -> CommandSpec {
+    @_optimize(none) private static func restoring(_ spec: CommandSpec) -> CommandSpec {
         spec.also([.keyspace, .dangerous])
             .keys(.at(1, [.overwrite, .update]))
             .history(

@@ -1,6 +1,6 @@
 extension CommandTable {
     /// Stampede control and hot keys. Ours.
-    @CommandFamily static var leases: [CommandSpec] {
+    @_optimize(none) @CommandFamily static var leases: [CommandSpec] {
         CommandSpec(.leaseGet, "lease.get", -3, [.readonly, .fast], .string, since: "1.0.0")
             .summary(
                 "Reads a string; if it is missing or stale, gives one client a lease to load it.", "O(1)"

@@ -1,5 +1,5 @@
 extension CommandTable {
-    @CommandFamily static var lists: [CommandSpec] {
+    @_optimize(none) @CommandFamily static var lists: [CommandSpec] {
         CommandSpec(
             .blmove, "blmove", 6, [.write, .denyOOM, .noScript, .blocking], .list, since: "6.2.0",
             propagates: .asRecorded

@@ -1,6 +1,6 @@
 extension CommandTable {
     /// What Memcached requests are translated to.
-    @CommandFamily static var memcached: [CommandSpec] {
+    @_optimize(none) @CommandFamily static var memcached: [CommandSpec] {
         CommandSpec(.mcread, "mcread", -3, [.readonly, .fast], .string, since: "1.0.0")
             .summary("Runs a Memcached command that reads one key.", "O(1)")
             .keys(.at(1, [.readOnly, .access]))

@@ -1,6 +1,6 @@
 extension CommandTable {
     /// Files: what survives a restart.
-    @CommandFamily static var persistence: [CommandSpec] {
+    @_optimize(none) @CommandFamily static var persistence: [CommandSpec] {
         CommandSpec(.bgsave, "bgsave", -1, [.admin, .noScript, .noAsyncLoading], .server, since: "1.0.0")
             .summary("Writes a snapshot in the background.", "O(1)")
             .history(("3.2.2", "`SCHEDULE`."))

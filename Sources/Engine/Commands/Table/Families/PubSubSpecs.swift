@@ -3,7 +3,7 @@ extension CommandTable {
     private static var inquiring: CommandFlags { [.pubsub, .loading, .stale] }
 
     /// Publish/subscribe.
-    @CommandFamily static var pubsub: [CommandSpec] {
+    @_optimize(none) @CommandFamily static var pubsub: [CommandSpec] {
         CommandSpec(.subscribe, "subscribe", -2, listening, .pubsub, since: "2.0.0")
             .summary("Subscribes to channels.", "O(N) in their number")
             .arguments(.string("channel").multiple)

@@ -1,6 +1,6 @@
 extension CommandTable {
     /// What regions and `coronet region` send.
-    @CommandFamily static var regions: [CommandSpec] {
+    @_optimize(none) @CommandFamily static var regions: [CommandSpec] {
         CommandSpec(.region, "region", -2, [], .server, since: "1.0.0")
             .summary("Links regions and switches the active one.", "As its subcommands")
             .categories([])

@@ -1,6 +1,6 @@
 extension CommandTable {
     /// Primaries and replicas.
-    @CommandFamily static var replication: [CommandSpec] {
+    @_optimize(none) @CommandFamily static var replication: [CommandSpec] {
         CommandSpec(
             .replicaof, "replicaof", 3, [.admin, .noScript, .stale, .noAsyncLoading], .server, since: "5.0.0"
         )
@@ -49,7 +49,7 @@ extension CommandTable {
                 .word("ABORT").optional, .integer("milliseconds").after("TIMEOUT").optional)
     }
 
-    private static var primaryArgument: ArgumentSpec {
+    @_optimize(none) private static var primaryArgument: ArgumentSpec {
         .oneOf(
             "args", .block("host-port", .string("host"), .integer("port")),
             .block("no-one", .word("NO"), .word("ONE")))

@@ -5,7 +5,7 @@ extension CommandTable {
     private static var readingScript: CommandFlags { script.union(.readonly) }
 
     /// Lua scripts and functions.
-    @CommandFamily static var scripting: [CommandSpec] {
+    @_optimize(none) @CommandFamily static var scripting: [CommandSpec] {
         CommandSpec(.eval, "eval", -3, script, .scripting, since: "2.6.0")
             .summary("Runs a Lua script atomically.", "As the script")
             .running("script", keys: [.readWrite, .access, .update])

@@ -1,6 +1,6 @@
 extension CommandTable {
     /// The server: settings, reports, logs, tools.
-    @CommandFamily static var server: [CommandSpec] {
+    @_optimize(none) @CommandFamily static var server: [CommandSpec] {
         CommandSpec(
             .bgrewriteaof, "bgrewriteaof", 1, [.admin, .noScript, .noAsyncLoading], .server, since: "1.0.0"
         )

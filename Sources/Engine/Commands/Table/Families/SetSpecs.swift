@@ -1,5 +1,5 @@
 extension CommandTable {
-    @CommandFamily static var sets: [CommandSpec] {
+    @_optimize(none) @CommandFamily static var sets: [CommandSpec] {
         CommandSpec(
             .sadd, "sadd", -3, [.write, .denyOOM, .fast], .set, since: "1.0.0", propagates: .verbatim
         )

@@ -1,5 +1,5 @@
 extension CommandTable {
-    @CommandFamily static var sorting: [CommandSpec] {
+    @_optimize(none) @CommandFamily static var sorting: [CommandSpec] {
         CommandSpec(
             .sort, "sort", -2, [.write, .denyOOM, .movableKeys], .generic, since: "1.0.0",
             propagates: .asRecorded

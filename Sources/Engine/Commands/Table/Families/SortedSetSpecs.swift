@@ -1,5 +1,5 @@
 extension CommandTable {
-    @CommandFamily static var sortedSets: [CommandSpec] {
+    @_optimize(none) @CommandFamily static var sortedSets: [CommandSpec] {
         CommandSpec(
             .bzmpop, "bzmpop", -5, [.write, .blocking, .movableKeys], .sortedSet, since: "7.0.0",
             propagates: .asRecorded

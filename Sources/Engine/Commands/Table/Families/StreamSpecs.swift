@@ -1,6 +1,6 @@
 extension CommandTable {
     /// Append-only logs of entries, with consumer groups.
-    @CommandFamily static var streams: [CommandSpec] {
+    @_optimize(none) @CommandFamily static var streams: [CommandSpec] {
         CommandSpec(.xack, "xack", -4, [.write, .fast], .stream, since: "5.0.0", propagates: .verbatim)
             .summary("Acknowledges entries that a consumer group has received.", "O(log N) for each ID")
             .keys(.at(1, [.readWrite, .update]))
@@ -166,7 +166,7 @@ extension CommandTable {
             .runs(Streams.xnack)
     }
 
-    private static var xgroup: CommandSpec {
+    @_optimize(none) private static var xgroup: CommandSpec {
         let start = ArgumentSpec.oneOf("id", .string("id"), .word("$", named: "new_id"))
         let entriesRead = ArgumentSpec.integer("entries_read").after("ENTRIESREAD").optional
         return CommandSpec(.xgroup, "xgroup", -2, [], .stream, since: "5.0.0")
@@ -214,7 +214,7 @@ extension CommandTable {
             }
     }
 
-    private static var xinfo: CommandSpec {
+    @_optimize(none) private static var xinfo: CommandSpec {
         CommandSpec(.xinfo, "xinfo", -2, [], .stream, since: "5.0.0")
             .summary("Describes streams and their consumer groups.", "As its subcommands")
             .categories([])
@@ -241,21 +241,21 @@ extension CommandTable {
             }
     }
 
-    private static var entryCount: ArgumentSpec { .integer("count").after("COUNT").optional }
+    @_optimize(none) private static var entryCount: ArgumentSpec { .integer("count").after("COUNT").optional }
 
-    private static var references: ArgumentSpec {
+    @_optimize(none) private static var references: ArgumentSpec {
         .oneOf("references", .word("KEEPREF"), .word("DELREF"), .word("ACKED")).optional
     }
 
-    private static var countedIDs: ArgumentSpec {
+    @_optimize(none) private static var countedIDs: ArgumentSpec {
         .block("ids", .integer("numids"), .string("id").multiple).after("IDS")
     }
 
-    private static var streamsAndIDs: ArgumentSpec {
+    @_optimize(none) private static var streamsAndIDs: ArgumentSpec {
         .block("streams", .key().multiple, .string("id").multiple).after("STREAMS")
     }
 
-    private static var trimming: ArgumentSpec {
+    @_optimize(none) private static var trimming: ArgumentSpec {
         .block(
             "trim", .oneOf("strategy", .word("MAXLEN"), .word("MINID")),
             .oneOf("operator", .word("=", named: "equal"), .word("~", named: "approximately")).optional,

@@ -1,6 +1,6 @@
 extension CommandTable {
     /// Plain values: what a cache is for.
-    @CommandFamily static var strings: [CommandSpec] {
+    @_optimize(none) @CommandFamily static var strings: [CommandSpec] {
         CommandSpec(
             .append, "append", 3, [.write, .denyOOM, .fast], .string, since: "2.0.0", propagates: .verbatim
         )
@@ -252,7 +252,7 @@ extension CommandTable {
     }
 
     /// EX, PX, EXAT, PXAT or one more word.
-    static func expiration(or word: String) -> ArgumentSpec {
+    @_optimize(none) static func expiration(or word: String) -> ArgumentSpec {
         .oneOf(
             "expiration", .integer("seconds").after("EX"), .integer("milliseconds").after("PX"),
             .unixTime("unix-time-seconds").after("EXAT"), .unixTime("unix-time-milliseconds").after("PXAT"),

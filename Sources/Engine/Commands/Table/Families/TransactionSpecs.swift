@@ -1,6 +1,6 @@
 extension CommandTable {
     /// Several commands as one step.
-    @CommandFamily static var transactions: [CommandSpec] {
+    @_optimize(none) @CommandFamily static var transactions: [CommandSpec] {
         CommandSpec(
             .discard, "discard", 1, [.noScript, .loading, .stale, .fast, .allowBusy], .transactions,
             since: "2.0.0"

@@ -1,6 +1,6 @@
 extension CommandTable {
     /// Optimistic locking: read a value with its version, write it back if nobody else did. Ours.
-    @CommandFamily static var versions: [CommandSpec] {
+    @_optimize(none) @CommandFamily static var versions: [CommandSpec] {
         CommandSpec(.cas, "cas", -4, [.write, .denyOOM, .fast], .string, since: "1.0.0", propagates: .value)
             .summary("Replaces a string if its version is still the given one.", "O(1)")
             .keys(.at(1, [.readWrite, .access, .update]))
