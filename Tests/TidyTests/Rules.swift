@@ -110,7 +110,7 @@ enum Rules {
         "Node/Connections/ZeroCopyReplies.swift": "a reply buffer is registered with the ring by address",
         "Node/AppendLog/Core+WriteLog.swift": "a batch is lent to the ring until it is written",
         "Node/Links/Core+Links.swift": "a link's buffer is lent to the ring until its send is over",
-        "Node/Replication/ReplicaFeed.swift": "a buffer is lent to the ring until its send is over",
+        "Node/Features/Core+ReplicaSends.swift": "a buffer is lent to the ring until its send is over",
         "Hooks/Links/SocketAddress.swift": "the shim writes an address into a string",
         "Node/Hops/Inbox.swift": "a lock-free stack of retained addresses, on a cache line of its own",
         "Node/Borrowing/CoreLock.swift": "the address of a core's state, guarded by an atomic",

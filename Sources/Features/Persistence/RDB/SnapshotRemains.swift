@@ -10,11 +10,6 @@ package enum SnapshotRemains {
     /// What the file of a process is called until it is whole.
     package static func name(of processID: Int32) -> String { "temp-\(processID).rdb" }
 
-    /// A new name for a temporary file of a full sync.
-    package static func syncName() -> String {
-        "temp-\(ProcessReport.processID).\(UInt32.random(in: 0 ... .max)).sync.rdb"
-    }
-
     /// Removes what nobody writes any more, and says so.
     /// - Parameter mayOwn: this process has not begun a snapshot yet. Once it has, that may be what has its number.
     /// - Returns: after how many seconds there may be more to remove; nil if all is gone.

@@ -97,7 +97,7 @@ package final class SnapshotJob: Sendable {
         folder = names?.folder ?? workingFolder()
         temporaryPath = "\(folder)/\(names?.temporary ?? SnapshotRemains.name(of: ProcessReport.processID))"
         path =
-            "\(folder)/\(names?.final ?? (sync == nil ? settings.fileName : SnapshotRemains.syncName()))"
+            "\(folder)/\(names?.final ?? (sync == nil ? settings.fileName : newSyncFileName()))"
         var options = SnapshotOptions()
         options.compresses = settings.compresses
         options.usage = settings.usage

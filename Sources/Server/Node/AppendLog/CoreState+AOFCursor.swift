@@ -37,7 +37,7 @@ extension CoreState {
     /// Moves all that is new in the journal into the next batch, which therefore ends with a whole command or block.
     mutating func readJournalForAOF(isLast: Bool = false) {
         publishEffects()
-        guard hasUnreadJournal || isLast || replication.coordinator.isPositionDue, let cursor = log.cursor
+        guard hasUnreadJournal || isLast || replication.isPositionDue, let cursor = log.cursor
         else { return }
         // In this order: a write that is appended in between is either read, or not counted by the offset.
         let tip = node.journal.tip

@@ -78,7 +78,7 @@ extension CoreState {
         log.summed = 0
         log.markedSecond = 0
         log.positions = PositionWriter()
-        replication.coordinator.isPositionDue = true
+        replication.isPositionDue = true
         log.hasChecksums = increment.hasChecksums
     }
 

@@ -31,7 +31,8 @@ extension CoreState {
 
     /// Ends the waits whose time is over or whose client has gone; and, when the node stops, those for what never comes.
     mutating func endLogWaits() {
-        let roster = logWaits.values.contains { $0.replicas > 0 } ? rosterAwaitingAck() : ReplicaRoster()
+        let roster =
+            logWaits.values.contains { $0.replicas > 0 } ? replication.rosterAwaitingAck() : ReplicaRoster()
         for (wait, waiting) in logWaits {
             let isLate = waiting.deadline.map { instant >= $0 } ?? false
             let isMet =
@@ -49,14 +50,8 @@ extension CoreState {
 
     /// On a replica's first core, when the AOF has all that is applied: notes how much of the stream is on the disk.
     mutating func followSyncedOffset() {
-        guard let session = replication.coordinator.session else { return }
-        guard case .streaming = session.stage, log.takesRecords, !log.awaitsBase, !log.awaitsFullSync else {
-            return session.synced = SyncedOffset()
-        }
-        guard session.synced.advance(applied: node.journal.offset, fileEnd: logEnd, synced: log.stream.synced)
-        else { return }
-        // Makes the next acknowledgement due.
-        session.ackedOffset = -1
+        let isWhole = log.takesRecords && !log.awaitsBase && !log.awaitsFullSync
+        replication.followSyncedOffset(aof: isWhole ? (logEnd, log.stream.synced) : nil)
     }
 
     /// How many replicas have the stream up to `offset` on their disks. A replica's own writes reach no other node.
@@ -169,7 +164,7 @@ extension CoreState {
             asker: connections[slot].socket, ticket: awaitPlace(slot: slot),
             version: connections[slot].reply.version, local: local, replicas: replicas, offset: offset,
             deadline: millis == 0 ? nil : instant.advanced(byMillis: UInt64(millis)))
-        if replicas > 0, replication.isInUse { replication.wantsAcks = true }
+        if replicas > 0 { replication.askForAcks() }
         if replicas > 0 { blockOpenEnded(slot: slot) } else { block(slot: slot) }
         let origin = id
         tell(Self.director) { state in

@@ -171,12 +171,12 @@ extension CoreState {
     mutating func continueStart() {
         switch node.logStart.withLock({ $0 }) {
         case .off:
-            restoreHistory(replication.coordinator.snapshotPosition) { state in
+            restoreHistory(replication.snapshotPosition) { state in
                 if state.shard.isReplaying { state.tellAllCores { $0.shard.isReplaying = false } }
                 state.beginServing()
             }
         case .beginWithData(let snapshot):
-            restoreHistory(replication.coordinator.snapshotPosition) { $0.beginLog(with: snapshot) }
+            restoreHistory(replication.snapshotPosition) { $0.beginLog(with: snapshot) }
         case .replay(let files, let base, _):
             let job = LogReplayJob(
                 files: files, baseBytes: base?.end ?? 0, coreCount: coreCount,

@@ -34,7 +34,8 @@ extension CoreState {
         for index in 0..<connections.count
         where connections[index].id == client && connections[index].flags.contains(.openEnded) {
             let socket = connections[index].socket
-            return endWait(of: socket, ending) || cutReplicaWaitShort(on: socket) || cutLeaseWaitShort(index)
+            return endWait(of: socket, ending) || replication.cutWaitShort(of: socket)
+                || cutLeaseWaitShort(index)
                 || answerLogWait(of: socket)
         }
         return false

@@ -143,17 +143,10 @@ extension CoreState {
             connections[index].order.requestBytes + (blocking.waiters[socket]?.request.bytes.count ?? 0)
         info.transactionBytes = connections[index].transaction?.bytes ?? 0
         info.output = (
-            connections[index].outputBytes + replicaLag(on: socket), connections[index].outputCapacity
+            connections[index].outputBytes + replication.lag(of: socket), connections[index].outputCapacity
         )
         info.totalBytes = connections[index].bytes + stateBytes(of: index)
         return info
-    }
-
-    /// What the journal keeps for a replica.
-    private func replicaLag(on socket: SocketID) -> Int {
-        guard let feed = feed(on: socket) else { return 0 }
-        guard let cursor = feed.cursor else { return feed.group?.lag ?? 0 }
-        return node.journal.lag(of: cursor)
     }
 }
 

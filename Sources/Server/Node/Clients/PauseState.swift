@@ -87,7 +87,7 @@ extension CoreState {
     }
 
     private mutating func pauseChanged() {
-        shard.keepsExpired = pause.isTimed || replication.isReplica || replication.holdsExpiry
+        shard.keepsExpired = pause.isTimed || replication.keepsExpiredKeys
         // Nothing has been evicted meanwhile: that is no reason to refuse a write.
         memory.restartEviction()
         letPausedGo()

@@ -193,7 +193,7 @@ extension CoreState {
     private mutating func giveUp(slot: Int) {
         if endWait(of: connections[slot].socket, .clientLeft) { return }
         if cutLeaseWaitShort(slot) { return }
-        if cutReplicaWaitShort(on: connections[slot].socket) { return }
+        if replication.cutWaitShort(of: connections[slot].socket) { return }
         if !answerLogWait(of: connections[slot].socket) { closeAfterReply(slot: slot) }
     }
 
@@ -224,13 +224,15 @@ extension CoreState {
     /// Closes at the end of this turn, whatever is still to be said.
     mutating func requestClose(_ socket: SocketID) {
         guard isCurrent(socket), !connections[Int(socket.slot)].flags.contains(.closing) else { return }
-        if isPrimaryLink(Int(socket.slot)) { return dropPrimaryLink() }
+        if isPrimaryLink(Int(socket.slot)) { return withReplication { $0.dropPrimaryLink(&$1) } }
         // All of a transaction, or nothing; but nobody hears of it any more.
         if connections[Int(socket.slot)].flags.contains(.executing) {
             connections[Int(socket.slot)].flags.formUnion([.lostWhileExecuting, .replyOff])
             return
         }
-        if connections[Int(socket.slot)].flags.contains(.replicaLink) { closeFeed(on: socket) }
+        if connections[Int(socket.slot)].flags.contains(.replicaLink) {
+            withReplication { replication, _ in replication.closeFeed(on: socket) }
+        }
         reportClosed(slot: Int(socket.slot))
         connections[Int(socket.slot)].flags.insert(.closing)
         uncount(slot: Int(socket.slot))
@@ -246,6 +248,7 @@ extension CoreState {
         abandonWait(of: socket)
         endSubscriptions(of: slot)
         endCaching(slot)
+        if replication.isInUse { replication.clientClosed(socket) }
         uncount(slot: slot)
         clientBudget.bytes -= connections[slot].countedBytes
         if connections[slot].countedBytes > 0 { publishClientBytes() }

@@ -7,7 +7,7 @@ extension Core where Ring: ~Copyable {
     /// comes meanwhile gathers in the reply buffer and leaves with the next one. Then closes what has to close.
     mutating func flush() {
         state.prepareMail()
-        if state.replication.isInUse { flushFeeds() }
+        if state.active.contains(.replication) { flushFeeds() }
         if state.log.isOn { writeLog() }
         if state.feedsAOF { state.followAOF() }
         // No client may see an effect of this turn before its fence.

@@ -29,7 +29,9 @@ extension Core where Ring: ~Copyable {
             let isDrained = state.connectionCount == 0 && state.outbox.isEmpty
             state.panel.keys.store(state.shard.keyCount, ordering: .relaxed)
             state.panel.isDrained.store(isDrained, ordering: .releasing)
-            if isDrained, state.node.isDrained, state.node.multiWrites.areDone, state.replicasHaveCaughtUp {
+            if isDrained, state.node.isDrained, state.node.multiWrites.areDone,
+                state.replication.replicasHaveCaughtUp
+            {
                 break
             }
         }

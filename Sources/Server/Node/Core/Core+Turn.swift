@@ -40,7 +40,7 @@ extension Core where Ring: ~Copyable {
         receive()
         executeBatch()
         state.drainMail()
-        if state.replication.isReplica { state.advancePrimarySession() }
+        if state.active.contains(.replication) { state.advancePrimaryLink() }
         if state.scripting.suspended != nil { state.continueScript() }
         resume()
         if state.exclusive.isLocked { runExclusiveStep() }

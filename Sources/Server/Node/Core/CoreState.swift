@@ -9,6 +9,7 @@ import MemoryBudget
 import Migration
 import PubSub
 import Reactor
+import Replication
 import Regions
 import Service
 import Wire
@@ -36,7 +37,7 @@ struct CoreState: ~Copyable {
     var links: Links
     /// The features that the loop runs and asks for deadlines.
     var active = FeatureSet.all
-    var replication = ReplicationState()
+    var replication: ReplicationState
     var pubsub: CorePubSub
     var scripting = ScriptingState()
     var caching = CachingState()
@@ -142,6 +143,11 @@ struct CoreState: ~Copyable {
         migration = MigrationState(
             core: id, coreCount: node.coreCount, stripeWidth: node.cluster?.stripeWidth,
             logger: node.sink.logger(core: id.index))
+        replication = ReplicationState(
+            core: id, coreCount: node.coreCount, stripeWidth: node.cluster?.stripeWidth,
+            tuning: ReplicationTuning(tuning), shared: node.replication, journal: node.journal,
+            disk: node.disk,
+            logger: node.sink.logger(core: id.index))
         slice = TurnSlice(length: tuning.sliceCycles)
         statistics = CoreStatistics()
         admin = Administration(core: id, coreCount: node.coreCount, shared: node.admin)
@@ -159,7 +165,8 @@ struct CoreState: ~Copyable {
         self.shard.sharesNumbers = tuning.sharesNumbers
         self.shard.packingLimits = tuning.values.packing
         self.shard.eventClasses = tuning.keyEvents
-        takeConfiguredRole()
+        self.tuning.maxMemory = replication.maxMemory
+        updateReplicationConditions()
         memory.start(with: self.tuning.memory)
         if cluster.isOn { prepareCluster() }
         if let region = node.region { prepareRegion(region) }

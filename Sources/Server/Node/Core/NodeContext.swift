@@ -13,6 +13,7 @@ import MemoryBudget
 import Persistence
 import PubSub
 import Reactor
+import Replication
 import Regions
 import Scripting
 import Service

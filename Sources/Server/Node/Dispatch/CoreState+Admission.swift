@@ -134,7 +134,9 @@ extension CoreState {
 
     /// An empty line, or a request of no words: nothing but what CLIENT REPLY SKIP silences.
     mutating func passEmpty(_ slot: Int) -> Progress {
-        if connections[slot].flags.contains(.replicaLink) { noteSignOfLife(on: connections[slot].socket) }
+        if connections[slot].flags.contains(.replicaLink) {
+            replication.noteSignOfLife(on: connections[slot].socket, at: instant)
+        }
         if connections[slot].flags.contains(anyOf: .silenced) { connections[slot].passSilence() }
         return .goOn
     }

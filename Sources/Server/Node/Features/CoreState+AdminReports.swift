@@ -5,6 +5,7 @@ import Keyspace
 import Persistence
 import PubSub
 import Reactor
+import Replication
 import Service
 import Wire
 
@@ -73,7 +74,7 @@ extension CoreState {
         resetCachingStatistics()
         log.stream.delayedSyncs = 0
         guard id == .first else { return }
-        resetReplicationStatistics()
+        replication.resetStatistics()
         node.persistence.saves.store(0, ordering: .relaxed)
         node.logFigures.rewrites.store(0, ordering: .relaxed)
     }
@@ -118,10 +119,11 @@ extension CoreState {
         report.scriptBytes = memory.scriptBytes
         (report.clientBytes, report.spareBufferBytes) = (memory.clientBytes, memory.spareBufferBytes)
         report.clientsBlocked =
-            logWaits.count + blocking.waiters.count + caching.leaseWaits.count + replication.waits.count
+            logWaits.count + blocking.waiters.count + caching.leaseWaits.count
+            + replication.waitingClients.count
         report.clientsTimed = blocking.timed.count + caching.leaseWaits.count
         report.clientsTimed += logWaits.values.count { $0.deadline != nil }
-        report.clientsTimed += replication.waits.count { $0.deadline != .max }
+        report.clientsTimed += replication.waitingClients.timed
         for slot in 0..<connections.count where connections[slot].flags.contains(.open) {
             report.inputBufferMax = max(report.inputBufferMax, connections[slot].inputCapacity)
             report.outputBufferMax = max(report.outputBufferMax, connections[slot].outputCapacity)
@@ -176,7 +178,7 @@ extension CoreState {
     }
 
     private mutating func addReplication(_ status: ReplicationReport, to info: inout FeatureInfo) {
-        info.replication.writeReplication(status, admin.currentSettings().parsed.replication)
+        info.replication = status.infoLines
         if status.primary != nil {
             info.primaryLink =
                 status.linkState == .connected ? .up : status.linkState == .sync ? .syncing : .down

@@ -150,14 +150,14 @@ extension CoreState {
     private var clusterInputs: ClusterInputs {
         var inputs = ClusterInputs(at: moment)
         guard cluster.runsBus else { return inputs }
-        let progress = replicationProgress
+        let progress = replication.progress(at: instant)
         inputs.isServing = node.isServing.load(ordering: .acquiring)
         inputs.flushCount = shard.flushCount
         inputs.hasKeys = cluster.servesWithoutData && publishedKeyCount > 0
         (inputs.replicationOffset, inputs.isPrimaryLinkUp) = (progress.offset, progress.isLinkUp)
         inputs.millisSinceContact = progress.millisSinceContact
-        inputs.holdsLoadedData = replication.coordinator.holdsLoadedData
-        inputs.loadedPosition = replication.coordinator.loaded?.saved?.position
+        inputs.holdsLoadedData = replication.holdsLoadedData
+        inputs.loadedPosition = replication.loadedPosition
         return inputs
     }
 
@@ -179,17 +179,14 @@ extension CoreState {
             perform(ControlCall(origin: pending.origin, round: pending.number, core: .first) { _ in bytes })
         case .refuseSync(let refuses):
             replication.refusesSync = refuses
-            if !refuses { settleHistory() }
-        case .follow(let host, let port): followPrimary(host: host, port: port)
-        case .becomePrimary(let change): becomePrimary { $0.tellBus(.promoted(roleChange: change)) }
+            if !refuses { withReplication { replication, _ in replication.settleHistory() } }
+        case .follow(let host, let port):
+            withReplication { $0.setPrimary(ServerAddress(host: host, port: port), &$1) }
+        case .becomePrimary(let change): withReplication { $0.becomePrimary(change: change, &$1) }
         case .pauseWrites(let millis):
-            pauseWritesForFailover(millis: millis) { $0.tellBus(.writesPaused(offset: $1)) }
-        case .resumeWrites: resumeWritesAfterFailover()
-        case .describeCopy:
-            lookForKeys { state, hasKeys in
-                state.tellBus(
-                    .copy(DataCopy(source: .memory, hasKeys: hasKeys, position: state.currentPosition)))
-            }
+            withReplication { replication, _ in replication.pauseWritesForCluster(millis: millis) }
+        case .resumeWrites: withReplication { replication, _ in replication.resumeWrites() }
+        case .describeCopy: withReplication { replication, _ in replication.lookForKeys() }
         case .settleWrites(let job):
             stepAfterPendingWrites(
                 { $0.refreshRoutes() }, step: { _ in }, finish: { $0.tellBus(.writesSettled(job: job)) })

@@ -115,14 +115,14 @@ extension CoreState {
             return pubsub.deferredCommands[index, default: []] += message.command
         }
         publishEffects()
-        sendToReplicas(message.command)
+        replication.sendToReplicas(message.command)
     }
 
     /// A connection's transaction has ended.
     mutating func sendDeferredMessages(of index: Int) {
         if let commands = pubsub.deferredCommands.removeValue(forKey: index) {
             publishEffects()
-            sendToReplicas(commands)
+            replication.sendToReplicas(commands)
         }
         if let frames = pubsub.deferredFrames.removeValue(forKey: index) {
             sendFrame(frames.span.raw.from(1), to: index)

@@ -184,11 +184,11 @@ extension CoreState {
         case .adoptLibraries(let codes, let job, let outcome):
             deliverToSnapshots(.librariesAdopted(job, outcome, failure: adoptLibraries(codes)))
         case .startLoaded(let loaded):
-            notePosition(ofLoaded: loaded)
+            replication.notePosition(ofLoaded: loaded)
             continueStart()
         case .fullSyncLoaded(let loaded): fullSyncLoaded(loaded)
         case .beginReload(let job):
-            leaveHistoryAfterReload()
+            replication.leaveHistoryAfterReload()
             ordering.reloadStep = beginStepOnAllShards(keepsShards: true) {
                 $0.deliverToSnapshots(.emptyAndLoad(job))
             } finish: { _ in
@@ -224,7 +224,7 @@ extension CoreState {
         let libraries = node.scripting.libraries
         if let rewrite = job.rewrite { joinRewrite(rewrite, of: job) }
         let forReplicas = job.sync == nil ? [] : startFeeds()
-        job.notePoint(libraries: libraries, position: positionFields(), forReplicas: forReplicas)
+        job.notePoint(libraries: libraries, position: replication.positionFields(), forReplicas: forReplicas)
     }
 }
 

@@ -1,5 +1,7 @@
 import Commands
+import Configuration
 import Hooks
+import Keyspace
 import Reactor
 import ReplicationProtocol
 import Wire
@@ -8,59 +10,59 @@ import Wire
 //
 // The link works from its first connection on. One that cannot join costs nothing but speed; one that is lost after
 // joining may have lost frames, and ends the link.
-extension CoreState {
+extension ReplicationState {
     mutating func openIncomingFlows(of shared: FlowLink) {
         let incoming = IncomingFlows(shared)
         incoming.flows = stride(from: id.index, to: shared.gauges.count, by: coreCount).map {
             IncomingFlow(number: $0, core: id, coreCount: coreCount)
         }
-        replication.incoming = incoming
-        slice.hasLeftWork = true
+        self.incoming = incoming
+        request(.runAgain)
     }
 
-    mutating func advanceIncomingFlows() {
-        guard let incoming = replication.incoming else { return }
+    mutating func advanceIncomingFlows(_ links: inout Links) {
+        guard let incoming else { return }
         incoming.isPaused = false
         for flow in incoming.flows {
-            if case .waiting(let time) = flow.stage, replicationClock >= time {
-                connect(flow, of: incoming.shared)
+            if case .waiting(let time) = flow.stage, clock >= time {
+                connect(flow, of: incoming.shared, &links)
             }
-            if case .joining = flow.stage { advanceHandshake(of: flow, incoming) }
-            if case .joined(let link) = flow.stage { receiveFrames(flow, link, incoming) }
+            if case .joining = flow.stage { advanceHandshake(of: flow, incoming, &links) }
+            if case .joined(let link) = flow.stage { receiveFrames(flow, link, incoming, &links) }
         }
-        if incoming.isApplying { reportRoundIfDone(incoming) }
     }
 
     // MARK: Joining
 
-    private mutating func connect(_ flow: IncomingFlow, of shared: FlowLink) {
-        let settings = tuning.replication
+    private func connect(_ flow: IncomingFlow, of shared: FlowLink, _ links: inout Links) {
         let handshake = FlowHandshake(
             shared.offer, number: flow.number, attempt: flow.attempts, user: settings.user,
             password: settings.password)
         let link = links.open(
-            host: shared.address.host, port: shared.address.port, usesTLS: tuning.tls.coversReplication)
-        flow.stage = .joining(link, handshake, since: replicationClock)
-        sendToPrimary(handshake.firstCommand, link)
+            host: shared.address.host, port: shared.address.port, usesTLS: tuning.usesTLS)
+        flow.stage = .joining(link, handshake, since: clock)
+        links.send(command: handshake.firstCommand, on: link)
     }
 
-    private mutating func advanceHandshake(of flow: IncomingFlow, _ incoming: IncomingFlows) {
+    private mutating func advanceHandshake(
+        of flow: IncomingFlow, _ incoming: IncomingFlows, _ links: inout Links
+    ) {
         guard case .joining(let link, var handshake, let since) = flow.stage else { return }
         do throws(ReplicationError) {
             while !link.isClosed, let action = try handshake.next(from: &link.input) {
                 switch action {
-                case .send(let command): sendToPrimary(command, link)
-                case .joined: return join(flow, link, incoming)
+                case .send(let command): links.send(command: command, on: link)
+                case .joined: return join(flow, link, incoming, &links)
                 case .reconnect:
                     links.close(link, reason: "another core of the primary has fewer connections")
                     flow.attempts += 1
-                    return connect(flow, of: incoming.shared)
+                    return connect(flow, of: incoming.shared, &links)
                 }
             }
         } catch {
             links.close(link, reason: error.text)
         }
-        if replicationClock - since > tuning.replication.timeoutMillis {
+        if clock - since > settings.timeoutMillis {
             links.close(link, reason: "no answer within repl-timeout")
         }
         flow.stage = .joining(link, handshake, since: since)
@@ -70,31 +72,35 @@ extension CoreState {
                 "replication: cannot add connection \(flow.number) to primary \(incoming.shared.address): \(reason); going on without it and retrying"
             )
         }
-        flow.stage = .waiting(until: replicationClock + min(1000 << min(flow.failures, 6), 60_000))
+        flow.stage = .waiting(until: clock + min(1000 << min(flow.failures, 6), 60_000))
         flow.failures += 1
     }
 
-    private mutating func join(_ flow: IncomingFlow, _ link: Link, _ incoming: IncomingFlows) {
+    private mutating func join(
+        _ flow: IncomingFlow, _ link: Link, _ incoming: IncomingFlows, _ links: inout Links
+    ) {
         flow.stage = .joined(link)
         let shared = incoming.shared
         shared.gauges[flow.number].receivedBytes.store(0, ordering: .relaxed)
         guard incoming.applier == nil, let socket = link.socket else { return }
         link.keepsSocket = true
-        open(socket, descriptor: link.descriptor, through: .main)
-        connections[Int(socket.slot)].flags.formUnion([.authenticated, .primaryLink])
-        uncount(slot: Int(socket.slot))
+        request(
+            .openApplier(
+                socket, descriptor: link.descriptor, database: DatabaseIndex(rawValue: 0), isFurther: true))
         (incoming.applier, incoming.applierLink) = (socket, link)
-        tellFlowCoordinator(of: shared) { _, _, flows in flows.coresWithApplier += 1 }
+        report(.hasApplier, on: shared, &links)
     }
 
     // MARK: Receiving
 
-    private mutating func receiveFrames(_ flow: IncomingFlow, _ link: Link, _ incoming: IncomingFlows) {
+    private mutating func receiveFrames(
+        _ flow: IncomingFlow, _ link: Link, _ incoming: IncomingFlows, _ links: inout Links
+    ) {
         let (shared, gauge) = (incoming.shared, incoming.shared.gauges[flow.number])
         if link.receivedBytes != flow.bytesSeen {
             // The session counts the bytes of its own connection.
             if flow.number > 0 {
-                node.replication.bytesReceived.add(link.receivedBytes - flow.bytesSeen, ordering: .relaxed)
+                self.shared.bytesReceived.add(link.receivedBytes - flow.bytesSeen, ordering: .relaxed)
             }
             flow.bytesSeen = link.receivedBytes
             do throws(ReplicationError) {
@@ -105,18 +111,16 @@ extension CoreState {
                 if frames.isEmpty {
                     shared.pieceCount.add(1, ordering: .relaxed)
                 } else {
-                    tellFlowCoordinator(of: shared) { $0.merge(frames, $1, $2) }
+                    report(.frames(frames), on: shared, &links)
                 }
             } catch {
                 links.close(link, reason: error.text)
-                tellFlowCoordinator(of: shared) { state, session, _ in state.fail(session, error) }
+                report(.failed(error), on: shared, &links)
             }
         }
         if case .closed(let reason) = link.state {
             flow.stage = .ended
-            return tellFlowCoordinator(of: shared) { state, session, _ in
-                state.links.close(session.link, reason: reason)
-            }
+            return report(.lost(reason: reason), on: shared, &links)
         }
         let hasRoom = gauge.heldBytes.load(ordering: .relaxed) < FlowLink.heldBytesMax
         links.setReceiving(hasRoom, on: link)
@@ -144,39 +148,43 @@ extension CoreState {
         case .connection, .everyShard: return nil
         case .firstKey:
             let first = Int(profile.keys.first)
-            return first > 0 && first < arguments.count ? owner(of: arguments[first]).index : nil
+            return first > 0 && first < arguments.count ? owner(of: arguments[first]) : nil
         case .eachKey, .multiKey:
             let keys = command.keyIndices(in: arguments)
             guard let first = keys.first, !command.readsUndeclaredKeys(arguments) else { return nil }
             let core = owner(of: arguments[first])
             for key in keys.dropFirst() where owner(of: arguments[key]) != core { return nil }
-            return core.index
+            return core
         }
+    }
+
+    private func owner(of key: RawSpan) -> Int {
+        Slot.of(key: key).owner(amongCores: coreCount, stripeWidth: stripeWidth)
     }
 
     // MARK: Closing
 
     /// Closes this core's connections, and hands in the whole frames that they have brought.
-    mutating func closeIncomingFlows(because reason: String) {
-        guard let incoming = replication.incoming else { return }
+    mutating func closeIncomingFlows(because reason: String, _ links: inout Links) {
+        guard let incoming else { return }
         for flow in incoming.flows {
             switch flow.stage {
             case .waiting, .ended: break
             case .joining(let link, _, _): links.close(link, reason: reason)
             case .joined(let link):
                 links.close(link, reason: reason)
-                receiveFrames(flow, link, incoming)
+                receiveFrames(flow, link, incoming, &links)
             }
             flow.stage = .ended
         }
     }
 
     /// Nothing more is applied.
-    mutating func releaseIncomingFlows() {
-        guard let incoming = replication.incoming.take(), let applier = incoming.applier,
+    mutating func releaseIncomingFlows(_ links: inout Links) {
+        guard let incoming = incoming.take(), let applier = incoming.applier,
             let link = incoming.applierLink
         else { return }
-        closed(applier)
+        request(.closeApplier(applier))
         link.keepsSocket = false
         links.queue(link)
     }

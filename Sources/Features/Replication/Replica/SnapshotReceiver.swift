@@ -1,12 +1,11 @@
 import Configuration
-import Durability
 import Hooks
+import Journal
 import Keyspace
 import Reactor
-import Wire
 import ReplicationProtocol
-import Journal
-import Persistence
+import Service
+import Wire
 
 /// A replica's side of a full sync. Lives on the first core.
 ///
@@ -30,7 +29,7 @@ final class SnapshotReceiver {
     let pipe = SnapshotPipe()
     /// Holds the bytes that are not in the file, until the cores read them.
     var holder: Journal.Cursor
-    let path = "\(workingFolder())/\(SnapshotRemains.syncName())"
+    let path = "\(workingFolder())/\(newSyncFileName())"
     var fileBytes = 0
     var isWritingFile = false
     /// Set once the file could not be written. The rest stays in memory, up to `memoryBytesMax`.
@@ -48,12 +47,16 @@ final class SnapshotReceiver {
     }
 }
 
-extension CoreState {
-    private var snapshotReceiver: SnapshotReceiver? {
-        if case .fullSync(let receiver) = replication.coordinator.session?.stage { receiver } else { nil }
+extension ReplicationState {
+    static var fullSyncReason: String { "this node needs a full sync itself" }
+
+    var snapshotReceiver: SnapshotReceiver? {
+        if case .fullSync(let receiver) = coordinator.session?.stage { receiver } else { nil }
     }
 
-    mutating func advanceFullSync(_ receiver: SnapshotReceiver, of session: PrimarySession)
+    mutating func advanceFullSync(
+        _ receiver: SnapshotReceiver, of session: PrimarySession, _ links: inout Links
+    )
         throws(ReplicationError)
     {
         let (link, pipe) = (session.link, receiver.pipe)
@@ -63,7 +66,7 @@ extension CoreState {
         let isComplete = receiver.transfer.isComplete
         if isComplete {
             pipe.end(as: .complete)
-            session.heardAt = replicationClock
+            session.heardAt = clock
         }
         var hasRoom = !pipe.isFull
         switch receiver.stage {
@@ -73,8 +76,8 @@ extension CoreState {
         case .loaded(let database) where isComplete:
             removeFile(of: receiver)
             beginHistory(id: receiver.id, offset: receiver.offset)
-            replication.coordinator.streamDatabase = database
-            return beginStreaming(session)
+            coordinator.streamDatabase = database
+            return beginStreaming(session, &links)
         case .loaded: if !hasRoom { throw ReplicationError("the primary's snapshot goes on after its end") }
         case .loading: hasRoom = pipe.unreadBytes <= SnapshotReceiver.readAheadBytes
         case .countingKeys, .failed: break
@@ -82,28 +85,27 @@ extension CoreState {
         links.setReceiving(
             isComplete ? link.input.count < PrimarySession.inputBytesMaxWhileLoading : hasRoom, on: link)
         // An empty line tells the primary that this replica is alive.
-        guard replicationClock >= session.ackedAt + 1000 else { return }
-        session.ackedAt = replicationClock
+        guard clock >= session.ackedAt + 1000 else { return }
+        session.ackedAt = clock
         let newline: [UInt8] = [0x0A]
         links.send(newline.span.raw, on: link)
     }
 
     private mutating func countKeys(for receiver: SnapshotReceiver) {
         receiver.stage = .countingKeys
-        beginStepOnAllShards { state in
-            state.panel.keys.store(state.shard.keyCount, ordering: .relaxed)
-        } finish: { state in
-            let hasKeys = state.node.cores.contains { $0.keys.load(ordering: .relaxed) > 0 }
-            state.snapshotReceiver?.stage = .receiving(
-                keepsData: hasKeys && state.tuning.replication.loadMode != .flushFirst)
-        }
+        let tally = KeyTally()
+        step(.countKeys(tally), finish: .keysCounted(tally))
+    }
+
+    func keysCounted(_ count: Int) {
+        snapshotReceiver?.stage = .receiving(keepsData: count > 0 && settings.loadMode != .flushFirst)
     }
 
     /// Moves to the file what is too much for memory. Returns whether more may arrive.
     private mutating func buffer(_ receiver: SnapshotReceiver) -> Bool {
-        guard tuning.replication.loadMode != .memory else { return true }
+        guard settings.loadMode != .memory else { return true }
         guard !receiver.isWritingFile else { return false }
-        let (pipe, path, start, disk) = (receiver.pipe, receiver.path, receiver.fileBytes, node.disk)
+        let (pipe, path, start, disk) = (receiver.pipe, receiver.path, receiver.fileBytes, disk)
         let held = pipe.unread(by: receiver.holder)
         if let error = receiver.fileError {
             guard held > SnapshotReceiver.memoryBytesMax else { return true }
@@ -112,84 +114,83 @@ extension CoreState {
             return false
         }
         guard held > SnapshotReceiver.memoryBytesMin,
-            held > min(node.usedBytes / 16, SnapshotReceiver.memoryBytesMax)
+            held > min(inputs.usedBytes / 16, SnapshotReceiver.memoryBytesMax)
         else { return true }
         let (count, reader) = (2 << 20, pipe.openReader(at: start))
         receiver.isWritingFile = true
-        onDiskThread {
+        runBlocking {
             var piece = ByteBuffer(capacity: count)
             // In steps: the core that receives needs the pipe's lock too.
             for _ in 0..<8 { _ = pipe.read(reader, into: &piece, bytesMax: count / 8) }
-            let bytes = piece.bytes.copied()
-            return Result { () throws(DiskError) in try disk.commit(path, bytes, at: start, durable: false) }
-        } then: { state, outcome in
-            guard let receiver = state.snapshotReceiver else { return }
-            receiver.isWritingFile = false
-            if case .failure(let error) = outcome {
-                receiver.fileError = error
-                return pipe.close(reader)
+            var failure: DiskError?
+            do throws(DiskError) {
+                try disk.commit(path, piece.bytes.copied(), at: start, durable: false)
+            } catch {
+                failure = error
             }
-            pipe.close(receiver.holder)
-            (receiver.holder, receiver.fileBytes) = (reader, start + count)
+            return .pieceWritten(pipe, reader: reader, fileBytes: start + count, failure)
         }
         return false
     }
 
+    /// - Parameter reader: stands behind the piece.
+    func pieceWritten(from pipe: SnapshotPipe, reader: Journal.Cursor, fileBytes: Int, error: DiskError?) {
+        guard let receiver = snapshotReceiver else { return }
+        receiver.isWritingFile = false
+        if let error {
+            receiver.fileError = error
+            return pipe.close(reader)
+        }
+        pipe.close(receiver.holder)
+        (receiver.holder, receiver.fileBytes) = (reader, fileBytes)
+    }
+
     /// Not while a snapshot is taken: it could show half of the new data.
     private mutating func beginLoadIfPossible(_ receiver: SnapshotReceiver) {
-        snapshots.cancelSyncSnapshot(because: "this node needs a full sync itself")
-        guard !receiver.isWritingFile, !replication.coordinator.isBusy, !snapshots.isSaving,
-            !pause.isForGood,
-            !node.persistence.isLoading
-        else { return }
+        guard inputs.isPersistenceIdle else { return request(.cancelSnapshot(reason: Self.fullSyncReason)) }
+        guard !receiver.isWritingFile, !coordinator.isBusy, inputs.pause != .final else { return }
         let reader = receiver.pipe.openReader(at: receiver.fileBytes)
         receiver.pipe.close(receiver.holder)
-        let incoming = IncomingSnapshot(
+        let snapshot = IncomingSnapshot(
             path: receiver.path, totalBytes: receiver.transfer.totalBytes ?? 0, fileBytes: receiver.fileBytes,
             pipe: receiver.pipe, reader: reader)
-        node.persistence.registerLoad(of: incoming, coreCount: coreCount, at: moment)
+        request(.registerLoad(snapshot))
         receiver.stage = .loading
-        conditions.formUnion([.loading, .fullSync])
+        setLoading(true)
         forgetHistory()
-        stepAfterPendingWrites { state in
-            state.conditions.formUnion([.loading, .fullSync])
-        } step: { state in
-            state.dropReplicas(because: "this node needs a full sync itself")
-            state.stopAOFForFullSync()
-            state.shard.emptyForFullSync()
-            // Expired keys are loaded too: the stream may still prolong them.
-            state.shard.isReplaying = true
-            state.beginRegisteredLoad()
-        } finish: { _ in
-        }
+        step(prepare: .refuseForLoad, .beginLoad)
+    }
+
+    /// On any core.
+    mutating func setLoading(_ isOn: Bool) {
+        actions.append(.setCondition([.loading, .fullSync], isOn: isOn))
     }
 
     /// All cores are done with the primary's snapshot. Nothing of a damaged or incomplete one is kept.
-    mutating func fullSyncLoaded(_ outcome: LoadedSnapshot) {
-        let database = max(0, outcome.auxiliaryFields["repl-stream-db"].flatMap { Int($0) } ?? 0)
+    package mutating func snapshotLoaded(_ snapshot: LoadedSnapshot) {
+        let database = max(0, snapshot.auxiliaryFields["repl-stream-db"].flatMap { Int($0) } ?? 0)
         let failure =
-            outcome.failure.map {
-                "cannot load the primary's snapshot: \($0)"
-            }
+            snapshot.failure.map { "cannot load the primary's snapshot: \($0)" }
             ?? (database < tuning.databases
                 ? nil : "the primary uses database \(database); raise 'databases'")
-        beginStepOnAllShards { state in
-            if failure != nil { state.shard.empty() }
-            state.shard.isReplaying = false
-            state.conditions.subtract([.loading, .fullSync])
-        } finish: { state in
-            state.node.persistence.endLoad(nowSeconds: state.now.rawValue / 1000)
-            if let failure {
-                state.snapshotReceiver?.stage = .failed(failure)
-            } else {
-                state.takePosition(ofSynced: outcome)
-                state.snapshotReceiver?.stage = .loaded(
-                    streamDatabase: DatabaseIndex(number: database))
-                state.logger.notice("replication: full sync done, \(outcome.keysLoaded) keys loaded")
+        step(
+            .endLoad(keepsData: failure == nil),
+            finish: .loadEnded(snapshot, database: database, failure: failure))
+    }
+
+    mutating func loadEnded(_ snapshot: LoadedSnapshot, database: Int, failure: String?) {
+        if let failure {
+            snapshotReceiver?.stage = .failed(failure)
+        } else {
+            // A Coronet primary's snapshot names the ancestors of its ID.
+            if var position = SavedPosition(auxiliaryFields: snapshot.auxiliaryFields)?.position {
+                position.isExact = false
+                setHistory(to: position)
             }
-            state.startWhatCameMeanwhile()
-            state.rewriteIfDue()
+            snapshotReceiver?.stage = .loaded(streamDatabase: DatabaseIndex(number: database))
+            logger.notice("replication: full sync done, \(snapshot.keysLoaded) keys loaded")
         }
+        request(.endLoad)
     }
 
     /// The link is closed. Returns false while other threads still work on the snapshot; a complete one is loaded to its end.
@@ -203,18 +204,18 @@ extension CoreState {
         }
     }
 
-    private func removeFile(of receiver: SnapshotReceiver) {
+    private mutating func removeFile(of receiver: SnapshotReceiver) {
         if receiver.fileBytes > 0 || receiver.fileError != nil { removeSyncFile(receiver.path) }
     }
 
     /// Removes a temporary file of a full sync, off the core's thread.
-    func removeSyncFile(_ path: String) {
-        let (disk, logger) = (node.disk, logger)
-        node.diskThread.perform {
+    mutating func removeSyncFile(_ path: String) {
+        runBlocking { [disk] in
             do throws(DiskError) {
                 try disk.remove(path)
+                return .fileRemoved(path: path, nil)
             } catch {
-                if error != .notFound { logger.warning("replication: cannot remove \(path): \(error)") }
+                return .fileRemoved(path: path, error)
             }
         }
     }

@@ -8,7 +8,7 @@ import Synchronization
 ///
 /// They share one journal cursor. Whichever is free takes the next frame, so every byte is sent once, and each
 /// connection's offsets rise.
-final class FlowGroup: Sendable {
+package final class FlowGroup: Sendable {
     private struct State {
         var schedule: FlowSchedule
         /// At the first byte that no connection has taken. Nil once the link has ended.
@@ -35,7 +35,15 @@ final class FlowGroup: Sendable {
     /// Bytes before `offset` that no connection has taken. Takes no lock.
     func untakenBytes(before offset: Int64) -> Int64 { offset - takenOffset.load(ordering: .acquiring) }
 
-    var nextCore: CoreID? { state.withLock { $0.schedule.nextCore }.map { CoreID($0) } }
+    /// The cores to wake for what is left before `offset`: the one whose turn it is, and, if much is left, the feed's core,
+    /// which applies the buffer limit and notes when the replica began to lag.
+    package func coresToWake(before offset: Int64) -> (next: CoreID?, feed: CoreID?) {
+        let untaken = untakenBytes(before: offset)
+        guard untaken > 0 else { return (nil, nil) }
+        let next = state.withLock { $0.schedule.nextCore }.map { CoreID($0) }
+        return (next, untaken > FlowSchedule.leadBytesMax ? request.core : nil)
+    }
+
     var sentBytes: [Int] { state.withLock { $0.schedule.sentBytes } }
 
     /// Bytes that the journal keeps for this replica.
@@ -80,18 +88,26 @@ final class FlowGroup: Sendable {
 }
 
 /// One connection of a group. Lives on the core that accepted it.
-final class FlowSender {
+package final class FlowSender {
     let group: FlowGroup
     let number: Int
-    let socket: SocketID
+    package let client: ClientID
     /// Text that goes out before the first frame.
     var preamble = ""
     /// What is left of the frame that it has taken.
     var frame: (cursor: Journal.Cursor, offsets: Range<Int64>)?
 
-    init(group: FlowGroup, number: Int, socket: SocketID) {
-        (self.group, self.number, self.socket) = (group, number, socket)
+    init(group: FlowGroup, number: Int, client: ClientID) {
+        (self.group, self.number, self.client) = (group, number, client)
     }
 
-    var index: Int { Int(socket.slot) }
+    /// Whether it has something of its own to send, or the group has bytes before `offset` that any connection may take.
+    package func hasMore(before offset: Int64) -> Bool {
+        frame != nil || !preamble.isEmpty || group.untakenBytes(before: offset) > 0
+    }
+
+    /// The same, but the group's bytes count only if it is this connection's turn.
+    package func hasBytesToSend(before offset: Int64) -> Bool {
+        frame != nil || !preamble.isEmpty || group.untakenBytes(before: offset) > 0 && group.maySend(number)
+    }
 }

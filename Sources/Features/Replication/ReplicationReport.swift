@@ -1,16 +1,21 @@
 import Configuration
 import Hooks
-import Wire
+import Journal
+import Reactor
 import ReplicationProtocol
+import Service
+import Wire
 
 /// What INFO and ROLE say about replication. Filled in by the first core.
-struct ReplicationReport: Sendable {
+package struct ReplicationReport: Sendable {
     /// The link to the primary, under the names that ROLE uses.
-    enum LinkState: String, Sendable { case connect, connecting, handshake, sync, connected }
+    package enum LinkState: String, Sendable { case connect, connecting, handshake, sync, connected }
 
     var now: Int64 = 0
-    var primary: ServerAddress?
-    var linkState = LinkState.connect
+    /// Nil in the empty report of the other cores.
+    var settings: ReplicationSettings?
+    package internal(set) var primary: ServerAddress?
+    package internal(set) var linkState = LinkState.connect
     var heardAt: Int64 = 0
     var downSince: Int64?
     var lastError = ""
@@ -24,15 +29,17 @@ struct ReplicationReport: Sendable {
     var history = ReplicationHistory(id: ReplicationReport.noID)
     var offset: Int64 = 0
     var backlog: ClosedRange<Int64>?
-    var memoryBytes = 0
-    var syncCounts = SyncCounts()
-    var bytesReceived = 0
-    var bytesSent = 0
-    var bytesPerSecond = (input: 0.0, output: 0.0)
+    package internal(set) var memoryBytes = 0
+    package internal(set) var syncCounts = SyncCounts()
+    package internal(set) var bytesReceived = 0
+    package internal(set) var bytesSent = 0
+    package internal(set) var bytesPerSecond = (input: 0.0, output: 0.0)
+
+    package init() {}
 
     static let noID = String(repeating: "0", count: 40)
 
-    func writeRole(to reply: inout ReplyWriter) {
+    package func writeRole(to reply: inout ReplyWriter) {
         if let primary {
             reply.array(5)
             reply.bulk("slave" as StaticString)
@@ -55,12 +62,11 @@ struct ReplicationReport: Sendable {
     }
 }
 
-extension CoreState {
-    var replicationReport: ReplicationReport {
+extension ReplicationState {
+    package func report(at instant: Instant) -> ReplicationReport {
         var report = ReplicationReport()
-        guard id == Self.director else { return report }
-        let coordinator = replication.coordinator
-        report.now = replicationClock
+        guard id == .first else { return report }
+        (report.now, report.settings) = (instant.millis, settings)
         // A node is reported as a primary only once it takes writes.
         report.primary = coordinator.target ?? coordinator.formerTarget
         (report.downSince, report.lastError) = (coordinator.downSince, coordinator.lastError)
@@ -74,7 +80,7 @@ extension CoreState {
             case .streaming:
                 (report.linkState, report.unappliedBytes) = (.connected, session.link.input.count)
                 guard let flows = session.flows else { break }
-                report.unappliedBytes = Int(flows.merger.receivedOffset - node.journal.offset)
+                report.unappliedBytes = Int(flows.merger.receivedOffset - journal.offset)
                 report.flowBytes = flows.shared.receivedBytes
             }
         }
@@ -83,31 +89,40 @@ extension CoreState {
                 failover.stage == .handingOver ? "failover-in-progress" : "waiting-for-sync"
         }
         (report.roster, report.history, report.syncCounts) = (
-            node.replication.roster, coordinator.history, coordinator.syncCounts
+            shared.roster, coordinator.history, coordinator.syncCounts
         )
-        report.replicaFlowBytes = node.replication.flowGroups.withLock { $0 }.mapValues(\.sentBytes)
+        report.replicaFlowBytes = shared.flowGroups.withLock { $0 }.mapValues(\.sentBytes)
         // Sentinel ranks replicas by offset: one that has dropped its data must come last.
-        report.offset = replication.isReplica && !coordinator.hasHistory ? 0 : node.journal.offset
+        report.offset = isReplica && !coordinator.hasHistory ? 0 : journal.offset
         if coordinator.hasHistory {
-            (report.backlog, report.memoryBytes) = (node.journal.backlog, node.journal.memoryBytes)
+            (report.backlog, report.memoryBytes) = (journal.backlog, journal.memoryBytes)
         }
-        report.bytesReceived = node.replication.bytesReceived.load(ordering: .relaxed)
-        report.bytesSent = node.replication.bytesSent.load(ordering: .relaxed)
+        report.bytesReceived = shared.bytesReceived.load(ordering: .relaxed)
+        report.bytesSent = shared.bytesSent.load(ordering: .relaxed)
         report.bytesPerSecond = (coordinator.rates.perSecond.input, coordinator.rates.perSecond.output)
         return report
     }
 
     /// CONFIG RESETSTAT, on the first core.
-    func resetReplicationStatistics() {
-        replication.coordinator.syncCounts = SyncCounts()
-        replication.coordinator.rates.restart()
-        node.replication.bytesReceived.store(0, ordering: .relaxed)
-        node.replication.bytesSent.store(0, ordering: .relaxed)
+    package func resetStatistics() {
+        coordinator.syncCounts = SyncCounts()
+        coordinator.rates.restart()
+        shared.bytesReceived.store(0, ordering: .relaxed)
+        shared.bytesSent.store(0, ordering: .relaxed)
+    }
+}
+
+extension ReplicationReport {
+    /// The section "Replication" of INFO.
+    package var infoLines: InfoLines {
+        var lines = InfoLines()
+        if let settings { lines.writeReplication(self, settings) }
+        return lines
     }
 }
 
 extension InfoLines {
-    mutating func writeReplication(_ status: ReplicationReport, _ settings: ReplicationSettings) {
+    fileprivate mutating func writeReplication(_ status: ReplicationReport, _ settings: ReplicationSettings) {
         field("role", status.primary == nil ? "master" : "slave")
         if let primary = status.primary { writeLink(to: primary, status, settings) }
         field("connected_slaves", status.roster.replicas.count)

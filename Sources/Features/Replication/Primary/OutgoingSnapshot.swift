@@ -1,10 +1,10 @@
-import Journal
 import Hooks
-import Durability
+import Journal
+import Keyspace
 import Reactor
 import ReplicationProtocol
 
-/// A snapshot job for replicas. All that wait when it begins share one walk. Lives on the first core.
+/// A snapshot for replicas. All that wait when it begins share it. Lives on the first core.
 ///
 /// The cores write their chunks straight into a pipe that the feeds read. Only a replica that must know the length in
 /// advance gets a file first.
@@ -24,7 +24,7 @@ final class OutgoingSnapshot {
 }
 
 /// Copies a finished snapshot file into a pipe. Lives on the first core.
-struct SnapshotFileSender {
+struct SnapshotFileSender: Sendable {
     let path: String
     let length: Int
     let pipe: SnapshotPipe
@@ -32,59 +32,50 @@ struct SnapshotFileSender {
     var isReading = false
 }
 
-extension CoreState {
+// On the first core.
+extension ReplicationState {
     /// Begins a snapshot for the replicas that wait, unless another is under way. A replica does so between two batches.
     mutating func startFullSyncIfPossible() {
-        let coordinator = replication.coordinator
-        guard let first = coordinator.syncRequests.first, !coordinator.isBusy, !snapshots.isSaving,
-            !isStopping, !pause.isForGood,
-            !replication.isReplica
-                || replication.isLinkUp && coordinator.hasHistory && coordinator.session?.isApplying != true,
-            !node.persistence.isLoading
+        guard let first = coordinator.syncRequests.first, !coordinator.isBusy, inputs.isPersistenceIdle,
+            !inputs.isStopping, inputs.pause != .final,
+            !isReplica || isLinkUp && coordinator.hasHistory && coordinator.session?.isApplying != true
         else { return }
         let isAlike = { (request: SyncRequest) in
             request.options.acceptsEndMark == first.options.acceptsEndMark && request.dialect == first.dialect
         }
         let sync = OutgoingSnapshot(coordinator.syncRequests.filter(isAlike))
         coordinator.syncRequests.removeAll(where: isAlike)
-        coordinator.isBusy = true
-        coordinator.outgoing = sync
-        beginSyncSnapshot(
-            SyncTarget(
-                pipe: sync.pipe, isDiskless: sync.endMark != nil, dialect: first.dialect,
-                needsStream: sync.needsStream))
+        (coordinator.isBusy, coordinator.outgoing) = (true, sync)
+        let target = SyncTarget(
+            pipe: sync.pipe, isDiskless: sync.endMark != nil, dialect: first.dialect,
+            needsStream: sync.needsStream)
+        request(.saveSnapshot(target))
+        request(.runAgain)
     }
 
     /// All shards are held: the snapshot shows exactly the journal up to here, and the replicas get what follows.
     /// Returns the AUX fields for them.
-    mutating func startFeeds() -> [(name: String, value: String)] {
-        let coordinator = replication.coordinator
+    package mutating func startFeeds() -> [(name: String, value: String)] {
         guard let sync = coordinator.outgoing else { return [] }
-        let pipe = sync.pipe
         if sync.needsStream, !coordinator.hasHistory {
             // Not 0: in elections, that offset stands for a replica without data.
-            coordinator.history.leave(for: ReplicationHistory.randomID(), at: node.journal.offset)
-            beginHistory(id: coordinator.history.id, offset: max(1, node.journal.offset))
+            coordinator.history.leave(for: ReplicationHistory.randomID(), at: journal.offset)
+            beginHistory(id: coordinator.history.id, offset: max(1, journal.offset))
         }
-        let database = replication.isReplica ? coordinator.streamDatabase.number : 0
         sync.hasStartedFeeds = true
         for request in sync.requests {
-            let start = request.options.wantsStream ? node.journal.openCursor(for: .replicas) : nil
-            let line = fullSyncLine(for: request, offset: start?.offset ?? node.journal.offset)
-            let reader = sync.pipe.openReader()
-            tell(request.core) {
-                $0.startFeed(
-                    on: request.socket, preamble: line, snapshot: (pipe, reader), cursor: start?.cursor)
-            }
+            let start = request.options.wantsStream ? journal.openCursor(for: .replicas) : nil
+            let line = fullSyncLine(for: request, offset: start?.offset ?? journal.offset)
+            let snapshot = (pipe: sync.pipe, reader: sync.pipe.openReader())
+            startFeed(of: request, with: FeedStart(preamble: line, snapshot: snapshot, cursor: start?.cursor))
         }
         if let mark = sync.endMark { sync.pipe.write(Array("$EOF:\(mark)\r\n".utf8)) }
         coordinator.isBusy = false
-        return [("repl-stream-db", "\(database)")]
+        return [("repl-stream-db", "\(isReplica ? coordinator.streamDatabase.number : 0)")]
     }
 
-    /// The job is over.
-    mutating func syncSnapshotEnded(_ outcome: SyncOutcome) {
-        guard let sync = replication.coordinator.outgoing.take() else { return }
+    package mutating func snapshotEnded(_ outcome: SyncOutcome) {
+        guard let sync = coordinator.outgoing.take() else { return }
         if outcome.hasFieldTTLs {
             for request in sync.requests where request.options.server == .other && request.options.wantsStream
             {
@@ -99,48 +90,43 @@ extension CoreState {
         case .failed(let failure):
             logger.warning("replication: the snapshot for a full sync failed: \(failure)")
             sync.pipe.end(as: .failed)
-            // A file that cannot be opened ends the job before its feeds start.
-            if sync.endMark == nil, !sync.hasStartedFeeds {
-                replication.coordinator.isBusy = false
-            }
-            for request in sync.requests { tell(request.core) { $0.requestClose(request.socket) } }
+            // A file that cannot be opened ends the snapshot before its feeds start.
+            if sync.endMark == nil, !sync.hasStartedFeeds { coordinator.isBusy = false }
+            for request in sync.requests { send(.close(request.client), to: request.core) }
         case .streamed(let end, _):
             sync.pipe.write(end + (sync.endMark ?? "").utf8)
             sync.pipe.end(as: .complete)
         case .written(let path, let length, _):
             sync.pipe.write(Array("$\(length)\r\n".utf8))
-            replication.coordinator.snapshotFiles.append(
-                SnapshotFileSender(path: path, length: length, pipe: sync.pipe))
+            coordinator.snapshotFiles.append(SnapshotFileSender(path: path, length: length, pipe: sync.pipe))
         }
     }
 
     mutating func sendSnapshotFiles() {
-        let (coordinator, disk) = (replication.coordinator, node.disk)
         for (index, file) in coordinator.snapshotFiles.enumerated() where !file.isReading && !file.pipe.isFull
         {
             coordinator.snapshotFiles[index].isReading = true
-            onDiskThread {
-                Result { () throws(DiskError) -> Int in
+            runBlocking { [disk] in
+                let read = Result { () throws(DiskError) -> Int in
                     let bytes = try disk.read(
                         file.path, from: file.sentBytes, count: min(1 << 20, file.length - file.sentBytes))
                     guard !bytes.isEmpty else { throw DiskError.notFound }
                     file.pipe.write(bytes)
                     return bytes.count
                 }
-            } then: {
-                $0.continueSending(file, after: $1)
+                return .snapshotFileRead(file, read)
             }
         }
     }
 
-    private func continueSending(_ sender: SnapshotFileSender, after read: Result<Int, DiskError>) {
+    mutating func continueSending(_ sender: SnapshotFileSender, after read: Result<Int, DiskError>) {
         var file = sender
-        replication.coordinator.snapshotFiles.removeAll { $0.pipe === sender.pipe }
+        coordinator.snapshotFiles.removeAll { $0.pipe === sender.pipe }
         switch read {
         case .success(let count):
             file.sentBytes += count
             if file.sentBytes < file.length, file.pipe.hasReaders {
-                return replication.coordinator.snapshotFiles.append(file)
+                return coordinator.snapshotFiles.append(file)
             }
             file.pipe.end(as: .complete)
         case .failure(let error):

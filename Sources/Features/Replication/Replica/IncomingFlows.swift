@@ -60,7 +60,7 @@ final class IncomingFlows {
     let shared: FlowLink
     var flows: [IncomingFlow] = []
     /// The connection through which this core applies commands. It has the socket ID of the core's first flow.
-    var applier: SocketID?
+    var applier: ClientID?
     /// That flow's link, unless it is the session's own.
     var applierLink: Link?
     /// The applier has work of a round, and the first core waits to hear of its end.
@@ -69,6 +69,21 @@ final class IncomingFlows {
     var isPaused = false
 
     init(_ shared: FlowLink) { self.shared = shared }
+}
+
+/// What a core tells the flow coordinator.
+enum FlowReport: Sendable {
+    /// The core has opened its applier.
+    case hasApplier
+    case frames([Frame])
+    /// A connection has brought something that cannot be used.
+    case failed(ReplicationError)
+    /// A connection that had joined is closed.
+    case lost(reason: String)
+    /// The core has closed its connections and handed in all of their frames.
+    case allClosed
+    /// The core has executed its part of a round.
+    case applied(firstError: String?)
 }
 
 /// Puts frames in order and leads the cores through them. Lives on the first core.

@@ -1,41 +1,42 @@
-import Hooks
-import ReplicationProtocol
 import Commands
+import Configuration
+import Hooks
+import Journal
+import ReplicationProtocol
 import Wire
 
 // A replica applies the stream one batch at a time. Between two batches all cores stand at exactly the journal's
 // offset: that is when the node acknowledges, passes the bytes on to its own replicas, takes a snapshot for them, or is
 // promoted.
-extension CoreState {
-    mutating func advanceStream(_ session: PrimarySession) throws(ReplicationError) {
-        if let flows = session.flows { return try advanceFlows(flows, of: session) }
+extension ReplicationState {
+    mutating func advanceStream(_ session: PrimarySession, applied: ApplyOutcome?, _ links: inout Links)
+        throws(ReplicationError)
+    {
+        if let flows = session.flows { return try advanceFlows(flows, of: session, &links) }
         guard let applier = session.applier else { return }
-        let (index, link) = (Int(applier.slot), session.link)
-        if let batch = session.batch, hasExecutedAll(index) { try complete(batch, of: session, index) }
+        let link = session.link
+        if let batch = session.batch, let applied { try complete(batch, of: session, applied, &links) }
         if session.batch == nil { startFullSyncIfPossible() }
         let isReady = session.batch == nil && mayApply(session)
-        if isReady, !link.input.isEmpty { try beginBatch(session, link.input, index) }
+        if isReady, !link.input.isEmpty { try beginBatch(session, link.input, on: applier) }
         // A command that is larger than the limit must still arrive whole.
         links.setReceiving(
             isReady && session.batch == nil || link.input.count < PrimarySession.inputBytesMax, on: link)
-        acknowledgeIfDue(session)
-    }
-
-    mutating func acknowledgeIfDue(_ session: PrimarySession) {
-        if replicationClock >= session.nextAck(offset: node.journal.offset) { acknowledge(session) }
     }
 
     func mayApply(_ session: PrimarySession) -> Bool {
-        if replication.coordinator.isBusy || session.failure != nil || isStopping || pause.isForGood
-            || conditions.contains(.loading)
+        if coordinator.isBusy || session.failure != nil || inputs.isStopping || inputs.pause == .final
+            || inputs.conditions.contains(.loading)
         {
             return false
         }
         // What a closed link has brought is applied in any case: a promotion may be waiting for it.
-        return session.link.isClosed || !pause.isActive && !conditions.contains(.cannotLog)
+        return session.link.isClosed || inputs.pause == .none && !inputs.conditions.contains(.cannotLog)
     }
 
-    private mutating func beginBatch(_ session: PrimarySession, _ input: borrowing ByteBuffer, _ index: Int)
+    private mutating func beginBatch(
+        _ session: PrimarySession, _ input: borrowing ByteBuffer, on applier: ClientID
+    )
         throws(ReplicationError)
     {
         let databases = tuning.databases
@@ -43,8 +44,7 @@ extension CoreState {
             let batch = try session.scanner.next(input.bytes, judge: { Self.judge($0, databases: databases) })
         else { return }
         session.batch = batch
-        for range in batch.commands { carry(input.bytes.extracting(range), slot: index) }
-        goOn(slot: index)
+        request(.applyCommands(batch.commands, of: session.link, on: applier))
     }
 
     /// Only writes and messages are taken from a primary. Skipping one that is not known would lose data silently.
@@ -67,36 +67,25 @@ extension CoreState {
         }
     }
 
-    /// Valkey's CLUSTER FLUSHSLOT, which the primary has sent, runs on all shards as TRIMSLOTS does.
-    mutating func flushSlot(_ index: Int, _ call: borrowing Call) -> Progress {
-        guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
-        let trim = Call(
-            .trimslots, call.arguments, hash: .none, database: call.database, now: call.now, flags: call.flags
-        )
-        return routeMany(index, trim, CommandTable.profile(of: .trimslots))
-    }
-
-    func hasExecutedAll(_ index: Int) -> Bool {
-        connections[index].flags.isDisjoint(with: [.waiting, .executing]) && !connections[index].hasWaiting
-            && connections[index].order.isEmpty
-    }
-
-    private mutating func complete(_ batch: StreamScanner.Batch, of session: PrimarySession, _ index: Int)
+    private mutating func complete(
+        _ batch: StreamScanner.Batch, of session: PrimarySession, _ outcome: ApplyOutcome,
+        _ links: inout Links
+    )
         throws(ReplicationError)
     {
         session.batch = nil
-        if let error = connections[index].takeFirstError() { try commandFailed(error) }
-        replication.coordinator.lastWrite.note(
-            start: node.journal.offset, length: batch.length, lastWriteEnd: batch.lastWriteEnd)
+        if let error = outcome.firstError { try commandFailed(error) }
+        coordinator.lastWrite.note(
+            start: journal.offset, length: batch.length, lastWriteEnd: batch.lastWriteEnd)
         relay(batch.length, of: &session.link.input)
-        replication.coordinator.streamDatabase = connections[index].database
-        if batch.wantsAck { acknowledge(session) }
+        coordinator.streamDatabase = outcome.database
+        if batch.wantsAck { acknowledge(session, &links) }
     }
 
     mutating func commandFailed(_ error: String) throws(ReplicationError) {
-        statistics.primaryCommandFailures += 1
+        request(.count(.primaryCommandFailure))
         // On a writable replica, local writes may be the cause, and differences are expected.
-        guard !tuning.replication.isReadOnly, !error.hasPrefix("OOM") else {
+        guard !settings.isReadOnly, !error.hasPrefix("OOM") else {
             leaveHistory(asPrimary: false)
             throw ReplicationError(
                 "a command of the primary failed here (\(error)), so a full sync is needed")
@@ -105,25 +94,28 @@ extension CoreState {
     }
 
     private func relay(_ length: Int, of input: inout ByteBuffer) {
-        node.journal.append(input.bytes.extracting(0..<length), for: .replicas)
+        journal.append(input.bytes.extracting(0..<length), for: .replicas)
         input.removePrefix(length)
         if input.isEmpty {
             input.removeAll(keepingCapacity: input.capacity <= 2 * PrimarySession.inputBytesMax)
         }
     }
 
-    mutating func acknowledge(_ session: PrimarySession) {
-        (session.ackedAt, session.ackedOffset) = (replicationClock, node.journal.offset)
+    func acknowledge(_ session: PrimarySession, _ links: inout Links) {
+        (session.ackedAt, session.ackedOffset) = (clock, journal.offset)
         let synced = session.synced.offset.map { ["FACK", "\($0)"] } ?? []
-        sendToPrimary(["REPLCONF", "ACK", "\(session.ackedOffset)"] + synced, session.link)
+        links.send(command: ["REPLCONF", "ACK", "\(session.ackedOffset)"] + synced, on: session.link)
     }
-}
 
-extension Connection {
-    /// Discards the replies so far, and returns the first error among them.
-    mutating func takeFirstError() -> String? {
-        let error = ReplyScan.firstError(in: reply.buffer.bytes)
-        reply.buffer.removeAll(keepingCapacity: reply.buffer.capacity <= 1 << 20)
-        return error
+    /// On the first core, when the AOF has all that is applied: notes how much of the stream is on the disk.
+    /// - Parameter aof: where the AOF ends and how far it is synced; nil unless it holds all of the data.
+    package func followSyncedOffset(aof: (end: UInt64, synced: UInt64)?) {
+        guard let session = coordinator.session else { return }
+        guard case .streaming = session.stage, let aof else { return session.synced = SyncedOffset() }
+        guard session.synced.advance(applied: journal.offset, fileEnd: aof.end, synced: aof.synced) else {
+            return
+        }
+        // Makes the next acknowledgement due.
+        session.ackedOffset = -1
     }
 }

@@ -1,0 +1,162 @@
+import Configuration
+import Hooks
+import Journal
+import Keyspace
+import Logging
+import Reactor
+import ReplicationProtocol
+import Synchronization
+
+/// What one core keeps for replication. Lives on that core.
+///
+/// A replica is fed by the cores that accepted its connections. Everything that exists once per node (the role, the
+/// history, the link to the primary) belongs to the coordinator on the first core.
+package struct ReplicationState: ~Copyable {
+    /// False until the node has had to do with replication: the loop skips all of it until then.
+    package internal(set) var isInUse = false
+    /// Changed on all cores in one all-shard step, like `hasStream`.
+    package internal(set) var isReplica = false
+    /// This node's writes go to the journal for replicas.
+    package internal(set) var hasStream = false
+    /// The node is about to become a replica, and takes no more writes.
+    package internal(set) var isDemoting = false
+    /// Expired keys stay: the node stops, or does not know its role yet.
+    var holdsExpiry = false
+    /// Used on the first core only. Set while this primary's data may be older than its replicas'.
+    package var refusesSync = false
+    var isLinkUp = false
+    var isPausedForFailover = false
+
+    package var inputs = ReplicationInputs(moment: Moment(now: UnixMillis(rawValue: 0), instant: .past))
+    package var actions = Actions<ReplicationMessage, ReplicationRequest>()
+
+    package internal(set) var feeds: [ReplicaFeed] = []
+    /// The node's replicas that have a connection per core, and this core's connections to them.
+    package internal(set) var flowGroups: [FlowGroup] = []
+    package internal(set) var senders: [FlowSender] = []
+    /// The other cores that have feeds with a plain stream.
+    package internal(set) var feedCores: [CoreID] = []
+    /// When this core last told the roster how far the stream has grown.
+    var streamNotedAt: Int64 = 0
+    /// The journal's offset when the feeds were last served.
+    var servedOffset: Int64 = 0
+    /// Until when a busy core collects writes for one send.
+    var nextSend = Instant.past
+    /// On a replica: this core's connections to the primary.
+    var incoming: IncomingFlows?
+    var waits: [ReplicaWait] = []
+    var heldWrites: [ClientID: HeldWrites] = [:]
+    var wantsAcks = false
+    var nextTick: Int64 = 0
+
+    /// Used on the first core only.
+    let coordinator = ReplicationCoordinator()
+    private(set) var tuning = ReplicationTuning()
+
+    let id: CoreID
+    let coreCount: Int
+    /// The cluster's stripe width; nil outside cluster mode.
+    let stripeWidth: Int?
+    let shared: SharedReplication
+    let journal: Journal
+    let disk: any Disk
+    let logger: Logger
+
+    /// Milliseconds between two checks of time-outs.
+    static var tickMillis: Int64 { 100 }
+
+    /// - Parameter stripeWidth: nil outside cluster mode.
+    package init(
+        core: CoreID, coreCount: Int, stripeWidth: Int?, tuning: ReplicationTuning, shared: SharedReplication,
+        journal: Journal, disk: any Disk, logger: Logger
+    ) {
+        id = core
+        self.coreCount = coreCount
+        self.stripeWidth = stripeWidth
+        self.tuning = tuning
+        self.shared = shared
+        self.journal = journal
+        self.disk = disk
+        self.logger = logger
+        guard !settings.primaryHost.isEmpty else { return }
+        (isInUse, isReplica) = (true, true)
+        coordinator.target = ServerAddress(host: settings.primaryHost, port: settings.primaryPort)
+    }
+
+    var settings: ReplicationSettings { tuning.replication }
+    var isCluster: Bool { stripeWidth != nil }
+    var clock: Int64 { inputs.moment.instant.millis }
+
+    package mutating func apply(_ tuning: ReplicationTuning) {
+        self.tuning = tuning
+        if coordinator.hasHistory { journal.setBacklog(bytes: settings.backlogBytes) }
+    }
+
+    /// `maxmemory` as it is configured.
+    package var configuredMaxMemory: Int { tuning.maxMemory }
+
+    /// The memory limit in force: a replica leaves eviction to its primary.
+    package var maxMemory: Int { isReplica ? 0 : tuning.maxMemory }
+
+    /// Whether the next call may begin to save or load a snapshot.
+    package var awaitsSnapshots: Bool {
+        id == .first
+            && (!coordinator.syncRequests.isEmpty || !coordinator.roleWaiters.isEmpty
+                || snapshotReceiver != nil)
+    }
+
+    /// Checks the time-outs once a tick. The first call of replication's share of a turn.
+    package mutating func tick() {
+        guard clock >= nextTick else { return }
+        nextTick = clock + Self.tickMillis
+        for feed in feeds { checkTimeouts(of: feed) }
+        if id == .first { lookAfterReplicas() }
+    }
+
+    /// Until when replication lets this core sleep. Asked after the sleep has been announced, so that a core that
+    /// appends later wakes this one.
+    /// - Parameter canSendFrames: a sender that `hasBytesToSend` has a connection that is free.
+    package func deadline(at instant: Instant, isLoading: Bool, canSendFrames: Bool) -> Instant {
+        let now = instant.millis
+        if !feeds.isEmpty && journal.offset != servedOffset || hasUnseenFrames
+            || canSendFrames && !flowGroups.isEmpty
+        {
+            return nextSend
+        }
+        var due = nextTick
+        for wait in waits { due = min(due, wait.deadline) }
+        for held in heldWrites.values where !held.isParked { due = min(due, held.deadline ?? now + 1) }
+        if let session = coordinator.session {
+            due = min(due, session.deadline(at: now, offset: journal.offset))
+        }
+        if let incoming, incoming.isPaused || incoming.isApplying { due = min(due, now + 1) }
+        // Snapshot bytes pass between cores without a wake-up.
+        if isLoading || feeds.contains(where: { $0.snapshot != nil }) || !coordinator.snapshotFiles.isEmpty {
+            due = min(due, now + 1)
+        }
+        return Instant(nanoseconds: UInt64(due) * 1_000_000)
+    }
+}
+
+/// The part of replication that every core reads and writes. Shared.
+package final class SharedReplication: Sendable {
+    struct Acknowledgements {
+        var roster = ReplicaRoster()
+        /// Cores to wake at the next acknowledgement.
+        var waitingCores: Set<CoreID> = []
+    }
+
+    let acknowledgements = Mutex(Acknowledgements())
+    /// By the client ID of the replica's first connection.
+    let flowGroups = Mutex<[UInt64: FlowGroup]>([:])
+    /// SHUTDOWN NOW: the stop does not wait for replicas.
+    package let stopsAtOnce = Atomic<Bool>(false)
+    let bytesReceived = Atomic<Int>(0)
+    let bytesSent = Atomic<Int>(0)
+
+    package init() {}
+
+    package var roster: ReplicaRoster { acknowledgements.withLock { $0.roster } }
+
+    package func noteSent(bytes: Int) { bytesSent.add(bytes, ordering: .relaxed) }
+}

@@ -1,0 +1,76 @@
+import Hooks
+import Reactor
+import Replication
+import Wire
+
+// The sends on the connections of replicas. Replication fills their buffers.
+extension Core where Ring: ~Copyable {
+    /// After the turn's writes are in the journal: sends to this core's replicas, and wakes the cores that feed others.
+    @inline(never)
+    mutating func flushFeeds() {
+        let isBatching = state.pacing.chosen != .none
+        let end = state.withReplication { replication, _ in replication.beginFlush(isBatching: isBatching) }
+        guard let end else { return }
+        if end.isNew {
+            for core in state.replication.feedCores where state.office.mustWake(core) {
+                ring.wake(state.peers[core.index])
+            }
+        }
+        for feed in state.replication.feeds where state.fill(feed) {
+            sendStream(on: feed.client, isAwaited: feed.hasMore)
+        }
+        flushFlows(upTo: end.offset, isNew: end.isNew)
+    }
+
+    /// Sends frames over this core's connections. Another core is woken only for what is left after that.
+    private mutating func flushFlows(upTo offset: Int64, isNew: Bool) {
+        var hasSent = false
+        for sender in state.replication.senders where state.fill(sender, upTo: offset) {
+            hasSent = true
+            sendStream(on: sender.client, isAwaited: sender.hasMore(before: offset))
+        }
+        guard isNew || hasSent else { return }
+        if hasSent { state.replication.noteStream(at: offset) }
+        for group in state.replication.flowGroups {
+            let cores = group.coresToWake(before: offset)
+            if let core = cores.next { wakeIfAsleep(core) }
+            if let core = cores.feed { wakeIfAsleep(core) }
+        }
+    }
+
+    private mutating func sendStream(on socket: SocketID, isAwaited: Bool) {
+        let index = Int(socket.slot)
+        state.node.replication.noteSent(bytes: state.connections[index].reply.buffer.count)
+        state.connections[index].beginSend()
+        // The buffer belongs to the connection and is not touched before `.sent`, `.sendFailed` or `.closed`.
+        unsafe ring.send(socket, state.connections[index].inFlight.unsafeBytes, isAwaited: isAwaited)
+    }
+}
+
+extension CoreState {
+    private func isFreeToSend(_ client: ClientID) -> Bool {
+        !connections[Int(client.slot)].flags.contains(.sending)
+            && connections[Int(client.slot)].reply.buffer.isEmpty
+    }
+
+    var canSendFrames: Bool {
+        replication.senders.contains {
+            isFreeToSend($0.client) && $0.hasBytesToSend(before: node.journal.offset)
+        }
+    }
+
+    fileprivate mutating func fill(_ feed: ReplicaFeed) -> Bool {
+        defer { performReplicationActions() }
+        guard !replication.dropIfOverLimit(feed), isFreeToSend(feed.client) else { return false }
+        let index = Int(feed.client.slot)
+        lendBuffer(slot: index)
+        return replication.fill(feed, into: &connections[index].reply.buffer)
+    }
+
+    fileprivate mutating func fill(_ sender: FlowSender, upTo offset: Int64) -> Bool {
+        guard sender.hasMore(before: offset), isFreeToSend(sender.client) else { return false }
+        let index = Int(sender.client.slot)
+        lendBuffer(slot: index)
+        return replication.fill(sender, upTo: offset, into: &connections[index].reply.buffer)
+    }
+}
