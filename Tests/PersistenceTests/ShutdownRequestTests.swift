@@ -3,7 +3,7 @@ import Wire
 
 @testable import Persistence
 
-/// The words after SHUTDOWN.
+/// The options of SHUTDOWN.
 struct ShutdownRequestTests {
     private func request(_ words: String...) -> ShutdownRequest? {
         var bytes: [UInt8] = []

@@ -7,31 +7,31 @@ import Journal
 import Reactor
 import Synchronization
 
-/// One snapshot file in the making. Shared by all cores: each encodes its own shard and writes its chunks into the one
-/// file, at places taken from one counter.
+/// A snapshot that is being written. Shared by all cores: each encodes its own shard and writes its chunks into the one
+/// file, at offsets taken from one counter.
 ///
 ///     first core          every core
-///     open the file           run first on the CPU
-///     ── one ordered step ──▶ begin the shard's snapshot: this is the instant
-///     write the header ─────▶ walk, encode, write chunks; writes hand out what they change first
+///     open the file           prepare the chunks, choose the priority
+///     ── one ordered step ──▶ begin the shard's snapshot: the snapshot point
+///     write the header ─────▶ walk, encode, write chunks; writes first encode what they change
 ///          ◀── ended ──────── nothing left, all written
 ///     write the end, sync, rename, sync the folder
 package final class SnapshotJob: Sendable {
-    /// Where it is written.
+    /// The file until it is complete.
     package let temporaryPath: String
     /// Its folder as it was when the job began: `dir` may change meanwhile.
     package let folder: String
-    /// What it is called when it is whole.
+    /// The final name.
     package let path: String
     package let options: SnapshotOptions
-    package let isSummed: Bool
-    /// Whether it is written past the page cache. For a large one that saves copying it all once more, and the worker
-    /// threads that the kernel needs for buffered writes; the price is some padding, and a disk that is waited for.
+    package let hasChecksum: Bool
+    /// Whether it is written with O_DIRECT. For a large file that saves a copy, and the worker threads that the kernel needs for
+    /// buffered writes; the price is some padding, and waiting for the disk.
     package let isDirect: Bool
-    /// Whether to force what has been written to the disk on the way, so that the end does not have it all to do.
+    /// Whether the file is synced in steps, so that the final sync has little to do.
     package let syncsIncrementally: Bool
     package let isInBackground: Bool
-    /// The rewrite of the log that this is the base of.
+    /// The AOF rewrite that this is the base of.
     package let rewrite: AOFRewrite?
     /// The full sync that this is for.
     package let sync: SyncTarget?
@@ -42,12 +42,12 @@ package final class SnapshotJob: Sendable {
     /// Where the next chunk goes. 0 until the header has its place: no chunk is written before.
     package let offset = Atomic<Int>(0)
     package let order = Mutex(SnapshotOutputOrder())
-    /// Writes of all shards at the instant of the snapshot.
+    /// Writes of all shards at the snapshot point.
     package let changes = Atomic<UInt64>(0)
-    /// The most that the cores held at their worst, added up.
+    /// The sum of each core's peak of unwritten bytes.
     package let bytesHeld = Atomic<Int>(0)
     package let isFailed = Atomic<Bool>(false)
-    /// It failed because it was not wanted any more.
+    /// It was cancelled.
     private let wasGivenUp = Atomic<Bool>(false)
     /// Whether any core has met hash fields that expire.
     package let hasFieldTTLs = Atomic<Bool>(false)
@@ -55,7 +55,7 @@ package final class SnapshotJob: Sendable {
 
     private struct Shared {
         var pieces = SummedPieces()
-        /// With room from the beginning: it is filled while all clients wait.
+        /// Preallocated: it is filled while all clients wait.
         var databases = [Int: (keys: Int, expiring: Int)](minimumCapacity: 16)
         var failure: Failure?
         /// The code of the function libraries, and the AUX fields with the replication ID and offset, at the snapshot point.
@@ -69,7 +69,7 @@ package final class SnapshotJob: Sendable {
         /// What the disk said, if it was the disk.
         let error: DiskError?
 
-        package init(_ step: String, _ error: DiskError? = nil) { (self.step, self.error) = (step, error) }
+        init(_ step: String, _ error: DiskError? = nil) { (self.step, self.error) = (step, error) }
 
         package var description: String { error.map { "\(step): \($0)" } ?? step }
         /// For clients whose writes are refused because of it.
@@ -77,17 +77,13 @@ package final class SnapshotJob: Sendable {
     }
 
     /// Where a snapshot goes that is not `dbfilename` in `dir`.
-    package struct Names {
+    struct Names {
         let folder: String
         let temporary: String
         let final: String
-
-        package init(folder: String, temporary: String, final: String) {
-            (self.folder, self.temporary, self.final) = (folder, temporary, final)
-        }
     }
 
-    package init(
+    init(
         settings: SnapshotSettings, isInBackground: Bool, startedAt: Instant, dataBytes: Int,
         names: Names? = nil,
         rewrite: AOFRewrite? = nil, sync: SyncTarget? = nil
@@ -107,8 +103,8 @@ package final class SnapshotJob: Sendable {
         options.fillsPages = isDirect
         options.dialect = sync?.dialect ?? .compatible
         self.options = options
-        isSummed = settings.hasChecksum
-        // What goes past the page cache leaves nothing to do there.
+        hasChecksum = settings.hasChecksum
+        // Direct writes leave nothing in the page cache to sync.
         syncsIncrementally = settings.syncsIncrementally && !isDirect
         delayMicros = settings.keyDelayMicros
         self.isInBackground = isInBackground
@@ -147,16 +143,15 @@ package final class SnapshotJob: Sendable {
         }
     }
 
-    /// Something went wrong; the first reason is kept. The job is over: everybody winds up.
+    /// Fails the job, so that all cores end their shares. The first reason is kept.
     package func fail(_ failure: Failure) {
         shared.withLock { if $0.failure == nil { $0.failure = failure } }
         isFailed.store(true, ordering: .releasing)
     }
 
-    /// The same, by its parts.
     package func fail(_ step: String, _ error: DiskError? = nil) { fail(Failure(step, error)) }
 
-    /// The node is to stop, and what it writes last has all of this and more.
+    /// Cancels the job, because the shutdown snapshot will contain all of it.
     package func giveUp() {
         wasGivenUp.store(true, ordering: .relaxed)
         fail("cancelled in favour of the shutdown snapshot")
@@ -167,7 +162,7 @@ package final class SnapshotJob: Sendable {
     /// What went wrong first.
     package var failure: Failure? { shared.withLock { $0.failure } }
 
-    /// Keys of all databases at the instant of the snapshot.
+    /// Keys of all databases at the snapshot point.
     package var keys: Int { shared.withLock { $0.databases.values.reduce(0) { $0 + $1.keys } } }
 
     func ageSeconds(at instant: Instant) -> Int64 {
@@ -214,6 +209,6 @@ package final class SnapshotJob: Sendable {
         if options.writesRecords {
             return SnapshotLayout.endOfRecords(after: pieces, summed: options.sumsRecords)
         }
-        return SnapshotLayout.end(after: pieces, summing: isSummed)
+        return SnapshotLayout.end(after: pieces, summing: hasChecksum)
     }
 }

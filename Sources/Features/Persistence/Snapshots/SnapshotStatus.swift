@@ -2,8 +2,8 @@ import Keyspace
 import Hooks
 import Synchronization
 
-/// What the node knows about its snapshots: figures for INFO, and what cores tell each other. Shared; all of it atomic.
-/// Written by the first core, which runs the jobs, unless something else is said.
+/// What the node knows about its snapshots: statistics for INFO, and what cores tell each other. Shared.
+/// Written by the first core, which runs the jobs, unless noted otherwise.
 package final class SnapshotStatus: Sendable {
     /// When the last good snapshot was finished, in seconds; at first, when the node started.
     package let lastSaveSeconds: Atomic<Int64>
@@ -15,9 +15,9 @@ package final class SnapshotStatus: Sendable {
     package let lastDurationSeconds = Atomic<Int64>(-1)
     /// When the one under way began, in seconds; -1 when there is none.
     package let startedSeconds = Atomic<Int64>(-1)
-    /// Whether somebody waits for the one under way (SAVE), or nobody does (BGSAVE).
+    /// Whether the one under way is a BGSAVE rather than a SAVE.
     package let isInBackground = Atomic<Bool>(false)
-    /// Whether a job is under way, a rewrite of the log too.
+    /// Whether a job is under way, also one for an AOF rewrite or a full sync.
     package let isUnderWay = Atomic<Bool>(false)
     /// Good snapshots so far.
     package let saves = Atomic<Int>(0)
@@ -29,13 +29,13 @@ package final class SnapshotStatus: Sendable {
     /// The most that the last snapshot held in memory.
     package let lastBytesHeld = Atomic<Int>(0)
 
-    /// Cores that hold so much of a snapshot, or of the log, that writes have to wait for the disk: each counts itself once for
+    /// Cores that hold so much of a snapshot, or of the AOF, that writes have to wait for the disk: each counts itself once for
     /// either.
     package let coresCongested = Atomic<Int>(0)
 
     /// The file that is being loaded.
     package let load = Mutex<LoadJob?>(nil)
-    /// How far the last load was when it ended: the cores hear of that one after the other, and a log goes on from there.
+    /// How far the last load was when it ended: the cores learn of the end one by one, and an AOF replay counts on from there.
     package let loaded: Mutex<LoadFigures>
     /// The temporary file of the job under way: removed if the node ends before it does.
     package let temporaryPath = Mutex<String?>(nil)
@@ -68,7 +68,7 @@ package final class SnapshotStatus: Sendable {
         load.withLock { $0 = job }
     }
 
-    /// A load is over. INFO goes by its last figures before it misses the job.
+    /// Ends the load. Its final progress is stored first, so that INFO always finds either that or the job.
     package func endLoad(nowSeconds: Int64) {
         guard let job = load.withLock({ $0 }) else { return }
         let figures = LoadFigures(job, nowSeconds: nowSeconds)
