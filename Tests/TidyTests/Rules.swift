@@ -120,7 +120,7 @@ enum Rules {
         "Node/Ordering/MultiCall.swift": "handed from core to core, owned by one at a time",
         "Node/Transactions/Transaction.swift": "read by other cores while it does not change",
         "Node/Control/ControlCall.swift": "handed from core to core, owned by one at a time",
-        "Node/Caching/CoreState+TrackReads.swift": "handed from core to core, owned by one at a time",
+        "Caching/Tracking/CoreCaching+TrackReads.swift": "handed from core to core, owned by one at a time",
         "Node/Clients/Monitor.swift": "handed from core to core, owned by one at a time",
         "ClusterAdmin/Nodes/NodeConnection.swift": "the resolver and socket calls take structs and buffers",
         "ClusterAdmin/Local/ChildProcess.swift": "posix_spawn(3) takes structs and C strings",

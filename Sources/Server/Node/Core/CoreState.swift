@@ -1,3 +1,4 @@
+import Caching
 import Persistence
 import Admin
 import BasicContainers
@@ -40,7 +41,7 @@ struct CoreState: ~Copyable {
     var replication: ReplicationState
     var pubsub: CorePubSub
     var scripting = ScriptingState()
-    var caching = CachingState()
+    var caching: CoreCaching
     var blocking = BlockingState()
     var regions = RegionState()
     var cluster: ClusterState
@@ -152,6 +153,8 @@ struct CoreState: ~Copyable {
         statistics = CoreStatistics()
         admin = Administration(core: id, coreCount: node.coreCount, shared: node.admin)
         memory = CoreMemory(id: id, node: node.memory)
+        caching = CoreCaching(
+            id: id, coreCount: node.coreCount, shared: node.caching, settings: tuning.caching)
         pubsub = CorePubSub(id: id, directory: node.subscriptions)
         snapshots = Snapshots(
             core: id, coreCount: node.coreCount, status: node.persistence, settings: tuning.snapshots,

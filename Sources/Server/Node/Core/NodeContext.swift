@@ -1,5 +1,6 @@
 import Access
 import Admin
+import Caching
 import Cluster
 import Commands
 import Configuration
@@ -35,7 +36,7 @@ final class NodeContext: Sendable {
     let admin: SharedAdministration
     let tls = SharedTLS()
     let scripting = SharedScripting()
-    let caching = SharedCaching()
+    let caching = NodeCaching()
     let disk: any Disk
     let logFolder: LogFolder
     let logFigures = LogFigures()

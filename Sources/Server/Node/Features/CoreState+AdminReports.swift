@@ -1,4 +1,5 @@
 import Admin
+import Caching
 import Commands
 import Hooks
 import Keyspace
@@ -111,7 +112,7 @@ extension CoreState {
             snapshotBytes: (snapshotBytesHeld, snapshotBytesPeak),
             log: logReport,
             replication: replicationReport,
-            caching: cachingReport)
+            caching: caching.report(of: shard))
     }
 
     private func addClients(to report: inout CoreReport) {
@@ -119,9 +120,9 @@ extension CoreState {
         report.scriptBytes = memory.scriptBytes
         (report.clientBytes, report.spareBufferBytes) = (memory.clientBytes, memory.spareBufferBytes)
         report.clientsBlocked =
-            logWaits.count + blocking.waiters.count + caching.leaseWaits.count
+            logWaits.count + blocking.waiters.count + caching.leaseWaitCount
             + replication.waitingClients.count
-        report.clientsTimed = blocking.timed.count + caching.leaseWaits.count
+        report.clientsTimed = blocking.timed.count + caching.leaseWaitCount
         report.clientsTimed += logWaits.values.count { $0.deadline != nil }
         report.clientsTimed += replication.waitingClients.timed
         for slot in 0..<connections.count where connections[slot].flags.contains(.open) {
@@ -192,8 +193,8 @@ extension CoreState {
     }
 
     private func addCaching(_ cores: [CachingReport], to info: inout FeatureInfo) {
-        info.tracking.writeTracking(cores)
-        info.caching.writeCaching(cores)
+        info.tracking = CachingReport.trackingLines(cores)
+        info.caching = CachingReport.coronetLines(cores)
         info.trackingClients = cores.reduce(0) { $0 + $1.trackingClients }
         info.cachingBytes = cores.reduce(0) { $0 + $1.bytes }
     }

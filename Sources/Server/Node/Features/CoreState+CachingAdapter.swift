@@ -1,14 +1,478 @@
+import CacheTables
+import Caching
+import ClusterProtocol
+import Commands
 import Hooks
+import Keyspace
+import PubSub
 import Reactor
+import Service
+import Wire
 
 extension CoreState {
-    var isCachingInUse: Bool { true }
+    /// The feature works at the end of a turn (`advanceCaching`), so the loop needs only its deadline.
+    var isCachingInUse: Bool { caching.deadline != nil }
 
-    mutating func runCachingFeature() {
+    mutating func runCachingFeature() {}
 
+    mutating func cachingFeatureDeadline() -> Instant? { caching.deadline }
+
+    /// At the end of a turn, before its replies and mail leave.
+    @inline(__always)
+    mutating func advanceCaching() {
+        if shard.observation.copied.count != 0 { tendCopies() }
+        if caching.hasWork || shard.observation.isActive || instant >= caching.windowEnd {
+            performCachingWork()
+        }
     }
 
-    mutating func cachingFeatureDeadline() -> Instant? {
-        caching.deadline
+    @inline(never)
+    private mutating func tendCopies() {
+        let mayCopy = !conditions.contains(.loading) && !isStopping
+        caching.tendCopies(on: &shard, locks: ordering.locks, at: moment, mayCopy: mayCopy)
+        performCachingActions()
+    }
+
+    @inline(never)
+    private mutating func performCachingWork() {
+        if instant >= caching.windowEnd {
+            tuneCaching()
+            caching.closeWindow(
+                on: &shard, at: moment, hasSubscribers: node.subscriptions.listeningCoreCount > 0)
+            performCachingActions()
+        }
+        for name in caching.takeDueLeases(of: &shard, at: instant, isStopping: isStopping) {
+            park(caching.takeWaiters(for: name), for: name)
+        }
+        caching.advanceTracking(on: &shard, at: instant)
+        performCachingActions()
+        for client in caching.clientsWithHeldInvalidations { sendHeldInvalidations(to: client) }
+        caching.endTurn()
+        if isCachingInUse { active.insert(.caching) }
+    }
+
+    mutating func tuneCaching() {
+        caching.apply(tuning.caching, maxMemory: tuning.maxMemory, on: &shard, at: now)
+    }
+
+    /// The connection is closed or reset.
+    mutating func endCaching(_ index: Int) {
+        if connections[index].flags.contains(.tracking) { setTracking(nil, target: nil, of: index) }
+        dropInvalidations(of: index)
+        _ = cutLeaseWaitShort(index)
+    }
+
+    mutating func followSlots(from old: RoutingTable, to new: RoutingTable) {
+        CoreCaching.followSlots(from: old, to: new, on: &shard)
+    }
+
+    var cachingBytes: Int { caching.byteCount(with: shard) }
+
+    mutating func resetCachingStatistics() { caching.resetStatistics(of: &shard) }
+
+    private mutating func receiveCaching(_ message: CoreCaching.Message) {
+        caching.receive(message, on: &shard, locks: ordering.locks, at: instant)
+        performCachingActions()
+    }
+
+    private mutating func performCachingActions() {
+        while let action = caching.actions.next() {
+            switch perform(action, deliver: { $0.receiveCaching($1) }) {
+            case .sendFirst(let message, let core):
+                let call = ControlCall(origin: id, round: 0, core: core) { $0.receiveCaching(message) }
+                outbox.postFirst(.control(call), to: core)
+                office.needsFence = true
+            case .invalidate(let client, let keys): invalidate(keys, for: client)
+            case .deliver(let items):
+                for (client, keys) in items {
+                    invalidate(keys, for: client)
+                    sendHeldInvalidations(to: client)
+                }
+            case .redirect(let redirected) where isReachable(redirected.target):
+                caching.accept(redirected)
+                sendHeldInvalidations(to: redirected.target)
+            case .redirect(let redirected): caching.reject(redirected)
+            case .reportBrokenRedirect(let client, let frame, let isRepeated):
+                guard recipient(client)?.wantsBrokenRedirect(isRepeated: isRepeated) == true else { break }
+                sendFrame(frame.span.raw, to: Int(client.slot))
+            case .park(let waiter, let name): park([waiter], for: name)
+            case .answerBusy(let waiter): answerBusy(waiter.batch)
+            case .resume(let client):
+                guard isCurrent(client) else { break }
+                connections[Int(client.slot)].flags.remove(.openEnded)
+                resumeWhenAnswered.append(client)
+            case .announce(let news): announce(news)
+            case nil: break
+            }
+        }
+    }
+
+    // MARK: Tracking
+
+    /// Takes the place of `route` for `LEASE.GET`, and for every command of a tracking client.
+    @inline(never)
+    mutating func routeCaching(_ index: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Progress {
+        let isTracking = connections[index].flags.contains(.tracking)
+        let lastCommand = connections[index].lastCommand
+        if isTracking { beginTrackedCommand(index, call, profile) }
+        let progress =
+            if call.command == .leaseGet, let waiting = waitForLease(index, call) {
+                waiting
+            } else if let account = replyAccount(index) {
+                routeLimited(index, call, profile, account)
+            } else {
+                route(index, call, profile)
+            }
+        guard isTracking else { return progress }
+        endAttribution()
+        // `CLIENT CACHING` still applies when the command is tried again.
+        if progress == .stopBefore { connections[index].lastCommand = lastCommand }
+        return progress
+    }
+
+    private mutating func beginTrackedCommand(_ index: Int, _ call: borrowing Call, _ profile: CommandProfile)
+    {
+        let client = connections[index].socket
+        // The invalidations of a pipeline's writes precede the replies to its later reads.
+        sendInvalidationsBeforeReply(to: client)
+        let isRead = flags(of: call.command, profile, call.arguments)?.contains(.readonly) == true
+        let isTracked = caching.beginCommand(
+            call, profile, of: client, isRead: isRead, isAlone: connections[index].order.isEmpty,
+            previous: connections[index].lastCommand.spec?.id, on: &shard)
+        if isTracked { track(call, profile, for: ClientAddress(client, on: id)) }
+    }
+
+    /// On any core, before it routes a read for the client.
+    mutating func track(_ call: borrowing Call, _ profile: CommandProfile, for client: ClientAddress) {
+        for key in call.keyIndices {
+            caching.track(call.arguments[key], owner: owner(of: call.arguments[key]), for: client, on: &shard)
+        }
+        performCachingActions()
+    }
+
+    /// An MSET on several cores is answered before its keyspace events are made, but its invalidations must not come that late.
+    mutating func reportPairs(of call: borrowing Call) {
+        guard shard.observation.isActive else { return }
+        for index in call.keyIndices { shard.noteChange(of: call.arguments[index], in: call.database.number) }
+    }
+
+    /// For NOLOOP: the writes until `endAttribution` are this client's.
+    @inline(__always)
+    mutating func attributeWrites(to socket: SocketID, on core: CoreID) {
+        if shard.observation.isActive { shard.observation.author = ClientAddress(socket, on: core) }
+    }
+
+    @inline(__always)
+    mutating func attributeWrites(to asker: Asker, on core: CoreID) {
+        guard shard.observation.isActive, case .connection(let socket, _) = asker else { return }
+        attributeWrites(to: socket, on: core)
+    }
+
+    @inline(__always)
+    mutating func endAttribution() { shard.observation.author = nil }
+
+    func tracker(of index: Int) -> Tracker? {
+        connections[index].flags.contains(.tracking) ? caching.trackers[connections[index].socket] : nil
+    }
+
+    func redirect(of index: Int) -> Int { caching.redirect(of: connections[index].socket) }
+
+    func trackingLetters(of index: Int) -> String { tracker(of: index)?.letters ?? "" }
+
+    /// CLIENT TRACKING, CACHING, GETREDIR and TRACKINGINFO
+    mutating func performTracking(_ index: Int, _ command: SubcommandID, _ call: borrowing Call) -> Progress {
+        let client = connections[index].socket
+        switch command {
+        case .clientTracking:
+            do throws(TrackingOptions.Refusal) {
+                return changeTracking(to: try caching.parseTracking(call.arguments, of: client), of: index)
+            } catch {
+                connections[index].reply.error(error.text)
+            }
+        case .clientCaching:
+            caching.chooseCaching(call.arguments, of: client, reply: &connections[index].reply)
+        case .clientGetRedir: connections[index].reply.integer(caching.redirect(of: client))
+        default: caching.writeTrackingInfo(of: client, to: &connections[index].reply)
+        }
+        return .goOn
+    }
+
+    private mutating func changeTracking(to options: TrackingOptions?, of index: Int) -> Progress {
+        guard let options, options.redirect != 0 else {
+            setTracking(options, target: nil, of: index)
+            connections[index].reply.ok()
+            return .goOn
+        }
+        let client = connections[index].socket
+        return askAllCores(slot: index) {
+            $0.addresses(ofClient: UInt64(options.redirect))
+        } finish: { state, found, reply in
+            guard let target = found.joined().first else {
+                return reply.error(TrackingOptions.missingTarget.text)
+            }
+            if state.isCurrent(client) { state.setTracking(options, target: target, of: index) }
+            reply.ok()
+        }
+    }
+
+    private func addresses(ofClient wanted: UInt64) -> [ClientAddress] {
+        for index in 0..<connections.count
+        where connections[index].id == wanted && connections[index].flags.contains(.open)
+            && connections[index].flags.isDisjoint(with: [.closing, .replicationLink, .memcached])
+        {
+            return [ClientAddress(connections[index].socket, on: id)]
+        }
+        return []
+    }
+
+    private mutating func setTracking(_ options: TrackingOptions?, target: ClientAddress?, of index: Int) {
+        connections[index].flags.remove(.tracking)
+        if options != nil { connections[index].flags.insert(.tracking) }
+        // Every core knows before any write that follows the reply.
+        if coreCount > 1 { office.needsFence = true }
+        caching.setTracking(options, target: target, of: connections[index].socket, on: &shard)
+        performCachingActions()
+    }
+
+    // MARK: Invalidations
+
+    /// Before a tracking client gets a reply.
+    @inline(never)
+    mutating func sendInvalidationsBeforeReply(to client: ClientID) {
+        caching.dispatchInvalidations(of: &shard, at: instant)
+        performCachingActions()
+        sendHeldInvalidations(to: client)
+    }
+
+    private mutating func invalidate(_ keys: Invalidation, for client: ClientID) {
+        guard isCurrent(client) else { return }
+        let version = connections[Int(client.slot)].reply.version
+        caching.invalidate(keys, for: client, version: version, visibility: visibility(to: client))
+    }
+
+    private mutating func sendHeldInvalidations(to client: ClientID) {
+        guard caching.holdsInvalidations(for: client) else { return }
+        let index = Int(client.slot)
+        switch caching.takeHeld(for: client, recipient(client)) {
+        case .nothing: break
+        case .drop: dropInvalidations(of: index)
+        case .write(let ahead, let behind):
+            lendBuffer(slot: index)
+            if !ahead.isEmpty { caching.write(ahead, to: &connections[index].reply) }
+            if !behind.isEmpty {
+                let start = beginReply(slot: index)
+                caching.write(behind, to: &connections[index].reply)
+                if !connections[index].order.isEmpty { connections[index].park(since: start) }
+            }
+            endPush(index)
+        }
+    }
+
+    private mutating func dropInvalidations(of index: Int) {
+        let hasUnsent = connections[index].outputBytes > 0 || connections[index].dropsOutput
+        caching.dropInvalidations(
+            of: connections[index].socket, losesOutput: connections[index].isLeaving && hasUnsent)
+        performCachingActions()
+    }
+
+    private func recipient(_ client: ClientID) -> Recipient? {
+        guard isCurrent(client) else { return nil }
+        let index = Int(client.slot)
+        let flags = connections[index].flags
+        var recipient = Recipient(
+            version: connections[index].reply.version, outputBytes: connections[index].outputBytes)
+        (recipient.isSubscribed, recipient.isBlocked) = (
+            flags.contains(.subscribed), flags.contains(.blocked)
+        )
+        recipient.isLeaving = connections[index].isLeaving
+        recipient.isBusy = flags.contains(anyOf: [.executing, .awaitsReplicas])
+        recipient.awaitsReplies = !connections[index].order.isEmpty || flags.contains(.awaitsKeys)
+        recipient.mayWaitForEver = flags.contains(.openEnded) && !flags.contains(.paused)
+        return recipient
+    }
+
+    /// False for a connection that is on its way out, even if only the kernel knows that yet.
+    private func isReachable(_ client: ClientID) -> Bool {
+        guard isCurrent(client) else { return false }
+        let index = Int(client.slot)
+        let descriptor = connections[index].descriptor
+        return !connections[index].isLeaving && !connections[index].dropsOutput
+            && !connections[index].flags.contains(.peerClosed)
+            && !(descriptor >= 0 && SocketAddress.hasHungUp(descriptor))
+    }
+
+    private func visibility(to client: ClientID) -> KeyVisibility {
+        let index = Int(client.slot)
+        guard isCurrent(client), connections[index].flags.contains(.authenticated) else { return .noKeys }
+        return connections[index].flags.contains(.restricted) ? .readable(by: user(of: index)) : .allKeys
+    }
+
+    // MARK: Waiting for leases
+
+    /// Nil if the command is to run like any other.
+    private mutating func waitForLease(_ index: Int, _ call: borrowing Call) -> Progress? {
+        guard let millis = CoreCaching.waitMillis(of: call) else { return nil }
+        let (client, owner) = (connections[index].socket, owner(of: call.arguments[1]))
+        if owner == id, ordering.locks.isIdle, Leases.prospect(of: call, on: &shard) == .value { return nil }
+        guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
+
+        let batch = outbox.emptyBatch()
+        batch.timeOfHolders = nil
+        batch.body.append(
+            call, from: .connection(client, ticket: awaitPlace(slot: index, for: call)),
+            version: connections[index].reply.version)
+        batch.body.charge(to: replyAccount(index))
+        // The slot may move while the request waits.
+        if cluster.isOn { batch.body.requests[0].flags.insert(.checksKeys) }
+        if connections[index].flags.contains(.corePort) {
+            batch.body.requests[0].flags.insert(.redirectsToCore)
+        }
+        batch.body.requests[0].usesOtherPort = cluster.isOn && usesOtherPort(index)
+        connections[index].flags.remove(.asking)
+        connections[index].lastCommand = .init(call)
+
+        let deadline = instant.advanced(byMillis: millis)
+        caching.beginLeaseWait(of: client, request: batch, for: call.leaseName, owner: owner, until: deadline)
+        performCachingActions()
+        addToFlushList(slot: index)
+        blockOpenEnded(slot: index)
+        return .stopAfter
+    }
+
+    /// False if the client is not waiting for a lease.
+    mutating func cutLeaseWaitShort(_ index: Int) -> Bool {
+        defer { performCachingActions() }
+        return caching.cancelLeaseWait(of: connections[index].socket)
+    }
+
+    /// Runs the requests that need not wait, and queues the others. One that takes the lease makes all behind it wait.
+    private mutating func park(_ waiters: [LeaseWaiter], for name: LeaseName) {
+        var retry: Instant?
+        for waiter in waiters {
+            let batch = waiter.batch
+            retry = retry ?? nextAttempt(of: batch.body)
+            if caching.park(waiter, for: name, until: retry, at: instant, isStopping: isStopping) { continue }
+            let keys = [Locks.Key(hash: batch.body.requests[0].hash.rawValue)]
+            if ordering.locks.areLocked(keys) {
+                ordering.locks.wait(batch, for: keys)
+            } else {
+                serveWaiting(batch)
+            }
+            performCachingActions()
+        }
+    }
+
+    private mutating func nextAttempt(of body: borrowing HopBatch.Body) -> Instant? {
+        chooseExpiryView(for: [])
+        let call = body.call(of: body.requests[0], at: now, tuning)
+        if cluster.isOn, redirection(of: call, usesOtherPort: false) != nil { return nil }
+        return CoreCaching.nextAttempt(of: call, on: &shard, locks: ordering.locks, at: instant)
+    }
+
+    private mutating func answerBusy(_ batch: HopBatch) {
+        batch.body.replies.version = batch.body.requests[0].version
+        Leases.writeBusy(to: &batch.body.replies)
+        batch.body.replyEnds.append(batch.body.replies.buffer.count)
+        outbox.post(.replies(batch), to: batch.origin)
+    }
+
+    // MARK: Hot keys
+
+    func hotKeys(count: Int = .max) -> [HotKey] { caching.hotKeys(of: shard, count: count) }
+
+    /// HOTKEYS
+    mutating func performHotKeys(_ index: Int, _ call: borrowing Call) -> Progress {
+        guard let command = HotKeysCommand(call.arguments, reply: &connections[index].reply) else {
+            return .goOn
+        }
+        let client = connections[index].socket
+        return askAllCores(slot: index) {
+            $0.hotKeys()
+        } finish: { state, found, reply in
+            command.write(found, visibility: state.visibility(to: client), to: &reply)
+        }
+    }
+
+    /// Only to subscribers of the channel itself: those of a pattern such as `*` have not asked for key names.
+    private mutating func announce(_ news: [HotKey]) {
+        let subscribers = pubsub.subscriptions.clients(of: HotKey.channel, .channel)
+        for hot in news where !subscribers.isEmpty {
+            let allowed = subscribers.filter { visibility(to: connections[$0].socket).reveals(hot.key) }
+            _ = deliver(
+                Publication(channel: HotKey.channel, payload: hot.announcement), matching: nil, to: allowed)
+        }
+    }
+
+    /// Before a request is forwarded to the one core that owns its keys. Returns nil if it is to be forwarded.
+    @inline(never)
+    mutating func consultCopies(_ index: Int, _ call: borrowing Call, owner: CoreID) -> Progress? {
+        let isAlone = connections[index].order.isEmpty
+        guard call.command == .get else {
+            revokeCopies(writtenBy: call.command, call.arguments)
+            caching.copies.noteForwarded(by: index, to: owner, isAlone: isAlone)
+            return nil
+        }
+        let needsOwner = connections[index].flags.contains(.tracking) || call.flags.contains(.checksKeys)
+        switch caching.copies.consult(call, of: index, owner: owner, isAlone: isAlone, needsOwner: needsOwner)
+        {
+        case .forward: return nil
+        case .wait: return stopUntilAnswered(index)
+        case .serve(let position):
+            let start = beginReply(slot: index)
+            caching.copies.serve(position, to: &connections[index].reply)
+            shard.countHitOfCopy()
+            connections[index].lastCommand = StatIndex(.get)
+            noteExecution(index, of: StatIndex(.get), replySince: start, call)
+            endReply(slot: index, since: start)
+            return .goOn
+        }
+    }
+
+    /// Before a command that may involve several cores is routed.
+    @inline(never)
+    mutating func prepareCopies(_ index: Int, forSpread call: borrowing Call) {
+        caching.copies.noteForwarded(by: index, to: nil, isAlone: connections[index].order.isEmpty)
+        revokeCopies(writtenBy: call.command, call.arguments)
+    }
+
+    @inline(never)
+    mutating func prepareCopiesForExec(_ index: Int) {
+        caching.copies.noteForwarded(by: index, to: nil, isAlone: connections[index].order.isEmpty)
+        if let queued = connections[index].transaction?.commands { revokeCopies(writtenBy: queued.body) }
+    }
+
+    /// Before a script is sent to the one core that runs it.
+    @inline(never)
+    mutating func prepareCopies(
+        _ index: Int, forScript request: ScriptRequest, _ arguments: Arguments, on core: CoreID
+    ) {
+        caching.copies.noteForwarded(by: index, to: core, isAlone: connections[index].order.isEmpty)
+        // A script that takes all shards stops its connection until it has run.
+        guard !request.isReadOnly, !request.isExclusive else { return }
+        let keys = request.script.reach == .declared ? request.keyCount : nil
+        caching.copies.revoke(writtenByScript: arguments, declaredKeys: keys, on: core, shard)
+    }
+
+    private func revokeCopies(writtenBy queued: borrowing HopBatch.Body) {
+        for request in queued.requests {
+            revokeCopies(writtenBy: request.command, queued.arguments(of: request))
+        }
+    }
+
+    private func revokeCopies(writtenBy command: CommandID, _ arguments: Arguments) {
+        caching.copies.revoke(writtenBy: command, commands.profile(of: command), arguments, shard)
+    }
+}
+
+extension Connection.Flags {
+    /// `CLIENT TRACKING` is on: `CoreCaching.trackers` has its options.
+    static let tracking = Connection.Flags(rawValue: 1 << 36)
+}
+
+extension LeaseWaiter {
+    /// Holds just the waiting request.
+    fileprivate var batch: HopBatch {
+        guard let batch = request as? HopBatch else { preconditionFailure("a lease waiter keeps a batch") }
+        return batch
     }
 }

@@ -140,7 +140,7 @@ extension CoreState {
         return receivers
     }
 
-    private mutating func deliver(_ message: Publication, matching pattern: [UInt8]?, to clients: [Int])
+    mutating func deliver(_ message: Publication, matching pattern: [UInt8]?, to clients: [Int])
         -> Int
     {
         guard !clients.isEmpty else { return 0 }

@@ -108,7 +108,7 @@ extension CoreState {
         if run.request.tracksReads, profile.flags.contains(.readonly) {
             track(call, profile, for: ClientAddress(run.request.caller, on: run.request.origin))
             // The next read may follow a write, and must not be entered ahead of it.
-            caching.openReads = [:]
+            caching.closeReads()
         }
         if !monitors.isEmpty { showMonitors(command, words, in: call.database, from: "lua") }
         if cluster.isOn { cluster.target = .ordinary }

@@ -1,0 +1,59 @@
+import Access
+import CacheTables
+import Hooks
+import Reactor
+import Wire
+
+extension ClientAddress {
+    package init(_ client: ClientID, on core: CoreID) {
+        self.init(core: core.index, connection: UInt64(client.generation) << 32 | UInt64(client.slot))
+    }
+
+    /// The client's ID on its own core.
+    package var clientID: ClientID {
+        ClientID(slot: UInt32(truncatingIfNeeded: connection), generation: UInt32(connection >> 32))
+    }
+}
+
+/// The key names that a client may learn.
+package enum KeyVisibility {
+    case noKeys
+    case allKeys
+    case readable(by: User)
+
+    package func reveals(_ key: [UInt8]) -> Bool {
+        switch self {
+        case .noKeys: false
+        case .allKeys: true
+        case .readable(let user): user.mayRead(key: key.span.raw)
+        }
+    }
+}
+
+/// What decides whether, and where among its replies, a client is sent invalidations. Valid for the moment.
+package struct Recipient {
+    package var version: RESPVersion
+    package var outputBytes: Int
+    package var isSubscribed = false
+    /// Its connection is being closed.
+    package var isLeaving = false
+    /// Nothing may be written to it: EXEC is running, or its replies wait for replicas.
+    package var isBusy = false
+    package var isBlocked = false
+    /// A command of it has not been answered yet.
+    package var awaitsReplies = false
+    /// That command may wait without end.
+    package var mayWaitForEver = false
+
+    package init(version: RESPVersion, outputBytes: Int = 0) {
+        (self.version, self.outputBytes) = (version, outputBytes)
+    }
+
+    /// A client that does not read is told of a broken redirect once.
+    package func wantsBrokenRedirect(isRepeated: Bool) -> Bool {
+        version == .v3 && !(isRepeated && isCongested)
+    }
+
+    /// Invalidations for a client that does not read are held, where their size is limited.
+    var isCongested: Bool { outputBytes > 2 * Invalidation.bytesMax }
+}

@@ -1,0 +1,170 @@
+import CacheTables
+import Configuration
+import Hooks
+import Keyspace
+import Reactor
+import Wire
+
+/// An invalidation on its way from a tracking client's core to the target of its REDIRECT.
+package struct RedirectedInvalidation: Sendable {
+    let keys: Invalidation
+    let tracker: ClientAddress
+    /// On the core that receives it.
+    package let target: ClientID
+}
+
+/// What to do about the invalidations that are held for a client.
+package enum HeldInvalidations: Equatable {
+    case nothing
+    /// The client is leaving: call `dropInvalidations`.
+    case drop
+    /// Write the first part ahead of the replies that the client awaits, and the second behind them. Either may be empty.
+    case write(ahead: Invalidation, behind: Invalidation)
+}
+
+// An invalidation goes from the key's core to the tracking client's core, and from there to the target of a REDIRECT.
+//
+// It must reach the client before any reply that shows a later write. Three rules see to that:
+//
+// 1. It leaves the key's core ahead of the turn's other mail and behind a fence, so it is opened before all that the turn causes.
+// 2. The client's core writes the invalidations that it has before each reply.
+// 3. It goes ahead of the replies that are awaited, except for the keys of those commands (`UnansweredKeys`).
+extension CoreCaching {
+    /// Tracking's share of a turn. Node then writes what is held for `clientsWithHeldInvalidations`.
+    package mutating func advanceTracking(on shard: inout Shard, at instant: Instant) {
+        closeReads()
+        let limit = settings.trackedKeysMax
+        let keysMax = limit == 0 ? Int.max : (limit - 1) / coreCount + 1
+        // Long keys and many readers per key must not lift the limit.
+        isTrimming = shard.observation.tracking.trim(
+            keysMax: keysMax, bytesMax: keysMax > .max / 1024 ? .max : max(1 << 20, keysMax * 1024))
+        dispatchInvalidations(of: &shard, at: instant)
+        if let flush, instant >= flush.deadline { invalidateEverything() }
+    }
+
+    // MARK: The key's core
+
+    /// Passes the shard's invalidations on to the cores of their clients.
+    package mutating func dispatchInvalidations(of shard: inout Shard, at instant: Instant) {
+        if exchange(&shard.observation.wasFlushed, with: false), shard.observation.tracking.hasClients {
+            for core in 0..<coreCount where core != id.index {
+                actions.request(.sendFirst(.flushed(on: id), to: CoreID(core)))
+            }
+            noteFlush(on: id, at: instant)
+        }
+        var mail: [Int: [(client: ClientID, keys: Invalidation)]] = [:]
+        for (client, keys) in shard.observation.tracking.takeInvalidations() {
+            if client.core == id.index {
+                actions.request(.invalidate(client.clientID, Invalidation(keys: keys)))
+            } else {
+                mail[client.core, default: []].append(
+                    (client.clientID, shared.admit(Invalidation(keys: keys))))
+            }
+        }
+        for (core, items) in mail { actions.request(.sendFirst(.invalidations(items), to: CoreID(core))) }
+    }
+
+    // MARK: The tracking client's core
+
+    /// Every shard reports a flush, and clients hear of it once, after the last. The deadline covers a flush that not all report.
+    mutating func noteFlush(on core: CoreID, at instant: Instant) {
+        var reports = flush ?? (cores: [], deadline: instant.advanced(byMillis: 100))
+        reports.cores.insert(core)
+        flush = reports
+        hasWork = true
+        if reports.cores.count == coreCount { invalidateEverything() }
+    }
+
+    private mutating func invalidateEverything() {
+        flush = nil
+        for client in trackers.keys { actions.request(.invalidate(client, .everything)) }
+    }
+
+    /// Holds an invalidation for a tracking client of this core until `takeHeld`, or sends it to the target of its REDIRECT.
+    package mutating func invalidate(
+        _ changed: Invalidation, for client: ClientID, version: RESPVersion, visibility: KeyVisibility
+    ) {
+        guard let tracker = trackers[client] else { return }
+        var visible = changed
+        visible.isBatched = tracker.options.mode == .broadcast
+        visible.removeKeys { !visibility.reveals($0) }
+        // The client has read a key that it may not see any more, and must still drop it.
+        if !visible.isBatched, visible.keys.count < changed.keys.count { visible = .everything }
+        guard !visible.isEmpty else { return }
+        guard let target = tracker.target else {
+            // RESP2 has no pushes.
+            if version == .v3 { hold(visible, for: client) }
+            return
+        }
+        let redirected = RedirectedInvalidation(
+            keys: shared.admit(visible), tracker: ClientAddress(client, on: id), target: target.clientID)
+        actions.append(.send(.redirected(redirected), to: CoreID(target.core)))
+    }
+
+    mutating func breakRedirect(of client: ClientID, to target: ClientAddress) {
+        guard let tracker = trackers[client], tracker.target == target else { return }
+        trackers[client]?.isRedirectBroken = true
+        let frame = Array("2\r\n$21\r\ntracking-redir-broken\r\n:\(tracker.options.redirect)\r\n".utf8)
+        actions.request(.reportBrokenRedirect(client, frame: frame, isRepeated: tracker.isRedirectBroken))
+    }
+
+    // MARK: The receiving client's core
+
+    /// Holds a redirected invalidation for its target.
+    package mutating func accept(_ redirected: RedirectedInvalidation) {
+        redirectTargets.insert(redirected.target)
+        hold(redirected.keys, for: redirected.target)
+    }
+
+    /// The target has gone: its tracking client is told.
+    package mutating func reject(_ redirected: RedirectedInvalidation) {
+        let (target, tracker) = (ClientAddress(redirected.target, on: id), redirected.tracker)
+        actions.append(.send(.redirectBroken(target: target, of: tracker.clientID), to: CoreID(tracker.core)))
+    }
+
+    /// A client is closed or reset. If it takes redirected invalidations with it, their tracking clients are told.
+    /// - Parameter losesOutput: something that was written to it may not arrive.
+    package mutating func dropInvalidations(of client: ClientID, losesOutput: Bool) {
+        let hasHeld = held.removeValue(forKey: client) != nil
+        guard redirectTargets.remove(client) != nil, hasHeld || losesOutput else { return }
+        actions.append(.broadcast(.redirectBroken(target: ClientAddress(client, on: id), of: nil)))
+    }
+
+    package var clientsWithHeldInvalidations: [ClientID] { Array(held.keys) }
+
+    package func holdsInvalidations(for client: ClientID) -> Bool { held[client] != nil }
+
+    /// Takes what can be written without passing the reply to a read that it may invalidate.
+    /// - Parameter recipient: nil if the client has gone.
+    package mutating func takeHeld(for client: ClientID, _ recipient: Recipient?) -> HeldInvalidations {
+        guard let recipient, recipient.version == .v3 || recipient.isSubscribed else {
+            held[client] = nil
+            return .nothing
+        }
+        guard !recipient.isLeaving else { return .drop }
+        guard !recipient.isBusy, !recipient.isCongested, let invalidation = held.removeValue(forKey: client)
+        else { return .nothing }
+        let (ahead, behind) = unansweredKeys(of: client, recipient).split(invalidation)
+        guard recipient.isBlocked else { return .write(ahead: ahead, behind: behind) }
+        // The reply of a blocking command has no place in the order yet.
+        if !behind.isEmpty { held[client] = behind }
+        return ahead.isEmpty ? .nothing : .write(ahead: ahead, behind: Invalidation())
+    }
+
+    /// Writes a part of what `takeHeld` has returned.
+    package mutating func write(_ invalidation: Invalidation, to reply: inout ReplyWriter) {
+        invalidationsSent += invalidation.write(to: &reply)
+    }
+
+    private mutating func hold(_ invalidation: Invalidation, for client: ClientID) {
+        held[client, default: Invalidation()].add(invalidation)
+        hasWork = true
+    }
+
+    private func unansweredKeys(of client: ClientID, _ recipient: Recipient) -> UnansweredKeys {
+        guard recipient.awaitsReplies else { return UnansweredKeys() }
+        if let tracker = trackers[client] { return tracker.unansweredKeys }
+        // The target of a REDIRECT gets invalidations in order with its replies, unless it may wait for ever.
+        return recipient.mayWaitForEver ? UnansweredKeys() : .anyKey
+    }
+}

@@ -1,0 +1,60 @@
+import CacheTables
+import Commands
+import Hooks
+import Wire
+
+// CLIENT TRACKING and its relatives.
+extension CoreCaching {
+    /// CLIENT TRACKING ON | OFF [REDIRECT id] [PREFIX prefix ...] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]. Nil for OFF.
+    package func parseTracking(_ arguments: Arguments, of client: ClientID) throws(TrackingOptions.Refusal)
+        -> TrackingOptions?
+    {
+        var words: [[UInt8]] = []
+        for argument in 2..<arguments.count { words.append(arguments[argument].copied()) }
+        return try TrackingOptions.parse(words, current: trackers[client]?.options)
+    }
+
+    /// CLIENT GETREDIR: -1 without tracking, 0 without REDIRECT.
+    package func redirect(of client: ClientID) -> Int { Int(trackers[client]?.options.redirect ?? -1) }
+
+    /// CLIENT CACHING YES | NO
+    package mutating func chooseCaching(_ arguments: Arguments, of client: ClientID, reply: inout ReplyWriter)
+    {
+        guard let mode = trackers[client]?.options.mode else {
+            return reply.error(
+                "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled"
+            )
+        }
+        let isYes = arguments[2].spells("yes")
+        guard isYes || arguments[2].spells("no") else { return reply.syntaxError() }
+        guard mode == (isYes ? .optIn : .optOut) else {
+            let (word, needed) = isYes ? ("YES", "OPTIN") : ("NO", "OPTOUT")
+            return reply.error(
+                "ERR CLIENT CACHING \(word) is only valid when tracking is enabled in \(needed) mode.")
+        }
+        trackers[client]?.hasCachingChoice = true
+        reply.ok()
+    }
+
+    /// CLIENT TRACKINGINFO
+    package func writeTrackingInfo(of client: ClientID, to reply: inout ReplyWriter) {
+        let tracker = trackers[client]
+        let (mode, hasChoice) = (tracker?.options.mode, tracker?.hasCachingChoice == true)
+        let flags: KeyValuePairs<String, Bool> = [
+            "off": tracker == nil, "on": tracker != nil, "bcast": mode == .broadcast, "optin": mode == .optIn,
+            "caching-yes": mode == .optIn && hasChoice, "optout": mode == .optOut,
+            "caching-no": mode == .optOut && hasChoice, "noloop": tracker?.options.skipsOwnWrites == true,
+            "broken_redirect": tracker?.isRedirectBroken == true,
+        ]
+        let (set, prefixes) = (flags.filter { $0.value }, tracker?.options.prefixes ?? [])
+        reply.map(3)
+        reply.bulk("flags" as StaticString)
+        reply.set(set.count)
+        for flag in set { reply.bulk(flag.key) }
+        reply.bulk("redirect" as StaticString)
+        reply.integer(redirect(of: client))
+        reply.bulk("prefixes" as StaticString)
+        reply.array(prefixes.count)
+        for prefix in prefixes { reply.bulk(prefix.span.raw) }
+    }
+}
