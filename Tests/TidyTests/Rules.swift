@@ -113,6 +113,7 @@ enum Rules {
         "Node/Features/Core+ReplicaSends.swift": "a buffer is lent to the ring until its send is over",
         "Hooks/Links/SocketAddress.swift": "the shim writes an address into a string",
         "Node/Hops/Inbox.swift": "a lock-free stack of retained addresses, on a cache line of its own",
+        "Node/Hops/MailGrid.swift": "an envelope is handed from core to core, owned by one at a time",
         "Node/Borrowing/CoreLock.swift": "the address of a core's state, guarded by an atomic",
         "Node/Hops/Fence.swift": "read by other cores while it does not change",
         "Node/Ordering/MultiWrites.swift": "counters on cache lines of their own",

@@ -1,19 +1,5 @@
-import Hooks
-import Reactor
+// perf/micro compiles this file too, with an `Envelope` of its own, so it uses nothing else of the project.
 import Synchronization
-
-/// The messages of one turn from one core to another. Owned by one core at a time; the recipient reuses it for its own mail.
-final class Envelope: @unchecked Sendable {
-    var sender = CoreID(0)
-    /// In reverse order: the recipient pops them.
-    var messages: [Message] = []
-    /// It stays unopened until this is complete.
-    var fence: Fence?
-    /// Counts the envelopes that the recipient has taken out of its inbox.
-    var arrival: UInt64 = 0
-    /// The address of the envelope that was posted before it; 0 if there is none.
-    fileprivate var below: UInt = 0
-}
 
 /// The mail of one core: a lock-free stack that all cores push to and its owner empties. Looking for mail reads one cache line,
 /// however many cores there are. Bounded by what clients may have outstanding.
@@ -30,14 +16,14 @@ struct Inbox: @unchecked Sendable {
 
     private let line: UnsafeMutablePointer<Line>
 
-    fileprivate init() {
+    init() {
         // Processors fetch cache lines in pairs.
         unsafe line = UnsafeMutableRawPointer.allocate(byteCount: 128, alignment: 128)
             .bindMemory(to: Line.self, capacity: 1)
         unsafe line.initialize(to: Line())
     }
 
-    fileprivate func deallocate() {
+    func deallocate() {
         var unread: [Envelope] = []
         takeAll(into: &unread)
         unsafe UnsafeMutableRawPointer(line).deallocate()
@@ -73,21 +59,5 @@ struct Inbox: @unchecked Sendable {
             address = envelope.below
             list.append(envelope)
         }
-    }
-}
-
-/// The inbox and the doorbell of every core. Shared; built once at start.
-final class MailGrid: Sendable {
-    let inboxes: [Inbox]
-    let doorbells: [Doorbell]
-
-    init(coreCount: Int) {
-        inboxes = (0..<coreCount).map { _ in Inbox() }
-        doorbells = (0..<coreCount).map { _ in Doorbell() }
-    }
-
-    deinit {
-        for inbox in inboxes { inbox.deallocate() }
-        for bell in doorbells { bell.deallocate() }
     }
 }

@@ -1,5 +1,5 @@
 // What the engine does for each request, piece by piece, without a kernel in between: parser, command lookup, table,
-// reply writer, mailbox, and all of them together on one pipeline.
+// reply writer, inbox, and all of them together on one pipeline.
 //
 // Each sample is a thousand operations or more (`scalingFactor`), so that reading the clock does not show. A table or a
 // buffer is made once, before the measuring starts.
@@ -15,6 +15,6 @@ let benchmarks: @Sendable () -> Void = {
     parserBenchmarks()
     replyBenchmarks()
     tableBenchmarks()
-    mailboxBenchmarks()
+    inboxBenchmarks()
     pathBenchmarks()
 }

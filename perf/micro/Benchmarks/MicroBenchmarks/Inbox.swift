@@ -1,0 +1,1 @@
+../../../../Sources/Server/Node/Hops/Inbox.swift
