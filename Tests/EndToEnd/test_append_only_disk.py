@@ -8,7 +8,7 @@ import time
 import pytest
 import redis
 
-from support import faulty_disk
+from support import faulty_disk, programs
 from support.append_log import accepts, client, kill, last_increment, start_in, wait_for_rewrite
 from support.resp import Connection, encode
 from support.slots import keys_on_each_core
@@ -18,7 +18,8 @@ from support.waiting import wait_for
 @pytest.fixture
 def disk(tmp_path):
     if not faulty_disk.is_possible():
-        pytest.skip("a faulty disk needs root, /dev/fuse and Debian's python3-fusepy")
+        pytest.skip("a faulty disk needs root and /dev/fuse")
+    programs.require(faulty_disk.PYTHON, "-c", "import fusepy")
     with faulty_disk.FaultyDisk(tmp_path) as disk:
         yield disk
 

@@ -57,7 +57,6 @@ def test_every_command_verified(server):
             connection.command("FLUSHALL")
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("protocol", ["resp2", "resp3"])
 def test_valkey(start, protocol):
     server = start(binary=peers.valkey9())

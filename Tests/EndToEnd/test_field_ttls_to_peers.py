@@ -9,7 +9,7 @@ from support.waiting import wait_for
 DEADLINE = 4_000_000_000_000
 SIZES = {"small": 3, "large": 3000}
 WARNING = "those fields will not expire there"
-NEWER = [pytest.param(peer, marks=pytest.mark.long) for peer in (peers.redis8, peers.valkey9)]
+NEWER = [peers.redis8, peers.valkey9]
 
 
 def key(name):

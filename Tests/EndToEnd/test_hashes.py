@@ -1,11 +1,10 @@
 """Hash fields that expire, and what a comparison with redis-server 7.0 cannot show of hashes."""
 
-import os
 import random
 
 import pytest
 
-from support import settings
+from support import peers, settings
 from support.append_log import client, kill, start_in, start_redis_in, wait_for_rewrite
 from support.replication import ask, assert_copies, follow
 from support.resp import parse
@@ -49,7 +48,6 @@ def test_every_unit_means_the_same_deadline(node1):
     assert parse(replies[-1]) == [reply for _, reply in table]
 
 
-@pytest.mark.skipif(not os.path.exists(settings.REDIS8), reason="needs tuning/setup peers")
 def test_deadlines_behave_as_in_redis_8(node1):
     chance = random.Random(settings.SEED or 1)
 
@@ -64,7 +62,7 @@ def test_deadlines_behave_as_in_redis_8(node1):
         ])
 
     commands = [command() for _ in range(2000)]
-    with Server(settings.REDIS8) as peer, peer.connect() as theirs, node1.connect() as ours:
+    with Server(peers.redis8()) as peer, peer.connect() as theirs, node1.connect() as ours:
         for words, got, wanted in zip(commands, ours.pipeline(commands), theirs.pipeline(commands), strict=True):
             assert got == wanted, words
 

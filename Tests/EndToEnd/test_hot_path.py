@@ -6,14 +6,13 @@ and growing cost."""
 
 import os
 import re
-import shutil
 import signal
 import subprocess
 import time
 
 import pytest
 
-from support import counter, sandbox, settings
+from support import counter, programs, sandbox, settings
 from support.resp import Connection
 
 KEYS = 512
@@ -90,10 +89,10 @@ def test_the_counter_counts(counted):
         assert counts()[0] - before[0] > 200
 
 
-@pytest.mark.skipif(shutil.which("strace") is None, reason="strace is not installed")
 @sandbox.needs_io_uring
 def test_one_system_call_a_turn(start, tmp_path):
     """A pipeline that arrives in one piece is one turn: received, executed, answered by one enter each way."""
+    programs.require("strace")
     server = start()
     trace = tmp_path / "trace"
     with Connection(("127.0.0.1", server.port)) as connection:

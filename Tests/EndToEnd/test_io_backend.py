@@ -4,14 +4,13 @@ import json
 import os
 import re
 import resource
-import shutil
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 
-from support import settings
+from support import programs, settings
 from support.bench import command_line
 from support.sandbox import CONTAINER, HAS_IO_URING, WrappedServer, needs_io_uring, without
 from support.server import Server
@@ -83,9 +82,9 @@ def test_bench_and_doctor_work_in_a_container():
 
 
 @needs_io_uring
-@pytest.mark.skipif(shutil.which("strace") is None, reason="strace is not installed")
 @pytest.mark.skipif(os.geteuid() != 0 and resource.getrlimit(resource.RLIMIT_MEMLOCK)[0] >= 0, reason="locked memory is limited")
 def test_snapshot_buffers_stay_registered_until_memory_purge(tmp_path):
+    programs.require("strace")
     trace = tmp_path / "trace"
     strace = ["strace", "-Df", "-X", "raw", "-e", "trace=io_uring_register", "-o", str(trace)]
 

@@ -3,11 +3,10 @@
 import threading
 
 import pytest
+import redis as redis_py
 
-redis_py = pytest.importorskip("redis")
-
-from support import settings  # noqa: E402
-from support.server import free_port  # noqa: E402
+from support import settings
+from support.server import free_port
 
 pytestmark = pytest.mark.filterwarnings("ignore")
 

@@ -3,13 +3,12 @@
 import os
 import random
 import re
-import shutil
 from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 
-from support import settings
+from support import programs, settings
 from support.bench import bench, good
 from support.resp import Connection, encode
 from support.sandbox import HAS_IO_URING, WrappedServer, needs_io_uring
@@ -111,8 +110,9 @@ def test_replies_of_changing_sizes_beside_snapshots(start):
 
 
 @needs_io_uring
-@pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("setpriv"), reason="needs root and setpriv")
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 def test_replies_are_copied_beyond_the_locked_memory_limit():
+    programs.require("setpriv")
     limited = ["prlimit", f"--memlock={2 << 20}", "setpriv", "--bounding-set", "-ipc_lock"]
     with WrappedServer(limited, ZERO_COPY, cores=1) as node, node.connect() as client:
         value = random.Random(1).randbytes(3 << 20)

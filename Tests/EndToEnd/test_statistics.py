@@ -122,7 +122,6 @@ def test_monitor_and_slow_log_show_no_password(start):
             assert b"secret" not in text and b"(redacted)" in text and b"shown" in text
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("is_primary", [True, False], ids=["primary", "replica"])
 def test_waitaof_works_with_redis_8(start, is_primary):
     directives = {"appendonly": "yes", "repl-diskless-sync-delay": 0}

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from harness import counters, servers
+from support import programs
 
 PERF = Path(__file__).resolve().parents[1]
 NODE = servers.RELEASE / "coronet"
@@ -16,8 +17,12 @@ pytestmark = [
     pytest.mark.long,
     pytest.mark.timeout(900),
     pytest.mark.skipif(not NODE.exists(), reason=f"there is no release build; build: {servers.BUILDS}"),
-    pytest.mark.skipif(not counters.tracer(), reason="neither perf nor strace counts system calls here"),
 ]
+
+
+@pytest.fixture(scope="module", autouse=True)
+def tracer():
+    programs.require(counters.tracer() or "strace")
 
 
 def slowed(folder: Path) -> Path:

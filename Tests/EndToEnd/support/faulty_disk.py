@@ -18,8 +18,7 @@ PYTHON = "/usr/bin/python3"
 
 
 def is_possible() -> bool:
-    probe = subprocess.run([PYTHON, "-c", "import fusepy"], capture_output=True)
-    return probe.returncode == 0 and os.path.exists("/dev/fuse") and os.geteuid() == 0
+    return os.path.exists("/dev/fuse") and os.geteuid() == 0
 
 
 class FaultyDisk:

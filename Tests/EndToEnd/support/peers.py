@@ -1,4 +1,6 @@
-"""Redis 8 and Valkey 9 for tests marked `long`: `start(binary=peers.redis8())`. `tuning/setup peers` installs them."""
+"""Redis 8 and Valkey 9: `start(binary=peers.redis8())`. `tuning/setup peers` installs them.
+
+A test that misses one is skipped, or fails if CORONET_PEERS=1."""
 
 import os
 
@@ -8,16 +10,17 @@ from . import settings
 
 
 def redis8() -> str:
-    """The path of Redis 8's server. Skips the test if it is not installed."""
+    """The path of Redis 8's server."""
     return _installed(settings.REDIS8)
 
 
 def valkey9() -> str:
-    """The path of Valkey 9's server. Skips the test if it is not installed."""
+    """The path of Valkey 9's server."""
     return _installed(settings.VALKEY)
 
 
 def _installed(path: str) -> str:
     if not os.access(path, os.X_OK):
-        pytest.skip(f"{path} is not installed: run tuning/setup peers")
+        give_up = pytest.fail if settings.NEEDS_PEERS else pytest.skip
+        give_up(f"{path} is not installed: run tuning/setup peers")
     return path

@@ -41,6 +41,8 @@ SEED = int(os.environ.get("CORONET_SEED", "0")) or None
 PEERS = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "coronet"
 REDIS8 = os.environ.get("REDIS8_SERVER") or str(PEERS / "redis-server-8.8.0/bin/redis-server")
 VALKEY = os.environ.get("VALKEY_SERVER") or shutil.which("valkey-server") or str(PEERS / "valkey-server-9.1.0/bin/valkey-server")
+# CORONET_PEERS=1 fails the tests that miss one of the two, instead of skipping them.
+NEEDS_PEERS = os.environ.get("CORONET_PEERS", "") == "1"
 
 
 def is_redis(binary: str) -> bool:
