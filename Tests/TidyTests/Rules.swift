@@ -108,7 +108,7 @@ enum Rules {
         "NodeProgram/NodeListeners.swift": "unlink(2) of the Unix socket",
         "Node/Core/Core+Flush.swift": "a reply buffer is lent to the ring until its send is over",
         "Node/Connections/ZeroCopyReplies.swift": "a reply buffer is registered with the ring by address",
-        "Node/AppendLog/Core+WriteLog.swift": "a batch is lent to the ring until it is written",
+        "Persistence/AOF/Writing/AOFState+Write.swift": "a batch is lent to the ring until it is written",
         "Node/Links/Core+Links.swift": "a link's buffer is lent to the ring until its send is over",
         "Node/Features/Core+ReplicaSends.swift": "a buffer is lent to the ring until its send is over",
         "Hooks/Links/SocketAddress.swift": "the shim writes an address into a string",

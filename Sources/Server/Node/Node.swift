@@ -13,7 +13,6 @@
 //   Control/      what asks all cores at once (INFO, CONFIG SET, CLIENT LIST, ...)
 //   Clients/      HELLO, CLIENT, MONITOR, pauses, passwords
 //   Persistence/  snapshots: SAVE, BGSAVE, loading
-//   AppendLog/    the append-only file: writing, rewriting, replaying
 //   Replication/  the role, the link to a primary, feeds to replicas, WAIT and FAILOVER
 //   PubSub/       subscriptions, and messages between cores
 //   Eviction/     what a core does when memory is short

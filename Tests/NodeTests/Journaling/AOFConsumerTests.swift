@@ -7,6 +7,7 @@ import Wire
 
 @testable import Configuration
 @testable import Node
+@testable import Persistence
 
 /// The AOF as the journal's consumer: one file for all cores.
 @Suite struct AOFConsumerTests {
@@ -16,9 +17,9 @@ import Wire
         let harness = try NodeHarness(seed: seed, cores: cores, disk: disk) { tuning in
             tuning.log.isOn = true
             tuning.log.policy = policy
+            // The harness replays records only.
+            tuning.log.usesSnapshotBase = false
         }
-        // The harness replays records only.
-        harness.node.configuration.withLock { $0.assume("aof-use-rdb-preamble", "no") }
         harness.startLog()
         harness.settle()
         return harness
@@ -110,7 +111,7 @@ import Wire
             state.shard.empty()
         }
         harness.wait(millis: 1500)
-        #expect(harness.sum { $0.log.isOn || $0.feedsAOF ? 1 : 0 } == 0)
+        #expect(harness.sum { $0.aof.writer.isOn || $0.feedsAOF ? 1 : 0 } == 0)
         harness.beginStep { $0.conditions.remove(.loading) }
         harness.wait(millis: 200)
         #expect(harness.ask(peer, ["SET", "c", "1"]) == "+OK\r\n")

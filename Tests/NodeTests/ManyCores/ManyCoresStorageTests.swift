@@ -5,6 +5,7 @@ import Reactor
 import Testing
 
 @testable import Node
+@testable import Persistence
 
 /// Eviction, the AOF and snapshots on nodes of 2 to 128 cores.
 @Suite struct ManyCoresStorageTests {

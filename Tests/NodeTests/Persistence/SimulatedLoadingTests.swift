@@ -93,7 +93,7 @@ import Testing
 
     private func replay(_ file: [UInt8], cores: Int) throws -> (data: String, bytesRead: Int) {
         let (harness, disk) = try node(cores: cores)
-        let folder = harness.node.logFolder
+        let folder = harness.node.aof.folder
         try disk.makeFolder(folder.path)
         try disk.write(folder.path(of: "appendonly.aof.1.incr.aof"), file)
         try disk.write(

@@ -2,6 +2,7 @@ import Reactor
 import Testing
 
 @testable import Node
+@testable import Persistence
 
 /// A command over several cores of which one has no room: nothing of it stays anywhere, and nobody has seen any of it.
 @Suite struct FullShardTests {
@@ -63,8 +64,8 @@ import Testing
         harness.wait(millis: 2000)
         #expect(String(decoding: peer.read(), as: UTF8.self).hasSuffix(":1\r\n+OK\r\n"))
         var logs = ""
-        for file in try disk.list(harness.node.logFolder.path) where file.name.hasSuffix(".aof") {
-            let path = harness.node.logFolder.path + "/" + file.name
+        for file in try disk.list(harness.node.aof.folder.path) where file.name.hasSuffix(".aof") {
+            let path = harness.node.aof.folder.path + "/" + file.name
             logs += String(decoding: try disk.read(path, from: 0, count: try disk.size(path)), as: UTF8.self)
         }
         #expect(logs.contains("kept") && !logs.contains("new"))

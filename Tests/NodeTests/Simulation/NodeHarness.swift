@@ -82,14 +82,12 @@ final class NodeHarness {
     func startLog() {
         var settings = Settings(SettingsStore())
         settings.log.isOn = true
-        let start = LogStart.prepare(settings, node.logFolder, node.disk, node.logger)
-        guard let start else {
+        guard node.aof.prepareStart(settings, node.logger) else {
             let inspector = LogInspector(
-                folder: node.logFolder.path, names: node.logFolder.names, singlePath: "-", disk: node.disk)
+                folder: node.aof.folder.path, names: node.aof.folder.names, singlePath: "-", disk: node.disk)
             let report = inspector.inspect(wantsLog: true, loadsTruncated: true, snapshot: .none)
             preconditionFailure("the log is refused: \(report.findings) \(report.problems)")
         }
-        node.logStart.withLock { $0 = start }
         self.start()
     }
 

@@ -4,6 +4,7 @@ import Reactor
 import Testing
 
 @testable import Node
+@testable import Persistence
 
 /// Crashes of a simulated machine: what was acknowledged under `always` is there afterwards.
 @Suite struct SimulatedLogTests {
@@ -17,7 +18,7 @@ import Testing
             tuning.log.rewritePercentage = 0
             tuning.log.backlogBytesMax = backlogBytesMax
         }
-        harness.node.logFigures.commitsByWrite.store(commitsByWrite, ordering: .relaxed)
+        harness.node.aof.commitsByWrite.store(commitsByWrite, ordering: .relaxed)
         harness.startLog()
         harness.settle()
         return harness
@@ -133,7 +134,7 @@ import Testing
             peer.send(RequestText.bytes(["SET", "k", String(repeating: "v", count: 100)]))
             harness.world.advance(byMillis: 2)
             harness.settle()
-            let backlog = harness.sum { UInt64($0.log.pending.count + $0.log.inFlight.count) }
+            let backlog = harness.sum { UInt64($0.aof.writer.pending.count + $0.aof.writer.inFlight.count) }
             backlogMost = max(backlogMost, Int(backlog))
         }
         #expect((10_000..<12_000).contains(backlogMost))
@@ -265,7 +266,7 @@ import Testing
         let reply = isInTransaction ? harness.ask(other, ["MULTI"], off, ["EXEC"]) : harness.ask(other, off)
         #expect(reply.hasSuffix("+OK\r\n"))
         harness.wait(millis: 100)
-        #expect(harness.sum { $0.log.isOn ? 1 : 0 } == 0 && harness.leftOvers == [])
+        #expect(harness.sum { $0.aof.writer.isOn ? 1 : 0 } == 0 && harness.leftOvers == [])
 
         let again = try node(seed, on: disk, .everySecond)
         let peer = again.connect(core: 0)
@@ -285,10 +286,10 @@ import Testing
         tuning.log.isOn = false
         // The other core has not heard of it yet.
         harness.retune(0, tuning)
-        #expect(harness.cores[0].state.log.isEnding && !harness.cores[1].state.log.isEnding)
+        #expect(harness.cores[0].state.aof.writer.isEnding && !harness.cores[1].state.aof.writer.isEnding)
         #expect(harness.ask(peer, ["SWAPDB", "1", "2"]) == "+OK\r\n")
         harness.wait(millis: 5000)
-        #expect(harness.sum { $0.log.isOn || $0.feedsAOF ? 1 : 0 } == 0)
+        #expect(harness.sum { $0.aof.writer.isOn || $0.feedsAOF ? 1 : 0 } == 0)
     }
 
     @Test func aFullDiskRefusesWritesUntilThereIsRoom() throws {
@@ -354,7 +355,7 @@ import Testing
         harness.wait(millis: 300)
         #expect(peer.read() == Array("+OK\r\n".utf8))
         #expect(harness.ask(other, ["SET", "e", "3"]) == "+OK\r\n")
-        #expect(!harness.cores[0].state.log.isOn && !harness.cores[1].state.log.isOn)
+        #expect(!harness.cores[0].state.aof.writer.isOn && !harness.cores[1].state.aof.writer.isOn)
     }
 
     @Test func afterAFailedSyncAFullDiskKeepsNobodyWaiting() throws {
@@ -396,7 +397,7 @@ import Testing
         // The first round after the failure begins the rewrite that mends it.
         harness.wait(millis: 5000)
         #expect(harness.ask(peer, ["SET", "b", "2"]) == "+OK\r\n")
-        #expect(harness.node.logFigures.rewrites.load(ordering: .relaxed) > 0)
+        #expect(harness.node.aof.statistics.rewrites.load(ordering: .relaxed) > 0)
         #expect(disk.faults.failingSyncs == 0)
     }
 }

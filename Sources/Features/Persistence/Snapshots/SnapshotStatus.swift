@@ -29,8 +29,7 @@ package final class SnapshotStatus: Sendable {
     /// The most that the last snapshot held in memory.
     package let lastBytesHeld = Atomic<Int>(0)
 
-    /// Cores that hold so much of a snapshot, or of the AOF, that writes have to wait for the disk: each counts itself once for
-    /// either.
+    /// Cores that hold so much of a snapshot that writes have to wait for the disk.
     package let coresCongested = Atomic<Int>(0)
 
     /// The file that is being loaded.

@@ -79,13 +79,14 @@ extension Snapshots {
         case .success(let replaced): closeCommitted(job, removing: replaced, at: moment)
         case .failure(let error):
             job.fail("the manifest cannot be replaced", error)
-            actions.request(.stopIfManifestIsLost)
-            resume(with: .closeCommitted(job))
+            closeCommitted(job, at: moment)
         }
     }
 
     /// Closes the old file and the folder, and removes the AOF files that a new base has replaced.
-    mutating func closeCommitted(_ job: SnapshotJob, removing replaced: [String] = [], at moment: Moment) {
+    private mutating func closeCommitted(
+        _ job: SnapshotJob, removing replaced: [String] = [], at moment: Moment
+    ) {
         for case let file? in [coordinator.oldFile.take(), coordinator.folder.take()] {
             operations.append(.close(file))
         }

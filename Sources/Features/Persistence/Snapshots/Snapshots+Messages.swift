@@ -26,7 +26,6 @@ extension Snapshots {
         case placeHeader(SnapshotJob)
         /// Has the paths of the files that the new AOF base replaces, or the reason why the manifest is still the old one.
         case manifestReplaced(SnapshotJob, Result<[String], DiskError>)
-        case closeCommitted(SnapshotJob)
         case answer(SnapshotWaiter, SnapshotJob)
         case startQueuedJob
         case stopIfAllIsSaved(SnapshotWaiter, changesSaved: UInt64)
@@ -49,7 +48,6 @@ extension Snapshots {
 
         /// The new base has its name: replace the manifest, then deliver `manifestReplaced`.
         case replaceManifest(AOFRewrite, SnapshotJob)
-        case stopIfManifestIsLost
         case rewriteEnded(AOFRewrite, SnapshotJob)
         /// No job was queued behind the last one, or it has begun: a rewrite that waits may try.
         case startWaitingRewrite
@@ -106,7 +104,6 @@ extension Snapshots {
         case .closeWithoutReply(let pending): actions.request(.closeWithoutReply(pending))
         case .placeHeader(let job): placeHeader(of: job, totals, at: moment)
         case .manifestReplaced(let job, let result): manifestReplaced(for: job, result, at: moment)
-        case .closeCommitted(let job): closeCommitted(job, at: moment)
         case .answer(let waiter, let job): answer(waiter, after: job, at: moment)
         case .startQueuedJob: startQueuedJob(totals, at: moment)
         case .stopIfAllIsSaved(let waiter, let saved):

@@ -36,7 +36,7 @@ extension CoreState {
             let socket = connections[index].socket
             return endWait(of: socket, ending) || replication.cutWaitShort(of: socket)
                 || cutLeaseWaitShort(index)
-                || answerLogWait(of: socket)
+                || cutAOFWaitShort(of: socket)
         }
         return false
     }

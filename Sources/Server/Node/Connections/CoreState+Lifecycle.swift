@@ -3,6 +3,7 @@ import Commands
 import Glibc
 import Hooks
 import Keyspace
+import Persistence
 import Reactor
 import Service
 import Wire
@@ -194,7 +195,7 @@ extension CoreState {
         if endWait(of: connections[slot].socket, .clientLeft) { return }
         if cutLeaseWaitShort(slot) { return }
         if replication.cutWaitShort(of: connections[slot].socket) { return }
-        if !answerLogWait(of: connections[slot].socket) { closeAfterReply(slot: slot) }
+        if !cutAOFWaitShort(of: connections[slot].socket) { closeAfterReply(slot: slot) }
     }
 
     // MARK: Closing
@@ -246,6 +247,7 @@ extension CoreState {
         guard isCurrent(socket) else { return }
         if connections[slot].flags.contains(.monitor) { forgetMonitor(socket) }
         abandonWait(of: socket)
+        aof.clientClosed(socket)
         endSubscriptions(of: slot)
         endCaching(slot)
         if replication.isInUse { replication.clientClosed(socket) }

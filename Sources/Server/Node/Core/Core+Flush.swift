@@ -8,7 +8,7 @@ extension Core where Ring: ~Copyable {
     mutating func flush() {
         state.prepareMail()
         if state.active.contains(.replication) { flushFeeds() }
-        if state.log.isOn { writeLog() }
+        if state.writesAOF { writeAOF() }
         if state.feedsAOF { state.followAOF() }
         // No client may see an effect of this turn before its fence.
         if state.office.needsFence { wakePeers() }

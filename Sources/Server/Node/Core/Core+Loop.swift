@@ -35,7 +35,7 @@ extension Core where Ring: ~Copyable {
                 break
             }
         }
-        finishLog()
+        finishAOF()
         // One turn more: what the last one asked for still has to reach the kernel.
         turn()
     }

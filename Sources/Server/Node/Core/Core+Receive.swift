@@ -27,7 +27,7 @@ extension Core where Ring: ~Copyable {
             case .fileOpened, .fileRead, .fileWritten, .fileSynced, .fileAllocated, .fileCut, .fileClosed,
                 .fileRenamed, .fileRemoved:
                 state.snapshotFileEvent(event)
-                logEvent(event)
+                aofFileEvent(event)
             }
             if batch.isFull { executeBatch() }
         }

@@ -96,7 +96,7 @@ extension CoreState {
         saveIfDue()
         rewriteIfDue()
         if id == Self.director {
-            if !reportLogProgress() { snapshots.logLoadProgress(at: moment) }
+            if !aof.logLoadProgress(nowSeconds: now.rawValue / 1000) { snapshots.logLoadProgress(at: moment) }
             snapshots.logSaveProgress(at: instant)
             flushIfDue()
         }

@@ -3,6 +3,7 @@ import Commands
 import Configuration
 import Hooks
 import Logging
+import Persistence
 import Reactor
 import Service
 import Wire
@@ -36,7 +37,7 @@ extension CoreState {
 
     /// Under the lock of the settings.
     private func noteAOFSwitchedOff() {
-        node.logFigures.timesSwitchedOff.add(1, ordering: .relaxed)
+        node.aof.noteSwitchedOff()
     }
 
     /// Each core takes the settings that are in force when it gets the message, so all cores end with the same even if two changes
@@ -56,7 +57,7 @@ extension CoreState {
             state.take(CoreTuning(state.node.settings))
             guard change.beginsAOF else { return true }
             do throws(DiskError) {
-                try state.beginLog()
+                try state.beginAOF()
                 return true
             } catch {
                 return false
@@ -85,7 +86,7 @@ extension CoreState {
         let new = tunedForRole(configured)
         tuning = new
         updateReplicationConditions()
-        tuneLog()
+        applyAOFSettings()
         // Not a setting: DEBUG changed it.
         tuning.expiresActively = old.expiresActively
         // No key has to go for buffers that nobody needs.

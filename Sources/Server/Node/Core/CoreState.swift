@@ -114,17 +114,9 @@ struct CoreState: ~Copyable {
     var effects = EffectLog.batch(isOn: false)
     var journaling = JournalingState()
     var heldReplies = HeldReplies()
-    /// Its place in the log that is being replayed.
-    var replay = ReplayState()
-    /// The writer of the append-only file; off on all cores but the first.
-    var log = CoreLog()
-    /// Those who wait for it to be on the disk, and how many there were.
-    var logWaits: [UInt64: LogWait] = [:]
-    var logWaitsBegun: UInt64 = 0
+    var aof: AOFState
     /// What goes on when the disk thread is done.
     var diskWaits: [DiskWait] = []
-    /// An errno value while the log cannot be written: writes are refused. 0: they are not.
-    var logRefusal: Int32 = 0
     var admin: Administration
     /// The node is stopping: connections go as soon as they are answered.
     var isStopping = false
@@ -158,7 +150,11 @@ struct CoreState: ~Copyable {
         pubsub = CorePubSub(id: id, directory: node.subscriptions)
         snapshots = Snapshots(
             core: id, coreCount: node.coreCount, status: node.persistence, settings: tuning.snapshots,
-            aofFolder: node.logFolder, disk: node.disk, logger: node.sink.logger(core: id.index))
+            aofFolder: node.aof.folder, disk: node.disk, logger: node.sink.logger(core: id.index))
+        aof = AOFState(
+            core: id, coreCount: node.coreCount, settings: tuning.log, latencyCyclesMin: tuning.latencyCycles,
+            shared: node.aof, snapshots: node.persistence, journal: node.journal,
+            logger: node.sink.logger(core: id.index))
         outbox = Outbox(id: id, coreCount: node.coreCount)
         monitors = MonitorState(core: id, coreCount: node.coreCount)
         office = PostOffice(id: id, grid: node.mail)

@@ -60,7 +60,7 @@ extension CoreTuning {
         outputLimits = settings.outputBufferLimits
         hasStrictOrder = settings.hasStrictPipelineOrder
         ordersMultiShardCalls = settings.ordersMultiShardCalls
-        log = LogTuning(settings)
+        log = AOFSettings(settings)
         replication = settings.replication
         access = settings.access
         tls = settings.tls

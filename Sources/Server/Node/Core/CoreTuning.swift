@@ -54,7 +54,7 @@ struct CoreTuning: Sendable {
     var snapshots = SnapshotSettings()
     var allowsDebug = Settings.Admission.no
     var admitsToProtectedConfigs = Settings.Admission.no
-    var log = LogTuning()
+    var log = AOFSettings()
     var replication = ReplicationSettings()
     var access = AccessSettings()
     var tls = TLSSettings()

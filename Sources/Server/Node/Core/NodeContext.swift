@@ -38,18 +38,10 @@ final class NodeContext: Sendable {
     let scripting = SharedScripting()
     let caching = NodeCaching()
     let disk: any Disk
-    let logFolder: LogFolder
-    let logFigures = LogFigures()
-    let aofStatus: AOFStatus
+    let aof: SharedAOF
     let diskThread = DiskThread()
     let resolver = NameResolver()
     let shutdownLock = ShutdownLock()
-    /// It is not decided yet what the node starts from: `logStart`, and what `persistence` is to load.
-    let isPreparing = Atomic<Bool>(false)
-    /// What is to be done about the log at the start.
-    let logStart = Mutex(LogStart.off)
-    /// The replay of the log that is under way.
-    let logReplay = Mutex<LogReplayJob?>(nil)
     let persistence: SnapshotStatus
     let sink: LogSink
     let logger: Logger
@@ -91,15 +83,13 @@ final class NodeContext: Sendable {
         self.region = region
         self.listeners = listeners
         self.disk = disk
-        let log = Settings(store).log
-        logFolder = LogFolder(name: log.folderName, names: LogNames(stem: log.fileName), disk: disk)
+        aof = SharedAOF(Settings(store).log, disk: disk, coreCount: coreCount)
         logger = sink.logger()
         admin = SharedAdministration(store)
         renames = store.renames
         mail = MailGrid(coreCount: coreCount)
         memory = NodeMemory(coreCount: coreCount)
         multiWrites = MultiWrites(coreCount: coreCount)
-        aofStatus = AOFStatus(coreCount: coreCount)
         cores = (0..<coreCount).map { _ in CorePanel() }
     }
 
@@ -109,12 +99,15 @@ final class NodeContext: Sendable {
     /// The directives in force, typed. Takes a lock and reads texts: not for the data path.
     var settings: Settings { Settings(configuration.withLock { $0 }) }
 
-    /// The first base of a log that is to be is not whole yet: a node that stopped now would lose what it has acknowledged.
+    /// The first base of the AOF is not whole yet: a node that stopped now would lose what it has acknowledged.
     /// Takes a lock: not for the data path.
-    var isBeginningLog: Bool {
-        (logFigures.isBeginning.load(ordering: .relaxed)
-            || logFigures.awaitsBeginning.load(ordering: .relaxed))
-            && settings.log.isOn
+    var isBeginningLog: Bool { aof.lacksFirstBase && settings.log.isOn }
+
+    /// Ends the node with exit code 1.
+    func stopWithFailure() {
+        exitCode.store(1, ordering: .releasing)
+        isStopping.store(true, ordering: .sequentiallyConsistent)
+        Signals.reportCoreEnded()
     }
 
     /// Bytes used by the shards of all cores, as of their last turns. Reads every core's panel: not for the data path.

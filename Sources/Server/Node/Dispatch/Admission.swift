@@ -1,5 +1,6 @@
 import Commands
 import Hooks
+import Persistence
 import Reactor
 import Service
 
@@ -70,7 +71,7 @@ extension CoreState {
         switch obstacle {
         case .busyScript: node.scripting.running.busyError
         case .loading: "\(Refusal.loading)"
-        case .cannotLog: "MISCONF Errors writing to the AOF file: \(errorName(logRefusal))"
+        case .cannotLog: "MISCONF Errors writing to the AOF file: \(errorName(aof.refusal))"
         case .readOnlyReplica: "READONLY You can't write against a read only replica."
         case .lacksReplicas: "NOREPLICAS Not enough good replicas to write."
         case .staleReplica: "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."

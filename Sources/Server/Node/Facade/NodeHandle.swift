@@ -3,6 +3,7 @@ import Cluster
 import Configuration
 import Hooks
 import Logging
+import Persistence
 import Reactor
 import Regions
 import Service
@@ -33,14 +34,18 @@ package struct NodeHandle: Sendable {
     /// Starts the threads that do blocking work, and begins to examine the data files.
     /// - Returns: false if the node must not start. The reason has been logged.
     package func prepareStart(_ settings: Settings, _ gate: StartGate) -> Bool {
-        let preparation = StartPreparation(context, settings, gate)
+        let preparation = StartPreparation(
+            settings, aof: context.aof, snapshots: context.persistence, coreCount: context.coreCount,
+            logger: context.logger)
         do throws(PinnedThread.Failure) {
             try context.diskThread.begin()
             try context.admin.fileThread.begin(name: "config-files")
             try context.cluster?.fileThread.begin(name: "nodes-file")
             try context.region?.fileThread.begin(name: "region-file")
             try context.resolver.begin()
-            try preparation.begin()
+            try preparation.begin(
+                waking: gate, isStopping: { [context] in context.isStopping.load(ordering: .relaxed) },
+                stopNode: { [context] in context.stopWithFailure() })
         } catch {
             context.logger.critical("\(error.description)")
             return false

@@ -1,6 +1,7 @@
 import Configuration
 import Hooks
 import Keyspace
+import Persistence
 import Reactor
 import Service
 import Wire
@@ -34,12 +35,7 @@ package final class SteppedNode<Ring: RingDriver & ~Copyable> {
             coreCount: count, identity: .new(coreCount: count), store: store, sink: sink, corePorts: [],
             disk: disk)
         let settings = Settings(store)
-        if settings.log.isOn {
-            guard let start = LogStart.prepare(settings, node.logFolder, disk, node.logger) else {
-                throw .unusableAOF
-            }
-            node.logStart.withLock { $0 = start }
-        }
+        if settings.log.isOn, !node.aof.prepareStart(settings, node.logger) { throw .unusableAOF }
         var memory = ShardConfiguration(hashSeed: (1, 2), startMicros: 1)
         (memory.arenaBytes, memory.hugePages) = (arenaBytes, false)
         let tuning = Self.untimed(CoreTuning(settings))

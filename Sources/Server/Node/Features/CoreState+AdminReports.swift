@@ -14,7 +14,7 @@ import Wire
 private struct CoreAnswer: Sendable {
     var report: CoreReport
     var snapshotBytes: (held: Int, peak: Int)
-    var log: CoreLogReport
+    var aof: AOFReport
     var replication: ReplicationReport
     var caching: CachingReport
 }
@@ -73,11 +73,10 @@ extension CoreState {
         admin.resetStatistics(&statistics, of: &shard)
         memory.resetStatistics()
         resetCachingStatistics()
-        log.stream.delayedSyncs = 0
+        aof.resetStatistics()
         guard id == .first else { return }
         replication.resetStatistics()
         node.persistence.saves.store(0, ordering: .relaxed)
-        node.logFigures.rewrites.store(0, ordering: .relaxed)
     }
 
     private mutating func answerWithReport(
@@ -110,7 +109,7 @@ extension CoreState {
         return CoreAnswer(
             report: report,
             snapshotBytes: (snapshotBytesHeld, snapshotBytesPeak),
-            log: logReport,
+            aof: aof.report(isLoading: conditions.contains(.loading)),
             replication: replicationReport,
             caching: caching.report(of: shard))
     }
@@ -120,10 +119,10 @@ extension CoreState {
         report.scriptBytes = memory.scriptBytes
         (report.clientBytes, report.spareBufferBytes) = (memory.clientBytes, memory.spareBufferBytes)
         report.clientsBlocked =
-            logWaits.count + blocking.waiters.count + caching.leaseWaitCount
+            aof.waits.count + blocking.waiters.count + caching.leaseWaitCount
             + replication.waitingClients.count
         report.clientsTimed = blocking.timed.count + caching.leaseWaitCount
-        report.clientsTimed += logWaits.values.count { $0.deadline != nil }
+        report.clientsTimed += aof.timedWaitCount
         report.clientsTimed += replication.waitingClients.timed
         for slot in 0..<connections.count where connections[slot].flags.contains(.open) {
             report.inputBufferMax = max(report.inputBufferMax, connections[slot].inputCapacity)
@@ -163,17 +162,18 @@ extension CoreState {
 
     private func addPersistence(_ cores: [CoreAnswer], nowSeconds: Int64, to info: inout FeatureInfo) {
         var snapshots = SnapshotStatistics(node.persistence, nowSeconds: nowSeconds)
-        if let replay = LoadFigures(logOf: node, nowSeconds: nowSeconds) { snapshots.load = replay }
+        if let replay = node.aof.loadFigures(node.persistence, nowSeconds: nowSeconds) {
+            snapshots.load = replay
+        }
         info.persistence.writeSnapshots(
             snapshots, heldBytes: cores.reduce(0) { $0 + $1.snapshotBytes.held },
             heldBytesPeak: cores.reduce(0) { $0 + $1.snapshotBytes.peak },
             changes: cores.reduce(0) { $0 + $1.report.changes })
 
-        var aof = LogFacts(node.logFigures, nowSeconds: nowSeconds)
-        if feedsAOF { aof.bytes = node.logBytes }
-        info.persistence.writeLog(aof, cores: cores.map(\.log))
-        info.aofBufferBytes = cores.reduce(0) { $0 + $1.log.pendingBytes }
-        if cores.contains(where: \.log.isOn) { info.aofCommitMethod = aof.commitMethod.rawValue }
+        info.persistence.append(
+            node.aof.persistenceLines(cores.map(\.aof), measuresFiles: feedsAOF, nowSeconds: nowSeconds))
+        info.aofBufferBytes = cores.reduce(0) { $0 + $1.aof.pendingBytes }
+        if cores.contains(where: \.aof.isOn) { info.aofCommitMethod = node.aof.commitMethod.rawValue }
 
         if cores.contains(where: \.report.isLoading) { info.persistence.writeLoading(snapshots.load) }
     }

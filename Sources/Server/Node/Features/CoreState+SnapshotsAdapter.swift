@@ -91,10 +91,9 @@ extension CoreState {
     // MARK: For other features
 
     /// Begins the job that writes a rewrite's base. No job may be under way.
-    mutating func beginBase(of rewrite: AOFRewrite) -> SnapshotJob {
-        let job = snapshots.beginBase(of: rewrite, shardTotals, at: moment)
+    mutating func beginBase(of rewrite: AOFRewrite) {
+        _ = snapshots.beginBase(of: rewrite, shardTotals, at: moment)
         performSnapshotActions()
-        return job
     }
 
     mutating func createSnapshotFile(of job: SnapshotJob) {
@@ -147,7 +146,7 @@ extension CoreState {
             hasServed: node.isServing.load(ordering: .acquiring))
     }
 
-    private mutating func deliverToSnapshots(_ message: Snapshots.Message) {
+    mutating func deliverToSnapshots(_ message: Snapshots.Message) {
         snapshots.receive(message, on: &shard, totals: shardTotals, at: moment)
         performSnapshotActions()
     }
@@ -176,9 +175,7 @@ extension CoreState {
         case .journalForReplicas: if !replication.isReplica { setStream(true) }
         case .journalForAOF: setJournals(true, for: .aof)
         case .syncEnded(let outcome): syncSnapshotEnded(outcome)
-        case .replaceManifest(let rewrite, let job):
-            finishRewrite(rewrite) { $0.deliverToSnapshots(.manifestReplaced(job, $1)) }
-        case .stopIfManifestIsLost: stopIfManifestIsLost()
+        case .replaceManifest(let rewrite, _): commitBase(of: rewrite)
         case .rewriteEnded(let rewrite, let job): noteEnd(of: rewrite, job)
         case .startWaitingRewrite: startRewriteThatWaits()
         case .adoptLibraries(let codes, let job, let outcome):

@@ -26,6 +26,7 @@ extension CoreState {
         guard journaling.audience.contains(consumer) != isOn else { return }
         publishEffects()
         journaling.audience.formSymmetricDifference(consumer)
+        if feedsAOF { active.insert(.aof) }
         effects.isOn = !journaling.audience.isEmpty
         effects.recordsPerKey = !journaling.audience.isDisjoint(with: [.migration, .regions])
         journaling.spare.recordsPerKey = effects.recordsPerKey

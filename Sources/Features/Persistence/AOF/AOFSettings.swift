@@ -1,27 +1,31 @@
-import Durability
 import Configuration
+import Durability
 
 /// The settings of the append-only file that a core reads.
-struct LogTuning: Sendable {
-    var isOn = false
-    var policy = SyncPolicy.everySecond
+package struct AOFSettings: Sendable {
+    package var isOn = false
+    package var policy = SyncPolicy.everySecond
     var suspendsSyncDuringRewrite = false
     var marksTime = false
     var hasChecksums = true
+    var usesSnapshotBase = true
+    /// Nil: found out by a probe.
+    var commitMethod: CommitMethod?
     var rewritePercentage = 100
     var rewriteBytesMin = 64 << 20
     /// Bytes that the disk has not taken, beyond which writes wait for it.
-    var backlogBytesMax = 64 << 20
+    package var backlogBytesMax = 64 << 20
 
-    init() {}
+    package init() {}
 
-    /// What a core reads of the settings.
-    init(_ settings: Settings) {
+    package init(_ settings: Settings) {
         isOn = settings.log.isOn
         policy = settings.log.policy
         suspendsSyncDuringRewrite = settings.log.suspendsSyncDuringRewrite
         marksTime = settings.log.marksTime
         hasChecksums = settings.log.hasChecksums
+        usesSnapshotBase = settings.log.usesSnapshotBase
+        commitMethod = settings.log.commitMethod
         rewritePercentage = settings.log.rewritePercentage
         rewriteBytesMin = settings.log.rewriteBytesMin
     }

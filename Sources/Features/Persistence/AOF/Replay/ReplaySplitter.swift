@@ -1,15 +1,21 @@
 import Commands
 import Durability
 import Glibc
+import Hooks
 import Keyspace
-import Persistence
 import Reactor
 import ReplicationProtocol
 import Wire
 
+/// A key whose removal was left out of the replay.
+package struct KeptKey: Hashable, Sendable {
+    package let database: DatabaseIndex
+    package let name: [UInt8]
+}
+
 /// The one pass over the AOF's files: parses each record and finds the cores that it concerns. Used by one core at a time.
-struct LogSplitter: ~Copyable, Sendable {
-    typealias Failure = LogReplay.Failure
+struct ReplaySplitter: ~Copyable, Sendable {
+    typealias Failure = ReplayFailure
 
     private var fileIndex = 0
     /// What has been read of that file; nil before its first read.
@@ -34,37 +40,31 @@ struct LogSplitter: ~Copyable, Sendable {
     private var keysByCore: [[Int]] = []
     private var owners: [Int] = []
 
-    /// A key whose removal was left out.
-    struct KeptKey: Hashable {
-        var database: DatabaseIndex
-        let name: [UInt8]
-    }
-
     private static let blockBytes = 1 << 20
     /// Records in the batches of one part, per core and in all.
     private static let recordsPerCore = 1024
     private static let recordsMax = 16384
 
     /// Reads a block or splits some of it. After a failure, the part holds the records before it.
-    mutating func nextPart(of job: LogReplayJob, on state: borrowing CoreState)
+    mutating func nextPart(of job: ReplayJob, on reader: CoreID)
         -> (part: LoadQueues<ReplayBatch>.Part, failure: Failure?)
     {
         var part = LoadQueues<ReplayBatch>.Part(isLast: fileIndex == job.files.count)
         guard !part.isLast else { return (part, nil) }
         guard let block, !needsBytes else {
-            do throws(Failure) { try read(job.files[fileIndex], from: state.node.disk) } catch {
+            do throws(Failure) { try read(job.files[fileIndex], from: job.disk) } catch {
                 part.isLast = true
                 return (part, error)
             }
             return (part, nil)
         }
-        batches = Array(repeating: ReplayBatch(block: block), count: state.coreCount)
-        if keysByCore.isEmpty { keysByCore = Array(repeating: [], count: state.coreCount) }
+        batches = Array(repeating: ReplayBatch(block: block), count: job.coreCount)
+        if keysByCore.isEmpty { keysByCore = Array(repeating: [], count: job.coreCount) }
         (recordCount, bytesQueued) = (0, 0)
         let start = place
         var failure: Failure?
-        do throws(Failure) { try split(block.bytes, of: job, on: state) } catch { failure = error }
-        job.note(place - start - bytesQueued, by: state.id)
+        do throws(Failure) { try split(block.bytes, of: job) } catch { failure = error }
+        job.note(place - start - bytesQueued, by: reader)
         (part.bytes, part.isLast) = (place - start, failure != nil)
         for (core, batch) in batches.enumerated() where !batch.records.isEmpty {
             part.batches.append((core, batch))
@@ -76,7 +76,7 @@ struct LogSplitter: ~Copyable, Sendable {
     }
 
     /// Makes a new block of the incomplete record and the bytes behind it, or goes on to the next file.
-    private mutating func read(_ file: LogReplayJob.File, from disk: any Disk) throws(Failure) {
+    private mutating func read(_ file: ReplayJob.File, from disk: any Disk) throws(Failure) {
         let start = block.map { $0.start + place } ?? file.start
         let held = block.map { $0.bytes.count - place } ?? 0
         guard start + held < file.end else {
@@ -109,9 +109,9 @@ struct LogSplitter: ~Copyable, Sendable {
     }
 
     private mutating func split(
-        _ window: borrowing ByteBuffer, of job: LogReplayJob, on state: borrowing CoreState
+        _ window: borrowing ByteBuffer, of job: ReplayJob
     ) throws(Failure) {
-        let most = min(Self.recordsPerCore * state.coreCount, Self.recordsMax)
+        let most = min(Self.recordsPerCore * job.coreCount, Self.recordsMax)
         var ranges: [ArgumentRange] = []
         while recordCount < most {
             ranges.removeAll(keepingCapacity: true)
@@ -133,7 +133,7 @@ struct LogSplitter: ~Copyable, Sendable {
             case .request(let length):
                 isSkipping = false
                 positions.noteRecord()
-                try route(ranges, of: rest.extracting(0..<length), on: state)
+                try route(ranges, of: rest.extracting(0..<length), in: job)
                 place += length
             case .broken, .wrongSum:
                 throw failure("the records have changed since they were checked")
@@ -146,12 +146,12 @@ struct LogSplitter: ~Copyable, Sendable {
     }
 
     private mutating func route(
-        _ ranges: [ArgumentRange], of bytes: RawSpan, on state: borrowing CoreState
+        _ ranges: [ArgumentRange], of bytes: RawSpan, in job: ReplayJob
     ) throws(Failure) {
-        try route(Arguments(bytes: bytes, ranges: ranges.span), on: state)
+        try route(Arguments(bytes: bytes, ranges: ranges.span), in: job)
     }
 
-    private mutating func route(_ arguments: Arguments, on state: borrowing CoreState) throws(Failure) {
+    private mutating func route(_ arguments: Arguments, in job: ReplayJob) throws(Failure) {
         let command: CommandID
         do throws(ForeignRecord) {
             guard let found = try ForeignRecord.command(of: arguments) else { return }
@@ -159,13 +159,13 @@ struct LogSplitter: ~Copyable, Sendable {
         } catch {
             throw failure("\(error.reason); to start without the AOF, move its directory away")
         }
-        let first = CoreState.director.index
+        let first = CoreID.first.index
         // Transactions are whole, or have been cut off before: their commands follow one by one.
         if command == .multi || command == .exec { return }
         if command == .function { return add(.changeFunctions, command, arguments, to: first) }
-        if command == .select { return try select(arguments, of: state.tuning.databases) }
+        if command == .select { return try select(arguments, of: job.databaseCount) }
         let profile = CommandTable.profile(of: command)
-        if !kept.isEmpty { removeKept(command, arguments, on: state) }
+        if !kept.isEmpty { removeKept(command, arguments, in: job) }
         guard profile.flags.contains(.write) else { return add(.skip, command, arguments, to: first) }
         switch profile.route {
         case .connection: add(.skip, command, arguments, to: first)
@@ -173,31 +173,31 @@ struct LogSplitter: ~Copyable, Sendable {
             if !kept.isEmpty { followKept(command, arguments) }
             addToAll(.run, command, arguments)
         case .firstKey:
-            add(.run, command, arguments, to: state.owner(of: arguments[Int(profile.keys.first)]).index)
+            add(.run, command, arguments, to: job.owner(of: arguments[Int(profile.keys.first)]).index)
         case .eachKey, .multiKey:
-            guard state.coreCount > 1 else { return add(.run, command, arguments, to: first) }
-            routeKeys(command, arguments, profile, on: state)
+            guard job.coreCount > 1 else { return add(.run, command, arguments, to: first) }
+            routeKeys(command, arguments, profile, in: job)
         }
     }
 
     /// A command with several keys.
     private mutating func routeKeys(
-        _ command: CommandID, _ arguments: Arguments, _ profile: CommandProfile, on state: borrowing CoreState
+        _ command: CommandID, _ arguments: Arguments, _ profile: CommandProfile, in job: ReplayJob
     ) {
         if command.readsUndeclaredKeys(arguments) {
-            return addToAll(.runTogether(cores: UInt16(state.coreCount)), command, arguments)
+            return addToAll(.runTogether(cores: UInt16(job.coreCount)), command, arguments)
         }
         for core in owners { keysByCore[core].removeAll(keepingCapacity: true) }
         owners.removeAll(keepingCapacity: true)
         for index in command.keyIndices(in: arguments) {
-            let core = state.owner(of: arguments[index]).index
+            let core = job.owner(of: arguments[index]).index
             if keysByCore[core].isEmpty { owners.append(core) }
             keysByCore[core].append(index)
         }
         let isIndependent = if case .eachKey = profile.route { true } else { false }
         // A key without its value makes the whole command an error.
         guard owners.count > 1, !isIndependent || profile.pairsUp(argumentCount: arguments.count) else {
-            return add(.run, command, arguments, to: owners.first ?? CoreState.director.index)
+            return add(.run, command, arguments, to: owners.first ?? CoreID.first.index)
         }
         for core in owners {
             let reports = core == owners[0]
@@ -247,12 +247,12 @@ struct LogSplitter: ~Copyable, Sendable {
 
     /// The removals that were left out are made up for where their keys are used anew.
     private mutating func removeKept(
-        _ command: CommandID, _ arguments: Arguments, on state: borrowing CoreState
+        _ command: CommandID, _ arguments: Arguments, in job: ReplayJob
     ) {
         for index in command.keyIndices(in: arguments) {
             let key = arguments[index]
             guard kept.remove(KeptKey(database: database, name: key.copied())) != nil else { continue }
-            let core = state.owner(of: key).index
+            let core = job.owner(of: key).index
             let start = batches[core].ranges.count
             batches[core].ranges.append(arguments.ranges[index])
             addRecord(.removeKey, command, arguments, rangesFrom: start, to: core, reports: false)

@@ -2,9 +2,14 @@ import Commands
 import Keyspace
 import Wire
 
+/// Why an AOF cannot be replayed.
+package struct ReplayFailure: Error {
+    let text: String
+}
+
 /// A part of an AOF file, in memory. Shared by the cores that own keys in it; nobody changes it.
-final class ReplayBlock: Sendable {
-    let bytes: ByteBuffer
+package final class ReplayBlock: Sendable {
+    package let bytes: ByteBuffer
     let path: String
     /// Its offset in the file.
     let start: Int
@@ -16,39 +21,39 @@ final class ReplayBlock: Sendable {
     }
 
     /// A failure of the record at this offset of the block.
-    func failure(at offset: Int, _ reason: String) -> LogReplay.Failure {
-        LogReplay.Failure(text: "\(path): offset \(start + offset): \(reason)")
+    func failure(at offset: Int, _ reason: String) -> ReplayFailure {
+        ReplayFailure(text: "\(path): offset \(start + offset): \(reason)")
     }
 }
 
 /// The parsed records of a block that one core has to execute, in the order of the file.
-struct ReplayBatch: Sendable {
-    let block: ReplayBlock
+package struct ReplayBatch: Sendable {
+    package let block: ReplayBlock
     var records: [ReplayRecord] = []
     /// The arguments of all records, each from its record's first byte.
-    var ranges: [ArgumentRange] = []
+    package var ranges: [ArgumentRange] = []
 }
 
 /// One core's part of a record.
-struct ReplayRecord: Sendable {
-    enum Action: Sendable {
+package struct ReplayRecord: Sendable {
+    package enum Action: Sendable {
         case run
         /// Data flows between the keys of so many cores.
         case runTogether(cores: UInt16)
         case changeFunctions
         /// Log that the command changes no data.
         case skip
-        /// Remove the key that is the only argument (see `LogSplitter.kept`).
+        /// Remove the key that is the only argument (see `ReplaySplitter.kept`).
         case removeKey
     }
 
     /// Where it lies in the block.
-    let bytes: Range<Int>
+    package let bytes: Range<Int>
     /// Its part of the batch's `ranges`.
-    let arguments: Range<Int>
+    package let arguments: Range<Int>
     let command: CommandID
     let database: DatabaseIndex
-    let action: Action
+    package let action: Action
     /// Of the cores that get a record, one counts its bytes and logs its error.
     let reports: Bool
 }

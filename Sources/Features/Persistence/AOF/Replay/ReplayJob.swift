@@ -1,9 +1,9 @@
-import Persistence
 import Commands
 import Durability
 import Hooks
 import Reactor
 import Synchronization
+import Wire
 
 /// The replay of an AOF: its files are read once, and every core executes what concerns its own keys. Shared.
 ///
@@ -11,7 +11,7 @@ import Synchronization
 /// (RENAME, COPY, BITOP ... in a file that redis-server wrote, or another number of cores). At such a record each of its cores
 /// puts what it has of the keys on the table, waits until the others have, and applies its own part of what follows from
 /// it. That cannot deadlock: a record is queued for all its cores at once, and the earliest one waits for no other.
-final class LogReplayJob: Sendable {
+package final class ReplayJob: Sendable {
     /// A file, and where its records end.
     struct File: Sendable {
         let path: String
@@ -27,14 +27,22 @@ final class LogReplayJob: Sendable {
     /// Bytes of the snapshot that has been loaded before.
     let baseBytes: Int
     let startedAt: Instant
-    /// Calls when it is over, on the core that ends last.
-    let finish: @Sendable (inout CoreState, String?) -> Void
+    let disk: any Disk
+    let coreCount: Int
+    /// How hash slots are dealt out to the cores (`Slot.owner`).
+    private let stripeWidth: Int?
+    let databaseCount: Int
     let queues: LoadQueues<ReplayBatch>
     /// Used by the core that `queues` lets read.
-    let splitter = Mutex(LogSplitter())
+    let splitter = Mutex(ReplaySplitter())
     private let shared: Mutex<Shared>
     /// Bytes that each core has worked off.
     private let bytesDone: [LoadProgress]
+
+    func owner(of key: RawSpan) -> CoreID {
+        coreCount == 1
+            ? .first : CoreID(Slot.of(key: key).owner(amongCores: coreCount, stripeWidth: stripeWidth))
+    }
 
     /// Whether a record is there in another core's file of the generation that `file` belongs to.
     func holds(_ place: LogPlace, besides file: File) -> Bool {
@@ -44,15 +52,14 @@ final class LogReplayJob: Sendable {
     }
 
     /// Records that change nothing, because they answer an error.
-    private let passedOver = Atomic<Int>(0)
-    /// So many of them the log names.
-    static let passedOverNamed = 20
+    private let skipped = Atomic<Int>(0)
+    /// So many of them are logged one by one.
+    static let skippedLoggedMax = 20
 
-    /// One more. Returns how many there are.
-    func countPassedOver() -> Int { passedOver.add(1, ordering: .relaxed).newValue }
+    /// Counts a skipped record. Returns how many there are.
+    func countSkipped() -> Int { skipped.add(1, ordering: .relaxed).newValue }
 
-    /// How many records have been passed over.
-    var recordsPassedOver: Int { passedOver.load(ordering: .relaxed) }
+    var recordsSkipped: Int { skipped.load(ordering: .relaxed) }
 
     /// Bytes of the files that have been worked off.
     var bytesLoaded: Int { bytesDone.reduce(0) { $0 + $1.bytes.load(ordering: .relaxed) } }
@@ -83,13 +90,14 @@ final class LogReplayJob: Sendable {
     }
 
     init(
-        files: [File], baseBytes: Int = 0, coreCount: Int, startedAt: Instant,
-        finish: @escaping @Sendable (inout CoreState, String?) -> Void
+        files: [File], baseBytes: Int, disk: any Disk, coreCount: Int, stripeWidth: Int?, databaseCount: Int,
+        startedAt: Instant
     ) {
         self.files = files
         self.baseBytes = baseBytes
         queues = LoadQueues(coreCount: coreCount)
-        self.finish = finish
+        self.disk = disk
+        (self.coreCount, self.stripeWidth, self.databaseCount) = (coreCount, stripeWidth, databaseCount)
         self.startedAt = startedAt
         bytes = files.reduce(0) { $0 + $1.end - $1.start }
         bytesDone = (0..<coreCount).map { _ in LoadProgress() }

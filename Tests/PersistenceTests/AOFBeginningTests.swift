@@ -1,16 +1,15 @@
 import Durability
 @testable import Service
 @testable import Configuration
-@testable import Persistence
 import Glibc
 import Logging
 import Reactor
 import Testing
 
-@testable import Node
+@testable import Persistence
 
 /// A node that is killed while its log begins, and the start after that.
-@Suite struct LogBeginningTests {
+@Suite struct AOFBeginningTests {
     private let disk = SimulatedDisk()
     private let names = LogNames(stem: "appendonly.aof")
     private let record = Array("*1\r\n$8\r\nFLUSHALL\r\n".utf8)
@@ -18,17 +17,17 @@ import Testing
     private func folder() -> LogFolder { LogFolder(name: "appendonlydir", names: names, disk: disk) }
 
     /// What the next start decides.
-    private func start(_ folder: LogFolder) throws -> LogStart? {
+    private func start(_ folder: LogFolder) throws -> AOFStart? {
         var settings = Settings(SettingsStore())
         settings.log.isOn = true
-        return LogStart.prepare(settings, folder, disk, try quiet())
+        return AOFStart.prepare(settings, folder, disk, try quiet())
     }
 
     private func quiet() throws -> Logger {
         try LogSink(path: "/dev/null", format: .plain, level: .warning).logger()
     }
 
-    private func beginsWithSnapshot(_ start: LogStart?) -> Bool {
+    private func beginsWithSnapshot(_ start: AOFStart?) -> Bool {
         if case .beginWithData("dump.rdb") = start { true } else { false }
     }
 

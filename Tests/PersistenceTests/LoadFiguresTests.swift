@@ -1,7 +1,6 @@
 import Testing
-@testable import Persistence
 
-@testable import Node
+@testable import Persistence
 
 @Suite struct LoadFiguresTests {
     private func figures(_ done: Int, of total: Int, after seconds: Int64) -> LoadFigures {

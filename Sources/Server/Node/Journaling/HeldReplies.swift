@@ -1,39 +1,9 @@
 import Durability
 import Hooks
 import Journal
+import Persistence
 import Reactor
 import Synchronization
-
-/// How far the AOF has got. Written by the first core, which writes the file; read by all.
-final class AOFStatus: Sendable {
-    enum Health: UInt8, AtomicRepresentable {
-        case good
-        /// The disk takes nothing at present. Replies to reads do not wait for it.
-        case failing
-        /// A commit was lost: the node stops without another reply.
-        case gaveUp
-    }
-
-    // Read in every turn of every core, and rarely written.
-    let health = Atomic<Health>(.good)
-    /// The errno value because of which the file cannot be written; 0 if it can.
-    let refusal = Atomic<Int32>(0)
-    /// A bit for each core that sleeps with held replies, 64 cores to a word.
-    let sleepers: [PaddedCounter]
-
-    // Written with every batch.
-    private let paddingBefore = SIMD8<UInt64>()
-    /// The journal position up to which writes are as safe as `appendfsync` promises.
-    let acknowledged = Atomic<Int64>(0)
-    /// The journal position up to which the writer has read.
-    let taken = Atomic<Int64>(0)
-    private let paddingBetween = SIMD8<UInt64>()
-    /// Preallocated bytes after the last record.
-    let preallocatedBytes = Atomic<Int>(0)
-    private let paddingAfter = SIMD8<UInt64>()
-
-    init(coreCount: Int) { sleepers = (0..<(coreCount + 63) / 64).map { _ in PaddedCounter() } }
-}
 
 /// One core's connections whose replies wait for the AOF, and that core's view of the AOF as of its last flush.
 struct HeldReplies {
@@ -48,6 +18,14 @@ struct HeldReplies {
 extension CoreState {
     /// Under `appendfsync always` replies to reads wait too: nobody is shown what a power cut could take back.
     var holdsReadsForAOF: Bool { feedsAOF && tuning.log.policy == .always && heldReplies.health == .good }
+
+    /// The disk takes no more, or the first core is busy with something else while the journal grows: writes wait.
+    var isAOFWriterBehind: Bool {
+        if node.aof.status.isBacklogged.load(ordering: .relaxed) { return true }
+        return feedsAOF
+            && node.journal.endForAOF - node.aof.status.taken.load(ordering: .relaxed)
+                > Int64(tuning.log.backlogBytesMax)
+    }
 
     /// A write of this connection is being answered.
     @inline(__always)
@@ -69,24 +47,24 @@ extension CoreState {
     mutating func followAOF() {
         heldReplies.journalEnd = node.journal.endForAOF
         guard hasAOFStatusChanged else { return }
-        heldReplies.acknowledged = node.aofStatus.acknowledged.load(ordering: .acquiring)
-        heldReplies.health = node.aofStatus.health.load(ordering: .acquiring)
+        heldReplies.acknowledged = node.aof.status.acknowledged.load(ordering: .acquiring)
+        heldReplies.health = node.aof.status.health.load(ordering: .acquiring)
         flushHeldConnections()
     }
 
     private var hasAOFStatusChanged: Bool {
-        node.aofStatus.acknowledged.load(ordering: .acquiring) != heldReplies.acknowledged
-            || node.aofStatus.health.load(ordering: .acquiring) != heldReplies.health
+        node.aof.status.acknowledged.load(ordering: .acquiring) != heldReplies.acknowledged
+            || node.aof.status.health.load(ordering: .acquiring) != heldReplies.health
     }
 
     /// False if the core has AOF work. Otherwise the writer will wake it if it holds replies. Called after the core has
     /// announced its sleep (`Doorbell`).
     func maySleepOverAOF() -> Bool {
-        if hasUnreadJournal { return false }
+        if aof.hasUnreadJournal { return false }
         if heldReplies.connections.isEmpty { return true }
         if hasAOFStatusChanged { return false }
         if id == Self.director { return true }
-        node.aofStatus.sleepers[id.index / 64].value.bitwiseOr(1 << (id.index % 64), ordering: .releasing)
+        node.aof.status.sleepers[id.index / 64].value.bitwiseOr(1 << (id.index % 64), ordering: .releasing)
         // Pairs with the fence in `wakeCoresAwaitingAOF`: we see the new status, or the writer sees our bit.
         atomicMemoryFence(ordering: .sequentiallyConsistent)
         return !hasAOFStatusChanged
@@ -152,9 +130,9 @@ extension Core where Ring: ~Copyable {
     mutating func wakeCoresAwaitingAOF() {
         // Pairs with the fence of a core that goes to sleep: it sees the status, or we see that it waits.
         atomicMemoryFence(ordering: .sequentiallyConsistent)
-        for word in state.node.aofStatus.sleepers.indices
-        where state.node.aofStatus.sleepers[word].value.load(ordering: .relaxed) != 0 {
-            var bits = state.node.aofStatus.sleepers[word].value.exchange(0, ordering: .acquiring)
+        for word in state.node.aof.status.sleepers.indices
+        where state.node.aof.status.sleepers[word].value.load(ordering: .relaxed) != 0 {
+            var bits = state.node.aof.status.sleepers[word].value.exchange(0, ordering: .acquiring)
             while bits != 0 {
                 wakeIfAsleep(CoreID(word * 64 + bits.trailingZeroBitCount))
                 bits &= bits - 1

@@ -1,0 +1,230 @@
+import Durability
+import Hooks
+import Reactor
+import Wire
+
+/// A client in BGREWRITEAOF.
+package struct AOFAsker: Sendable {
+    let core: CoreID
+    let pending: PendingReply
+}
+
+/// What the writer does when a rewrite is over.
+package struct RewriteSequel: Sendable {
+    let hasFailed: Bool
+    /// The rewrite was to begin the AOF, and failed for another reason than being cancelled.
+    let cannotBegin: Bool
+    let endsAOF: Bool
+}
+
+// A rewrite from its request to its end (see `AOFRewrite`). On the first core unless said otherwise.
+extension AOFState {
+    /// BGREWRITEAOF, on any core. It replies once there are files to go on in.
+    package mutating func askForRewrite(_ pending: PendingReply) {
+        actions.append(.send(.rewrite(for: AOFAsker(core: core, pending: pending)), to: .first))
+    }
+
+    mutating func requestRewrite(for asker: AOFAsker, in node: NodeCircumstances) {
+        if node.job?.rewrite != nil {
+            return reply(to: asker) {
+                $0.error("ERR Background append only file rewriting already in progress" as StaticString)
+            }
+        }
+        // Loading may have begun since the request was sent, and what is loaded does not pass through the journal.
+        if node.job != nil || node.isLoading {
+            shared.isRewriteScheduled.store(true, ordering: .relaxed)
+            return reply(to: asker) { $0.status("Background append only file rewriting scheduled") }
+        }
+        do throws(DiskError) {
+            try startRewrite(for: asker, in: node)
+        } catch {
+            refuse(asker, error)
+        }
+    }
+
+    private mutating func reply(to asker: AOFAsker?, _ write: (inout ReplyWriter) -> Void) {
+        guard let asker else { return }
+        var reply = ReplyWriter(version: asker.pending.version)
+        write(&reply)
+        actions.append(.send(.reply(asker.pending, reply.buffer.bytes.copied()), to: asker.core))
+    }
+
+    private mutating func refuse(_ asker: AOFAsker?, _ failure: DiskError) {
+        reply(to: asker) { $0.error("ERR Can't execute an AOF background rewriting: \(failure)") }
+    }
+
+    // MARK: Beginning
+
+    /// Begins a rewrite; no job may be under way. This also begins an AOF that was off, and only that blocks or throws.
+    /// - Parameter asker: hears whether the rewrite has begun, unless this throws.
+    mutating func startRewrite(for asker: AOFAsker? = nil, in node: NodeCircumstances) throws(DiskError) {
+        let begins = !writer.takesRecords
+        shared.isRewriteScheduled.store(false, ordering: .relaxed)
+        shared.statistics.lastTrySeconds.store(node.moment.instant.seconds, ordering: .relaxed)
+        defer { shared.awaitsBeginning.store(false, ordering: .relaxed) }
+        let rewrite = begins ? try createFirstFiles() : nextRewrite(begins: false)
+        // Before clients are served nothing is acknowledged that could be lost.
+        shared.isBeginning.store(begins && node.isServing, ordering: .relaxed)
+        shared.statistics.startedSeconds.store(node.moment.now.rawValue / 1000, ordering: .relaxed)
+        actions.request(.beginJob(rewrite))
+        if begins { return openBase(for: asker) }
+        let (folder, hasChecksums) = (shared.folder, settings.hasChecksums)
+        actions.append(
+            .runBlocking {
+                do throws(DiskError) {
+                    try rewrite.makeIncrement(in: folder, hasChecksums: hasChecksums)
+                    return .incrementCreated(failure: nil, for: asker)
+                } catch {
+                    return .incrementCreated(failure: error, for: asker)
+                }
+            })
+    }
+
+    private func nextRewrite(begins: Bool) -> AOFRewrite {
+        let base = shared.folder.nextBase(isSnapshot: settings.usesSnapshotBase)
+        return AOFRewrite(
+            base: base.name, sequence: base.sequence, writesRecords: !settings.usesSnapshotBase,
+            begins: begins)
+    }
+
+    /// The AOF is off: its folder may have changed since, and its files do not count yet.
+    private func createFirstFiles() throws(DiskError) -> AOFRewrite {
+        do throws(DiskError) {
+            try shared.folder.takeFromDisk()
+            shared.settleCommitMethod(configured: settings.commitMethod, logger)
+            let rewrite = nextRewrite(begins: true)
+            try rewrite.makeIncrement(in: shared.folder, hasChecksums: settings.hasChecksums)
+            return rewrite
+        } catch {
+            shared.statistics.failures.add(1, ordering: .relaxed)
+            logger.error("append-only file: cannot start a rewrite: \(shared.folder.reason(for: error))")
+            throw error
+        }
+    }
+
+    /// - Parameter job: the rewrite's own, which cannot end before it has a file.
+    mutating func incrementCreated(_ failure: DiskError?, for asker: AOFAsker?, job: SnapshotJob?) {
+        guard let failure else { return openBase(for: asker) }
+        job?.fail("no new files in \(shared.folder.path)", failure)
+        giveUpIfManifestIsLost()
+        refuse(asker, failure)
+        actions.request(.endJob)
+    }
+
+    /// The writes after the snapshot point have their file; the base gets its own.
+    private mutating func openBase(for asker: AOFAsker?) {
+        actions.request(.openBase)
+        reply(to: asker) { $0.status("Background append only file rewriting started") }
+        logger.notice("Background append only file rewriting started")
+    }
+
+    /// At the snapshot point: later writes go to the new increment. All shards are held, and the journal has been read.
+    package mutating func snapshotPointReached(of rewrite: AOFRewrite, _ job: SnapshotJob, at now: Instant) {
+        // Its files would go on behind the old base, without what has been changed since.
+        guard rewrite.begins || writer.takesRecords else { return job.fail("the log has been switched off") }
+        switchFile(to: rewrite.increment, at: now)
+        if rewrite.begins {
+            writer.awaitsBase = true
+            writer.switchedOffBefore = shared.timesSwitchedOff.load(ordering: .relaxed)
+        }
+        writer.stream.isSyncSuspended = settings.suspendsSyncDuringRewrite
+    }
+
+    // MARK: Ending
+
+    /// The base has its name: the manifest follows. Ends with `Request.baseCommitted`.
+    package mutating func commitBase(of rewrite: AOFRewrite) {
+        let folder = shared.folder
+        actions.append(
+            .runBlocking {
+                .baseReplaced(
+                    Result { () throws(DiskError) in
+                        try folder.replaceBase(
+                            rewrite.base, rewrite.sequence, before: rewrite.increment.sequence)
+                    })
+            })
+    }
+
+    mutating func baseReplaced(_ outcome: Result<[LogManifest.File], DiskError>) {
+        let folder = shared.folder
+        switch outcome {
+        case .success(let replaced):
+            let bytes = measureFiles()
+            shared.statistics.baseBytes.store(bytes, ordering: .relaxed)
+            // A writer that is stuck holds on to its old file, and so to the disk space, until it has written the rest.
+            if refusal != 0 { empty(replaced.filter { $0.kind == .increment }) }
+        case .failure: giveUpIfManifestIsLost()
+        }
+        actions.request(.baseCommitted(outcome.map { $0.map { folder.path(of: $0.name) } }))
+    }
+
+    /// Frees the space of increments. Not that of a base, which may be the snapshot file under a second name.
+    private func empty(_ increments: [LogManifest.File]) {
+        for file in increments {
+            let path = shared.folder.path(of: file.name)
+            do throws(DiskError) {
+                try shared.folder.disk.truncate(path, to: 0)
+            } catch {
+                logger.warning("append-only file: \(path) could not be emptied: \(error)")
+            }
+        }
+    }
+
+    /// The rewrite's job is over, well or badly.
+    package mutating func jobEnded(of rewrite: AOFRewrite, _ job: SnapshotJob, in node: NodeCircumstances) {
+        recordEnd(of: job, at: node.moment.instant)
+        let hasFailed = job.failure != nil
+        shared.isBeginning.store(false, ordering: .relaxed)
+        if hasFailed, rewrite.begins { shared.folder.dropProvisional(logger) }
+        let cannotBegin = rewrite.begins && hasFailed && !job.isGivenUp
+        // BGREWRITEAOF under `appendonly no` makes a base, and no more.
+        let endsAOF = hasFailed && rewrite.begins || !settings.isOn
+        let sequel = RewriteSequel(hasFailed: hasFailed, cannotBegin: cannotBegin, endsAOF: endsAOF)
+        actions.append(.send(.rewriteEnded(sequel), to: .first))
+        // This covers an AOF that was to begin when this job was over.
+        if writer.takesRecords { shared.awaitsBeginning.store(false, ordering: .relaxed) }
+        guard rewrite.begins else { return }
+        // A write that belongs in an AOF and would be in none must not be acknowledged.
+        if cannotBegin, let errno = job.failure?.errno, settings.isOn {
+            refuseWrites(errno: errno, at: node.moment.instant)
+        }
+        // Clients may have waited for the first base.
+        if !node.isServing { actions.request(.beginServing) }
+    }
+
+    private func recordEnd(of job: SnapshotJob, at now: Instant) {
+        let statistics = shared.statistics
+        statistics.lastDurationSeconds.store(
+            Int64(now.nanoseconds(since: job.startedAt) / 1_000_000_000), ordering: .relaxed)
+        statistics.startedSeconds.store(-1, ordering: .relaxed)
+        statistics.lastBytesHeld.store(job.bytesHeld.load(ordering: .relaxed), ordering: .relaxed)
+        if let failure = job.failure, job.isGivenUp {
+            logger.notice("Background AOF rewrite cancelled: \(failure)")
+        } else if let failure = job.failure {
+            statistics.failures.add(1, ordering: .relaxed)
+            logger.warning("Background AOF rewrite failed: \(failure)")
+        } else {
+            statistics.failures.store(0, ordering: .relaxed)
+            shared.startRefusal.store(0, ordering: .relaxed)
+            statistics.rewrites.add(1, ordering: .relaxed)
+            logger.notice("Background AOF rewrite finished successfully")
+        }
+    }
+
+    mutating func carryOut(_ sequel: RewriteSequel, at now: Instant) {
+        writer.stream.isSyncSuspended = false
+        if sequel.cannotBegin { dismissSyncWaiters() }
+        if sequel.endsAOF { end() } else if !sequel.hasFailed { takeNewBase(at: now) }
+        answerSyncWaiters()
+        // No refusal could end while the first base was missing.
+        actions.append(.broadcast(.checkRefusal))
+    }
+
+    /// What could not be synced in earlier files is in the new base. What the present file has got since is not.
+    private mutating func takeNewBase(at now: Instant) {
+        writer.awaitsBase = false
+        if case .syncFailed = writer.stream.condition, writer.isSettled, writer.unsyncedPath != writer.path {
+            writer.stream.beginAnew(from: writer.start, now: now.nanoseconds)
+        }
+    }
+}

@@ -1,0 +1,121 @@
+import Durability
+import Hooks
+import Reactor
+
+// When the AOF begins, ends and is rewritten. On the first core unless said otherwise.
+extension AOFState {
+    /// A rewrite, or the beginning of the AOF, waits for another job to end.
+    package var isRewriteWaiting: Bool {
+        shared.isRewriteScheduled.load(ordering: .relaxed) || shared.awaitsBeginning.load(ordering: .relaxed)
+    }
+
+    /// Once a second: begins the AOF if it is to be on and is not, and a rewrite if the AOF has grown enough or one has been asked for,
+    /// with or without an AOF.
+    /// - Parameter dataBytes: the memory that all shards use.
+    package mutating func rewriteIfDue(in node: NodeCircumstances, dataBytes: Int) {
+        guard node.job == nil, !node.isStopping, !node.isLoading,
+            settings.isOn || shared.isRewriteScheduled.load(ordering: .relaxed)
+        else { return }
+        let seconds = node.moment.instant.seconds - shared.statistics.lastTrySeconds.load(ordering: .relaxed)
+        // An AOF that could not begin has left no files: it is tried every few seconds, since writes wait for it.
+        let failures = shared.statistics.failures.load(ordering: .relaxed)
+        let pause = RewriteRule.pause(
+            afterFailures: writer.isOn ? failures : min(failures, 1), refusesWrites: refusal != 0)
+        if seconds < pause, !shared.awaitsBeginning.load(ordering: .relaxed) { return }
+        guard writer.isOn else { return tryRewrite(in: node) }
+        // The AOF begins anew when it has ended.
+        guard !writer.isEnding else { return }
+        let bytes = measureFiles()
+        guard let reason = reasonToRewrite(bytes, dataBytes: dataBytes, after: seconds) else { return }
+        logger.notice("Starting automatic rewriting of AOF \(reason)")
+        tryRewrite(in: node)
+    }
+
+    /// Why an AOF of so many bytes is to be rewritten, as the end of a sentence; nil if it is not.
+    private func reasonToRewrite(_ bytes: Int, dataBytes: Int, after seconds: Int64) -> String? {
+        if shared.isRewriteScheduled.load(ordering: .relaxed) { return "that was scheduled" }
+        // After a failed sync only new files help. If the sync was of new files, the disk gets a pause.
+        if refusal != 0, seconds >= RewriteRule.pauseSeconds, case .syncFailed = writer.stream.condition {
+            return "because its disk has failed"
+        }
+        // Each start, and each rewrite that fails, adds an increment.
+        let generations = shared.folder.manifest.generationCount
+        if generations > LogFolder.generationsMax { return "of \(generations) generations of files" }
+        let rule = RewriteRule(percentage: settings.rewritePercentage, bytesMin: settings.rewriteBytesMin)
+        let baseBytes = shared.statistics.baseBytes.load(ordering: .relaxed)
+        return rule.reason(bytes: bytes, baseBytes: baseBytes, dataBytes: dataBytes, after: seconds)
+    }
+
+    private mutating func tryRewrite(in node: NodeCircumstances) {
+        do throws(DiskError) {
+            try startRewrite(in: node)
+        } catch {
+            // The reason has been logged, and the next attempt is some seconds away. Without an AOF no write may be acknowledged
+            // that belongs in it.
+            guard settings.isOn, !writer.isOn else { return }
+            shared.startRefusal.store(error.errno, ordering: .relaxed)
+            actions.append(.broadcast(.checkRefusal))
+        }
+    }
+
+    // MARK: Switching on and off
+
+    /// `CONFIG SET appendonly yes`, on any core. The first begins the AOF at once if no job is under way and no AOF is ending,
+    /// else when that is over (`rewriteIfDue`).
+    package mutating func begin(in node: NodeCircumstances) throws(DiskError) {
+        guard core == .first, settings.isOn, !writer.takesRecords, !node.isStopping, !node.isLoading else {
+            return
+        }
+        guard !writer.isOn, node.job == nil else {
+            return shared.awaitsBeginning.store(true, ordering: .relaxed)
+        }
+        try startRewrite(in: node)
+    }
+
+    mutating func followSettings() {
+        writer.stream.policy = settings.policy
+        // An AOF that has been switched off ends even if it is on again: `dir` may have changed in between.
+        if writer.switchedOffBefore != shared.timesSwitchedOff.load(ordering: .relaxed) { end() }
+        guard !settings.isOn else { return }
+        shared.startRefusal.store(0, ordering: .relaxed)
+        guard !writer.isOn else { return end() }
+        // There is to be no AOF, and so none that cannot be written.
+        dismissSyncWaiters()
+        shared.status.refusal.store(0, ordering: .relaxed)
+        followRefusal()
+        actions.append(.broadcast(.checkRefusal))
+    }
+
+    /// Later writes do not go to the AOF; what is in the journal is still written.
+    mutating func end() {
+        guard writer.takesRecords, writer.standing != .gaveUp else { return }
+        shared.isRewriteScheduled.store(false, ordering: .relaxed)
+        actions.request(.closeCursor)
+        writer.isEnding = true
+        // The step that begins another AOF comes from this core too, so these messages arrive before it.
+        actions.request(.stopFeeding)
+        for other in 1..<coreCount { actions.append(.send(.stopFeeding, to: CoreID(other))) }
+    }
+
+    // MARK: Full sync
+
+    /// A replica's data is about to be replaced. The AOF ends, and begins with a rewrite when loading is over; a restart
+    /// before that finds the old data. Called on every core, in a step on all shards.
+    package mutating func stopForFullSync(job: SnapshotJob?) {
+        guard core == .first else { return }
+        if let job, job.rewrite != nil {
+            job.fail("a full sync replaces the data")
+            job.giveUp()
+        }
+        end()
+        awaitsFullSync = true
+    }
+
+    /// The data of the full sync is loaded. Returns whether the AOF is to begin, which `rewriteIfDue` does.
+    package mutating func fullSyncEnded() -> Bool {
+        awaitsFullSync = false
+        guard settings.isOn, !writer.takesRecords else { return false }
+        shared.awaitsBeginning.store(true, ordering: .relaxed)
+        return true
+    }
+}

@@ -1,0 +1,224 @@
+import Durability
+import Hooks
+import Journal
+import Logging
+import Reactor
+
+/// One core's part in the append-only file. Lives on that core.
+///
+/// The first core writes the file, runs rewrites and leads the start. Every core replays its own keys, keeps its own clients in
+/// WAITAOF, and refuses writes while the file cannot be written. Which replies may leave is published in `AOFStatus`.
+package struct AOFState: ~Copyable {
+    /// What the AOF says to itself on another core, or to this one a little later.
+    package enum Message: Sendable {
+        /// To the first core: BGREWRITEAOF.
+        case rewrite(for: AOFAsker)
+        /// From the disk thread: the increment of a rewrite has been created, or could not be.
+        case incrementCreated(failure: DiskError?, for: AOFAsker?)
+        /// From the disk thread: the manifest names the new base in place of these files.
+        case baseReplaced(Result<[LogManifest.File], DiskError>)
+        /// From the first core to itself, after a rewrite.
+        case rewriteEnded(RewriteSequel)
+        /// The reason to refuse writes may have changed.
+        case checkRefusal
+        /// The AOF has ended: the core stops sending writes to it.
+        case stopFeeding
+        case reply(PendingReply, [UInt8])
+
+        /// To the first core: WAITAOF on core `origin` waits for all writes so far.
+        case awaitSync(origin: CoreID, wait: UInt64)
+        case synced(wait: UInt64)
+        /// The AOF has ended, perhaps without what that WAITAOF asked for.
+        case ended(wait: UInt64)
+
+        case beginReplay(ReplayJob)
+        /// A batch has been queued for this core.
+        case continueReplay
+        /// To the first core: all cores are through, or one has failed.
+        case replayEnded(failure: String?)
+        /// Keys may expire again.
+        case allowExpiry
+        /// No AOF could begin: writes are refused, and keys may expire again.
+        case startRefused
+        /// The step on all shards with which writes begin to go to the AOF after a start, and its end.
+        case startFeeding
+        case feedingStarted
+
+        /// Whether the writer must have read the journal to its end before this is received.
+        package var needsJournalRead: Bool { if case .awaitSync = self { true } else { false } }
+    }
+
+    /// What only Node can do.
+    package enum Request {
+        /// Read the journal to its end, then call `closeCursor`.
+        case closeCursor
+        /// The next batch must say the replication position.
+        case notePosition
+        /// This core's writes go to the AOF, and their replies wait for it.
+        case startFeeding
+        case stopFeeding
+        /// Journal these keys as they are.
+        case restate([KeptKey])
+        /// Set `Shard.isReplaying`.
+        case setReplaying(Bool)
+        /// Call `answer` with the number of replicas that have `wait.offset` on their disks.
+        case countReplicas(for: AOFWait)
+        case noteLatency(cycles: UInt64, LatencyEvent)
+
+        /// Begin the snapshot job of a rewrite. The next three concern that job.
+        case beginJob(AOFRewrite)
+        /// The increment exists: open the file of the base.
+        case openBase
+        /// The job has failed before it had a file.
+        case endJob
+        /// The manifest has been replaced, and these paths are to be removed; or it is still the old one.
+        case baseCommitted(Result<[String], DiskError>)
+
+        /// All data is loaded: restore the replication history, then call `historyRestored`.
+        case restoreHistory(afterReplay: ReplayedPosition?)
+        case beginServing
+        /// End the node with exit code 1.
+        case stopWithFailure
+    }
+
+    package var actions = Actions<Message, Request>()
+    /// Off on all cores but the first.
+    package internal(set) var writer = AOFWriter()
+    /// An errno value while writes are refused because of the AOF, else 0.
+    package internal(set) var refusal: Int32 = 0
+    /// This core's clients in WAITAOF, by number.
+    package internal(set) var waits: [UInt64: AOFWait] = [:]
+    var waitsBegun: UInt64 = 0
+    /// On the first core: the WAITAOFs of all cores.
+    var syncWaiters: [SyncWaiter] = []
+    /// The AOF was stopped for a full sync, and begins anew after it.
+    package internal(set) var awaitsFullSync = false
+    var replay: Replay?
+    /// Keys that exist only because half of a RENAME was lost, until the AOF says that they exist.
+    var keptKeys: [KeptKey] = []
+
+    private(set) var settings: AOFSettings
+    /// Cycles from which a delay enters LATENCY HISTORY; the largest number: never.
+    private var latencyCyclesMin: UInt64
+    let core: CoreID
+    let coreCount: Int
+    let shared: SharedAOF
+    let snapshots: SnapshotStatus
+    let journal: Journal
+    let logger: Logger
+
+    package init(
+        core: CoreID, coreCount: Int, settings: AOFSettings, latencyCyclesMin: UInt64, shared: SharedAOF,
+        snapshots: SnapshotStatus, journal: Journal, logger: Logger
+    ) {
+        self.core = core
+        self.coreCount = coreCount
+        self.settings = settings
+        self.latencyCyclesMin = latencyCyclesMin
+        self.shared = shared
+        self.snapshots = snapshots
+        self.journal = journal
+        self.logger = logger
+    }
+
+    /// A core whose writes go to the AOF has to follow `refusal` too, whatever this says.
+    package var isInUse: Bool {
+        writer.isOn || replay != nil || !waits.isEmpty || refusal != 0 || awaitsFullSync
+    }
+
+    package var deadline: Instant? {
+        if hasReplayWork { return .past }
+        var deadline = Instant?.none
+        if writer.standing == .open || writer.cannotOpen, let due = writer.stream.deadline {
+            deadline = Instant(nanoseconds: due)
+        }
+        if waits.isEmpty { return deadline }
+        for wait in waits.values { deadline = earlier(deadline, wait.deadline) }
+        return deadline
+    }
+
+    package mutating func receive(_ message: Message, in node: NodeCircumstances) {
+        switch message {
+        case .rewrite(let asker): requestRewrite(for: asker, in: node)
+        case .incrementCreated(let failure, let asker): incrementCreated(failure, for: asker, job: node.job)
+        case .baseReplaced(let outcome): baseReplaced(outcome)
+        case .rewriteEnded(let sequel): carryOut(sequel, at: node.moment.instant)
+        case .checkRefusal: followRefusal()
+        case .stopFeeding: actions.request(.stopFeeding)
+        case .reply(let pending, let bytes): actions.append(.reply(pending, bytes))
+        case .awaitSync(let origin, let wait): awaitSync(for: wait, on: origin, isFeeding: node.isFeeding)
+        case .synced(let wait): waitIsSynced(wait)
+        case .ended(let wait): failWait(wait)
+        case .beginReplay(let job): beginReplay(job)
+        case .continueReplay: replay?.isStarved = false
+        case .replayEnded(let failure): replayEnded(failure, at: node.moment)
+        case .allowExpiry: actions.request(.setReplaying(false))
+        case .startRefused:
+            actions.request(.setReplaying(false))
+            followRefusal()
+        case .startFeeding: startFeeding()
+        case .feedingStarted: actions.request(.beginServing)
+        }
+    }
+
+    /// The settings have changed.
+    package mutating func apply(_ new: AOFSettings, latencyCyclesMin: UInt64) {
+        (settings, self.latencyCyclesMin) = (new, latencyCyclesMin)
+        if core == .first { followSettings() } else { followRefusal() }
+    }
+
+    /// Writes are refused on all cores while the AOF cannot be written.
+    package mutating func followRefusal() {
+        var errno = shared.status.refusal.load(ordering: .relaxed)
+        if errno == 0 { errno = shared.startRefusal.load(ordering: .relaxed) }
+        guard errno != refusal else { return }
+        // A new AOF holds nothing until its first base is whole.
+        if errno == 0, shared.isBeginning.load(ordering: .relaxed) { return }
+        refusal = errno
+        actions.append(.setCondition(.cannotLog, isOn: errno != 0))
+    }
+
+    // MARK: Latency
+
+    /// Times a step for LATENCY, under Redis's names. There is no `aof-rewrite-diff-write`: as in Redis 7, writes during a rewrite
+    /// go to the next increment at once. A step through the ring counts from its begin to its end, as replies may wait that long.
+    mutating func noteLatency(from began: Instant, to ended: Instant, of event: LatencyEvent) {
+        guard latencyCyclesMin != .max else { return }
+        let micros = Int64(clamping: ended.nanoseconds(since: began) / 1000)
+        noteLatency(cycles: Cycles.ticks(micros: micros), of: event)
+    }
+
+    private mutating func noteLatency(cycles: UInt64, of event: LatencyEvent) {
+        if cycles >= latencyCyclesMin { actions.request(.noteLatency(cycles: cycles, event)) }
+    }
+
+    /// Asks the disk for the bytes of records in the AOF's files, and notes them for INFO.
+    @discardableResult
+    mutating func measureFiles() -> Int {
+        let began = Cycles.now()
+        let bytes = shared.bytesOnDisk
+        noteLatency(cycles: Cycles.now() &- began, of: .aofFstat)
+        shared.statistics.bytes.store(bytes, ordering: .relaxed)
+        return bytes
+    }
+}
+
+/// What the AOF's rare decisions need to know of the rest of the node, as of the call.
+package struct NodeCircumstances {
+    var moment: Moment
+    /// The snapshot job under way. Known on the first core only.
+    var job: SnapshotJob?
+    var isLoading: Bool
+    var isServing: Bool
+    var isStopping: Bool
+    /// Whether this core's writes go to the AOF.
+    var isFeeding: Bool
+
+    package init(
+        moment: Moment, job: SnapshotJob?, isLoading: Bool, isServing: Bool, isStopping: Bool, isFeeding: Bool
+    ) {
+        (self.moment, self.job) = (moment, job)
+        (self.isLoading, self.isServing) = (isLoading, isServing)
+        (self.isStopping, self.isFeeding) = (isStopping, isFeeding)
+    }
+}

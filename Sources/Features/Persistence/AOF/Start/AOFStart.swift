@@ -1,0 +1,153 @@
+import Durability
+import Configuration
+import Logging
+import Reactor
+import ReplicationProtocol
+
+/// What a node does about its AOF when it starts: decided by `StartPreparation`, done by the cores.
+enum AOFStart: Sendable {
+    /// There is no AOF to keep.
+    case off
+    /// Replay these, cut what is behind their records, then begin an increment.
+    case replay([ReplayJob.File], base: ReplayJob.File?, cuts: [Cut])
+    /// Load this snapshot, then begin an AOF with the data as its base.
+    case beginWithData(snapshot: String)
+
+    /// The end of a file that is to go: a torn record, or the preallocation of a node that was killed.
+    struct Cut: Sendable {
+        let path: String
+        let size: Int
+        let end: Int
+        let isTorn: Bool
+    }
+}
+
+extension AOFStart {
+    /// Looks at what there is and decides. What can be repaired without losing anything but a torn end is repaired.
+    /// - Returns: nil if the node must not start; the reason has been logged.
+    static func prepare(_ settings: Settings, _ folder: LogFolder, _ disk: any Disk, _ logger: Logger)
+        -> AOFStart?
+    {
+        if settings.log.isOn { folder.undoBeginning(logger) }
+        let inspector = LogInspector(
+            folder: folder.path, names: folder.names, singlePath: folder.names.stem, disk: disk,
+            logger: logger)
+        let report = inspector.inspect(
+            wantsLog: settings.log.isOn, loadsTruncated: settings.log.loadsTruncated,
+            snapshot: snapshot(settings.snapshotFile, disk, logger))
+        let decision = report.findings.decision
+        for problem in report.problems { logger.error("append-only file: \(problem)") }
+        folder.remove(report.unlisted.filter { folder.names.isTemporary($0) }, logger)
+        switch decision.outcome {
+        case .empty, .snapshot: return settings.log.isOn ? .replay([], base: nil, cuts: []) : .off
+        case .snapshotThenLog: return .beginWithData(snapshot: settings.snapshotFile)
+        case .adopt: return adopt(folder, disk, logger) ? prepare(settings, folder, disk, logger) : nil
+        case .log, .cutThenLog:
+            folder.take(report.manifest)
+            return .replay(filesToReplay(report), base: snapshotBase(report), cuts: cuts(report))
+        case .refuse:
+            logger.critical(
+                "not started (row \(decision.row) of the recovery table). \(remedy(decision.row, settings, folder))"
+            )
+            return nil
+        }
+    }
+
+    /// Whether there is a snapshot. One that may not be looked at is not taken for none.
+    private static func snapshot(
+        _ path: String, _ disk: any Disk, _ logger: Logger
+    ) -> RecoveryFindings.Snapshot {
+        do throws(DiskError) {
+            _ = try disk.size(path)
+            return .there
+        } catch  where error == .notFound {
+            return .none
+        } catch {
+            logger.error("\(path) cannot be accessed: \(error)")
+            return .locked
+        }
+    }
+
+    private static func filesToReplay(_ report: LogReport) -> [ReplayJob.File] {
+        report.files.compactMap { file in
+            guard let finding = file.finding, finding.end > file.recordsStart else { return nil }
+            let writer = file.listed.core.map { (core: $0, generation: file.listed.sequence - Int64($0)) }
+            return ReplayJob.File(
+                path: file.path, start: file.recordsStart, end: finding.end, writer: writer)
+        }
+    }
+
+    private static func cuts(_ report: LogReport) -> [Cut] {
+        report.files.compactMap { file in
+            guard let finding = file.finding, finding.end < file.size else { return nil }
+            return Cut(path: file.path, size: file.size, end: finding.end, isTorn: !finding.isWhole)
+        }
+    }
+
+    /// The base, if it is a snapshot or begins with one.
+    private static func snapshotBase(_ report: LogReport) -> ReplayJob.File? {
+        report.files.first { $0.listed.kind == .base && ($0.finding == nil || $0.recordsStart > 0) }
+            .map { ReplayJob.File(path: $0.path, end: $0.finding == nil ? $0.size : $0.recordsStart) }
+    }
+
+    /// A single-file AOF becomes the base in the folder, as redis-server does it.
+    private static func adopt(_ folder: LogFolder, _ disk: any Disk, _ logger: Logger) -> Bool {
+        do throws(DiskError) {
+            try disk.makeFolder(folder.path)
+            try folder.claim()
+            var manifest = LogManifest()
+            manifest.base = LogManifest.File(name: folder.names.stem, sequence: 1, kind: .base)
+            try disk.write(folder.path(of: folder.names.temporaryManifest), manifest.bytes)
+            // Between the two it would be forgotten, but for `undoBeginning`.
+            try disk.rename(folder.names.stem, to: folder.path(of: folder.names.stem))
+            try disk.rename(
+                folder.path(of: folder.names.temporaryManifest), to: folder.path(of: folder.names.manifest))
+            try disk.syncFolder(folder.path)
+            logger.notice("append-only file: \(folder.names.stem) has become the base in \(folder.path)")
+            return true
+        } catch {
+            logger.critical(
+                "append-only file: \(folder.names.stem) cannot be moved to \(folder.path): \(error)")
+            return false
+        }
+    }
+
+    private static func remedy(_ row: Character, _ settings: Settings, _ folder: LogFolder) -> String {
+        let check = "coronet check aof \(folder.path(of: folder.names.manifest))"
+        switch row {
+        case "F": return "Restore the manifest, or move the files away to start without them."
+        case "G": return "Let the user that runs this node read and write \(folder.path)."
+        case "O": return "Let the user that runs this node read \(settings.snapshotFile), or move it away."
+        case "H", "I", "J": return "Inspect the files with '\(check)', and restore them from a backup."
+        default: return "Repair with '\(check) --fix', which keeps a backup and truncates at the damage."
+        }
+    }
+}
+
+extension AOFStart {
+    /// The snapshot file to load first: the AOF's base, or the snapshot where there is no AOF.
+    func loadJob(_ settings: Settings, _ disk: any Disk, coreCount: Int) throws(DiskError) -> LoadJob? {
+        guard case .replay(_, let base, _) = self else {
+            return try LoadJob.atStart(settings.snapshotFile, on: disk, coreCount: coreCount)
+        }
+        guard let base else { return nil }
+        return try LoadJob.atStart(base.path, upTo: base.end, on: disk, coreCount: coreCount)
+    }
+
+    /// Bytes of base and increments; 0 where no AOF is loaded.
+    var bytes: Int {
+        guard case .replay(let files, let base, _) = self else { return 0 }
+        return files.reduce(base?.end ?? 0) { $0 + $1.end - $1.start }
+    }
+}
+
+extension LoadJob {
+    /// Whether the replication stream may resume from this snapshot. Its expired keys are then loaded too, because the
+    /// other side still has them and they must leave through the stream.
+    package func mayResumeStream(on disk: any Disk) -> Bool {
+        let field = [0xFA, UInt8(SavedPosition.exactField.utf8.count)] + SavedPosition.exactField.utf8
+        // The load itself reports a file that cannot be read.
+        guard let start = try? disk.read(path, from: 0, count: min(size, 512)) else { return false }
+        return start.indices.contains { start[$0...].starts(with: field) }
+    }
+}

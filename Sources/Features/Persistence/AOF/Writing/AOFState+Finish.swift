@@ -1,0 +1,88 @@
+import Durability
+import Hooks
+import Reactor
+
+// The node stops. No client is served meanwhile, so the AOF turns the ring itself.
+extension AOFState {
+    /// Seconds that the disk is waited for at a stop, unless `shutdown-timeout` is longer.
+    private static var diskSecondsMin: Int { 10 }
+
+    /// Puts what is still to be written on the disk. The cursor has been closed.
+    /// - Returns: false if acknowledged writes may be lost, which has been logged; the exit status must say so too.
+    package mutating func finish(
+        _ ring: inout some RingDriver & ~Copyable, _ events: inout EventBatch, at now: inout Instant,
+        timeoutSeconds: Int
+    ) -> Bool {
+        let hasBegun = checkHasBegun()
+        guard writer.isWorking else { return hasBegun }
+        let seconds = max(Self.diskSecondsMin, timeoutSeconds)
+        let deadline = ring.now().advanced(byMillis: UInt64(seconds) * 1000)
+        guard syncAll(&ring, &events, at: &now, until: deadline) else {
+            return checkIsSynced(after: seconds) && hasBegun
+        }
+        // One last mark, behind all records. None of them depends on it.
+        if !writer.markSynced(at: now) || syncAll(&ring, &events, at: &now, until: deadline) {
+            cutPreallocation()
+        }
+        return hasBegun
+    }
+
+    /// Waits until all that has been appended is on the disk. False if the disk fails, or takes longer.
+    private mutating func syncAll(
+        _ ring: inout some RingDriver & ~Copyable, _ events: inout EventBatch, at now: inout Instant,
+        until deadline: Instant
+    ) -> Bool {
+        while true {
+            writer.stream.wantSync(upTo: writer.end)
+            _ = write(to: &ring, at: &now, isBesideSnapshot: false)
+            if writer.standing == .gaveUp { return false }
+            if writer.stream.synced == writer.end, writer.isSettled { return true }
+            // What a full disk has taken is still synced.
+            if writer.stream.hasFailed, !writer.stream.isSyncing { return false }
+            if ring.now() >= deadline { return false }
+            ring.turn(until: ring.now().advanced(byMillis: 50), into: &events)
+            now = ring.now()
+            for index in 0..<events.count {
+                switch events[index].kind {
+                case .fileOpened, .fileWritten, .fileSynced: fileEvent(events[index], &ring, at: now)
+                case .received: ring.recycle(events[index].buffer)
+                default: break
+                }
+            }
+        }
+    }
+
+    /// The file ends with its last record.
+    private func cutPreallocation() {
+        guard writer.preallocatedBytes > 0 else { return }
+        do throws(DiskError) {
+            try shared.folder.disk.truncate(writer.path, to: Int(writer.offset))
+        } catch {
+            logger.notice(
+                "append-only file: \(writer.path) keeps \(writer.preallocatedBytes) preallocated bytes after its last record: \(error)"
+            )
+        }
+    }
+
+    /// False if there is to be an AOF, and its first files could not be written. The first core says it for all.
+    private func checkHasBegun() -> Bool {
+        let errno = shared.startRefusal.load(ordering: .relaxed)
+        guard core == .first, errno != 0 else { return true }
+        logger.critical(
+            "append-only file: stopping although the initial AOF could not be written (\(errorName(errno))); the next start loads only previously saved data"
+        )
+        return false
+    }
+
+    /// False if records are not on the disk. An AOF that has given up has reported that already.
+    private func checkIsSynced(after seconds: Int) -> Bool {
+        guard writer.standing != .gaveUp, writer.stream.synced < writer.end else { return true }
+        let reason =
+            writer.stream.hasFailed
+            ? errorName(writer.stream.refusal) : "not done after \(seconds) s, see shutdown-timeout"
+        logger.critical(
+            "append-only file: stopping although the last \(writer.end - writer.stream.synced) bytes of \(writer.path) may not be on the disk (\(reason))"
+        )
+        return false
+    }
+}

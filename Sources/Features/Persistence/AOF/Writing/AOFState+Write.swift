@@ -1,0 +1,220 @@
+import Durability
+import Hooks
+import Reactor
+import Wire
+
+// Drives the AOF's file through the first core's ring. `now` is the time of the turn, and follows calls that block.
+extension AOFState {
+    /// What has been read from the journal is written, synced, or left for later, as the stream decides. Called before the replies
+    /// are flushed, so that those that may go leave in this turn.
+    /// - Returns: whether `AOFStatus` has changed, so that cores with held replies must be woken.
+    package mutating func write(
+        to ring: inout some RingDriver & ~Copyable, at now: inout Instant, isBesideSnapshot: Bool
+    ) -> Bool {
+        writer.isBesideSnapshot = isBesideSnapshot
+        if writer.standing == .open {
+            advance(&ring, at: &now)
+            beginWriteback(&ring)
+        }
+        limitBacklog()
+        if !writer.switches.isEmpty { openNextFile(&ring, at: &now) }
+        let hasChanged = publishStatus()
+        guard writer.standing != .opening || writer.cannotOpen else { return hasChanged }
+        publishRefusal()
+        if !syncWaiters.isEmpty { answerSyncWaiters() }
+        if writer.isEnding { close(&ring) }
+        return hasChanged
+    }
+
+    /// An event of any file; those of others are ignored.
+    package mutating func fileEvent(
+        _ event: Event, _ ring: inout some RingDriver & ~Copyable, at now: Instant
+    ) {
+        guard event.file == writer.file else { return }
+        switch event.kind {
+        case .fileOpened where event.failure == 0:
+            writer.standing = .open
+            writer.stream.opened()
+        case .fileOpened: openAgain(after: event.failure, at: now)
+        case .fileWritten:
+            noteWrite(from: writer.writeBegan, to: now, as: writer.writeEvent)
+            guard event.failure == 0 else {
+                return writeFailed(event.failure, isPartlyWritten: true, at: now)
+            }
+            writer.inFlightWritten()
+            writer.stream.wrote(now: now.nanoseconds)
+        case .fileSynced where event.failure == 0:
+            // With `everysec` no client waits for a sync, so it is no latency.
+            if writer.stream.policy == .always {
+                noteLatency(from: writer.syncBegan, to: now, of: .aofFsyncAlways)
+            }
+            writer.stream.synced(now: now.nanoseconds)
+            uncache(&ring)
+        case .fileSynced: syncFailed(event.failure)
+        default: break
+        }
+    }
+
+    /// Does what the stream says until it rests.
+    private mutating func advance(_ ring: inout some RingDriver & ~Copyable, at now: inout Instant) {
+        if writer.switches.isEmpty { writer.sealBatch(at: now) }
+        while true {
+            switch writer.stream.step(appended: writer.nextBatchEnd, now: now.nanoseconds) {
+            case .rest: return
+            case .writeNow: writeNow(&ring, at: &now)
+            case .write(let durable): writeThroughRing(&ring, durable: durable, at: now)
+            case .makeRoom: preallocate(&ring, at: &now)
+            case .sync:
+                writer.syncBegan = now
+                writer.syncingBytes = writer.offset
+                return ring.sync(writer.file, dataOnly: true, tag: 0)
+            case .giveUp(let errno):
+                let step = writer.stream.commitsByWrite ? "a write with O_DSYNC to" : "fdatasync of"
+                return giveUp("\(step) \(writer.path) failed (\(errorName(errno)))")
+            }
+        }
+    }
+
+    // MARK: Writing
+
+    /// Writes the next batch in this call.
+    private mutating func writeNow(_ ring: inout some RingDriver & ~Copyable, at now: inout Instant) {
+        // A batch that failed, or belongs to the end of a file, goes first and by itself.
+        let isInFlight = !writer.inFlight.isEmpty
+        let bytes = unsafe isInFlight ? writer.inFlight.unsafeBytes : writer.pending.unsafeBytes
+        let event = writer.nextWriteEvent
+        let began = ring.now()
+        var done = 0
+        while done < bytes.count {
+            let rest = unsafe UnsafeRawBufferPointer(rebasing: bytes[done...])
+            let count = unsafe ring.writeNow(writer.file, rest, at: writer.offset + Int64(done))
+            if count < 0 { return writeFailed(Int32(-count), isPartlyWritten: done > 0, at: now) }
+            done += count
+        }
+        if isInFlight { writer.inFlightWritten() } else { writer.pendingWritten() }
+        now = ring.now()
+        noteWrite(from: began, to: now, as: event)
+        writer.stream.wroteNow(from: began.nanoseconds, to: now.nanoseconds)
+    }
+
+    /// Has the ring write the next batch, which stays where it is until the event.
+    private mutating func writeThroughRing(
+        _ ring: inout some RingDriver & ~Copyable, durable: Bool, at now: Instant
+    ) {
+        if writer.inFlight.isEmpty {
+            swap(&writer.inFlight, &writer.pending)
+            writer.sealedCount = 0
+        }
+        writer.writeBegan = now
+        writer.writeEvent = durable ? .aofFsyncAlways : writer.nextWriteEvent
+        // Not touched before `.fileWritten`.
+        unsafe ring.write(
+            writer.file, writer.inFlight.unsafeBytes, at: writer.offset, tag: 0, durable: durable)
+    }
+
+    /// Fills the file up behind its records.
+    private mutating func preallocate(_ ring: inout some RingDriver & ~Copyable, at now: inout Instant) {
+        let began = ring.now()
+        let (file, end) = (writer.file, LogRoom.end(after: writer.offset))
+        var start = max(writer.offset, writer.preallocatedEnd)
+        var failure: Int32 = 0
+        while start < end, failure == 0 {
+            let count = unsafe LogRoom.piece(at: start).withUnsafeBytes { piece in
+                unsafe ring.writeNow(file, repeating: piece, at: start, upTo: end)
+            }
+            if count > 0 { start += Int64(count) } else { failure = Int32(-count) }
+        }
+        now = ring.now()
+        writer.stream.noteDuration(from: began.nanoseconds, to: now.nanoseconds)
+        writer.preallocated(upTo: start)
+        guard failure != 0 else { return }
+        reportWriteFailure(failure)
+        writer.stream.roomFailed(failure, now: now.nanoseconds)
+    }
+
+    /// A write has ended, well or badly.
+    private mutating func noteWrite(from began: Instant, to ended: Instant, as event: LatencyEvent) {
+        noteLatency(from: began, to: ended, of: .aofWrite)
+        noteLatency(from: began, to: ended, of: event)
+    }
+
+    // MARK: The page cache
+
+    /// Bytes at least that begin to go to the disk together.
+    private static var writebackStep: Int64 { 4 << 20 }
+    /// Bytes at least that leave the page cache together.
+    private static var uncacheStep: Int64 { 1 << 20 }
+
+    /// With `everysec` what has been written goes to the disk in steps, so that the sync at the end of the second is
+    /// short: while it lasts, each write takes the longer way through the ring.
+    private mutating func beginWriteback(_ ring: inout some RingDriver & ~Copyable) {
+        let end = writer.offset & ~(Self.writebackStep - 1)
+        guard end > writer.begunBytes, writer.stream.policy == .everySecond, !writer.stream.isSyncSuspended
+        else { return }
+        ring.beginWriteback(writer.file, from: writer.begunBytes, count: end - writer.begunBytes)
+        writer.begunBytes = end
+    }
+
+    /// What is on the disk leaves the page cache: it would fill the memory with what is read at the next start at the
+    /// earliest. The last page stays, since it is written to again.
+    private mutating func uncache(_ ring: inout some RingDriver & ~Copyable) {
+        let end = writer.syncingBytes & ~(Self.uncacheStep - 1)
+        guard end > writer.uncachedBytes else { return }
+        ring.uncache(writer.file, from: writer.uncachedBytes, count: end - writer.uncachedBytes)
+        writer.uncachedBytes = end
+    }
+
+    // MARK: From file to file
+
+    /// Goes on with the next file once the one before it is complete and on the disk: a new file never
+    /// holds anything while the file before it could still lose its end.
+    private mutating func openNextFile(_ ring: inout some RingDriver & ~Copyable, at now: inout Instant) {
+        guard writer.standing != .gaveUp, writer.inFlight.isEmpty, writer.stream.isIdle,
+            !writer.cannotOpen || writer.stream.mayTry(now: now.nanoseconds)
+        else { return }
+        if !writer.switches[0].tail.isEmpty {
+            writer.inFlight.append(writer.switches[0].tail)
+            writer.switches[0].tail = []
+            if writer.standing == .open { advance(&ring, at: &now) }
+        }
+        guard writer.inFlight.isEmpty, writer.standing != .opening || writer.file == .none else { return }
+        if writer.file != .none {
+            if writer.stream.synced < writer.stream.written, !writer.stream.hasFailed {
+                writer.stream.wantSync(upTo: writer.stream.written)
+                return advance(&ring, at: &now)
+            }
+            closeFile(&ring)
+        }
+        let next = writer.switches.removeFirst()
+        writer.path = next.path
+        writer.offset = 0
+        writer.losePreallocation()
+        (writer.markedBytes, writer.begunBytes, writer.uncachedBytes) = (0, 0, 0)
+        writer.standing = .opening
+        writer.file = ring.openFile(next.path, .write)
+    }
+
+    /// The file has its last record: it loses its preallocation, and is closed.
+    private func closeFile(_ ring: inout some RingDriver & ~Copyable) {
+        guard writer.file != .none else { return }
+        if writer.preallocatedBytes > 0 { ring.cut(writer.file, to: writer.offset) }
+        ring.closeFile(writer.file)
+    }
+
+    /// The AOF has been switched off. It ends once everything is written, or cannot be.
+    private mutating func close(_ ring: inout some RingDriver & ~Copyable) {
+        // Not after a failed commit: no reply may report what that should have held.
+        guard writer.standing == .open || writer.cannotOpen else { return }
+        if writer.stream.hasFailed, writer.stream.isIdle { writer.dropUnwritten() }
+        // The backlog is not tracked once the AOF is closed.
+        limitBacklog()
+        guard writer.isSettled, writer.pending.isEmpty else { return }
+        closeFile(&ring)
+        carryOverSyncWaiters()
+        shared.status.refusal.store(0, ordering: .relaxed)
+        shared.status.preallocatedBytes.store(0, ordering: .relaxed)
+        writer = AOFWriter()
+        // Sleeping cores must see that before their next write.
+        actions.append(.broadcast(.checkRefusal))
+    }
+}

@@ -1,0 +1,38 @@
+import Hooks
+import Persistence
+import Reactor
+import Replication
+
+// Lends the ring to the AOF.
+extension Core where Ring: ~Copyable {
+    /// The turn's writes go to the AOF. Before the replies are flushed, so that those that may go leave in this turn.
+    mutating func writeAOF() {
+        state.readJournalForAOF()
+        let isBesideSnapshot = state.snapshots.hasShare
+        let hasChanged = state.aof.write(to: &ring, at: &state.instant, isBesideSnapshot: isBesideSnapshot)
+        didWriteAOF(hasStatusChanged: hasChanged)
+    }
+
+    mutating func aofFileEvent(_ event: Event) {
+        state.aof.fileEvent(event, &ring, at: state.instant)
+        state.performAOFActions()
+    }
+
+    /// The node stops: what is still to be written goes to the disk before the core ends. If that fails, the exit status says so.
+    mutating func finishAOF() {
+        let isWorking = state.aof.writer.isWorking
+        if isWorking { state.closeAOFCursor(isLast: true) }
+        let isSafe = state.aof.finish(
+            &ring, &events, at: &state.instant, timeoutSeconds: state.tuning.shutdownSeconds)
+        if !isSafe { state.node.exitCode.store(1, ordering: .releasing) }
+        if isWorking { didWriteAOF(hasStatusChanged: true) }
+    }
+
+    private mutating func didWriteAOF(hasStatusChanged: Bool) {
+        if state.replication.isReplica {
+            state.replication.followSyncedOffset(aof: state.aof.durablePosition)
+        }
+        if hasStatusChanged { wakeCoresAwaitingAOF() }
+        state.performAOFActions()
+    }
+}
