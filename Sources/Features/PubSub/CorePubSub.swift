@@ -115,7 +115,7 @@ package struct CorePubSub: ~Copyable {
         append(message, receivers: receivers, publisher: publisher)
     }
 
-    /// Passes on a message whose receivers are not counted. Returns false if it has added actions instead.
+    /// Passes on a message whose receivers are not counted. Returns false when it begins to drop messages, which adds actions.
     package mutating func forward(_ message: Publication) -> Bool {
         guard otherCoresListen else { return true }
         let wasDropping = exchange(&isDropping, with: sentBytes > sentBytesMax)

@@ -3,22 +3,46 @@ import Commands
 import Hooks
 import Wire
 
-// CLIENT TRACKING and its relatives.
+/// What a valid CLIENT TRACKING asks for. Node finds the target of a REDIRECT, calls `setTracking` and replies.
+package struct TrackingChange {
+    /// Nil for OFF.
+    package let options: TrackingOptions?
+}
+
 extension CoreCaching {
-    /// CLIENT TRACKING ON | OFF [REDIRECT id] [PREFIX prefix ...] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]. Nil for OFF.
-    package func parseTracking(_ arguments: Arguments, of client: ClientID) throws(TrackingOptions.Refusal)
-        -> TrackingOptions?
+    /// CLIENT TRACKING, CACHING, GETREDIR and TRACKINGINFO. Returns nil if it has written the reply.
+    package mutating func perform(
+        _ command: SubcommandID, _ arguments: Arguments, of client: ClientID, reply: inout ReplyWriter
+    ) -> TrackingChange? {
+        switch command {
+        case .clientTracking: return parseTracking(arguments, of: client, reply: &reply)
+        case .clientCaching: chooseCaching(arguments, of: client, reply: &reply)
+        case .clientGetRedir: reply.integer(redirect(of: client))
+        default: writeTrackingInfo(of: client, to: &reply)
+        }
+        return nil
+    }
+
+    /// CLIENT TRACKING ON | OFF [REDIRECT id] [PREFIX prefix ...] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]
+    private func parseTracking(_ arguments: Arguments, of client: ClientID, reply: inout ReplyWriter)
+        -> TrackingChange?
     {
         var words: [[UInt8]] = []
         for argument in 2..<arguments.count { words.append(arguments[argument].copied()) }
-        return try TrackingOptions.parse(words, current: trackers[client]?.options)
+        do throws(TrackingOptions.Refusal) {
+            return TrackingChange(
+                options: try TrackingOptions.parse(words, current: trackers[client]?.options))
+        } catch {
+            reply.error(error.text)
+            return nil
+        }
     }
 
     /// CLIENT GETREDIR: -1 without tracking, 0 without REDIRECT.
     package func redirect(of client: ClientID) -> Int { Int(trackers[client]?.options.redirect ?? -1) }
 
     /// CLIENT CACHING YES | NO
-    package mutating func chooseCaching(_ arguments: Arguments, of client: ClientID, reply: inout ReplyWriter)
+    private mutating func chooseCaching(_ arguments: Arguments, of client: ClientID, reply: inout ReplyWriter)
     {
         guard let mode = trackers[client]?.options.mode else {
             return reply.error(
@@ -37,7 +61,7 @@ extension CoreCaching {
     }
 
     /// CLIENT TRACKINGINFO
-    package func writeTrackingInfo(of client: ClientID, to reply: inout ReplyWriter) {
+    private func writeTrackingInfo(of client: ClientID, to reply: inout ReplyWriter) {
         let tracker = trackers[client]
         let (mode, hasChoice) = (tracker?.options.mode, tracker?.hasCachingChoice == true)
         let flags: KeyValuePairs<String, Bool> = [

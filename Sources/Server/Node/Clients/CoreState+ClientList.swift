@@ -124,7 +124,8 @@ extension CoreState {
         if flags.contains(.blocked), flags.contains(anyOf: [.paused, .awaitsKeys]) {
             info.states.append(.blocked)
         }
-        (info.trackingLetters, info.redirect) = (trackingLetters(of: index), redirect(of: index))
+        info.trackingLetters = tracker(of: index)?.letters ?? ""
+        info.redirect = caching.redirect(of: connections[index].socket)
         info.name = identity?.name ?? []
         info.library = (identity?.libraryName ?? [], identity?.libraryVersion ?? [])
         info.user = isPrimaryLink(index) ? nil : user(of: index).nameBytes

@@ -1,3 +1,4 @@
+import Caching
 import Cluster
 import ClusterProtocol
 import Commands
@@ -29,7 +30,7 @@ extension CoreState {
         guard let change = cluster.refreshRoutes(on: &shard) else { return }
         pubsub.noteNewRoutes()
         if let source = change.formerSource { requestClose(source) }
-        followSlots(from: change.oldTable, to: cluster.routes.table)
+        CoreCaching.followSlots(from: change.oldTable, to: cluster.routes.table, on: &shard)
     }
 
     /// Refuses or postpones a request; or returns nil and sets `cluster.target`.

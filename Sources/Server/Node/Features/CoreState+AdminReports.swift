@@ -61,7 +61,10 @@ extension CoreState {
         guard node.admin.metrics.isWanted else { return }
         let hotKeysMax = node.admin.metrics.acceptRequest()
         collectFromCores {
-            (answer: $0.coreAnswer(withLatencies: true), hotKeys: $0.hotKeys(count: hotKeysMax))
+            (
+                answer: $0.coreAnswer(withLatencies: true),
+                hotKeys: $0.caching.hotKeys(of: $0.shard, count: hotKeysMax)
+            )
         } then: { state, cores in
             let report = state.nodeReport(cores.map(\.answer).sorted { $0.report.core < $1.report.core })
             state.node.admin.metrics.deliver(MetricsReport(node: report, hotKeys: cores.flatMap(\.hotKeys)))
@@ -72,7 +75,7 @@ extension CoreState {
     mutating func resetStatistics() {
         admin.resetStatistics(&statistics, of: &shard)
         memory.resetStatistics()
-        resetCachingStatistics()
+        caching.resetStatistics(of: &shard)
         aof.resetStatistics()
         guard id == .first else { return }
         replication.resetStatistics()

@@ -1,6 +1,5 @@
 import CacheTables
 import Caching
-import ClusterProtocol
 import Commands
 import Hooks
 import Keyspace
@@ -61,14 +60,6 @@ extension CoreState {
         dropInvalidations(of: index)
         _ = cutLeaseWaitShort(index)
     }
-
-    mutating func followSlots(from old: RoutingTable, to new: RoutingTable) {
-        CoreCaching.followSlots(from: old, to: new, on: &shard)
-    }
-
-    var cachingBytes: Int { caching.byteCount(with: shard) }
-
-    mutating func resetCachingStatistics() { caching.resetStatistics(of: &shard) }
 
     private mutating func receiveCaching(_ message: CoreCaching.Message) {
         caching.receive(message, on: &shard, locks: ordering.locks, at: instant)
@@ -175,35 +166,16 @@ extension CoreState {
         connections[index].flags.contains(.tracking) ? caching.trackers[connections[index].socket] : nil
     }
 
-    func redirect(of index: Int) -> Int { caching.redirect(of: connections[index].socket) }
-
-    func trackingLetters(of index: Int) -> String { tracker(of: index)?.letters ?? "" }
-
     /// CLIENT TRACKING, CACHING, GETREDIR and TRACKINGINFO
     mutating func performTracking(_ index: Int, _ command: SubcommandID, _ call: borrowing Call) -> Progress {
         let client = connections[index].socket
-        switch command {
-        case .clientTracking:
-            do throws(TrackingOptions.Refusal) {
-                return changeTracking(to: try caching.parseTracking(call.arguments, of: client), of: index)
-            } catch {
-                connections[index].reply.error(error.text)
-            }
-        case .clientCaching:
-            caching.chooseCaching(call.arguments, of: client, reply: &connections[index].reply)
-        case .clientGetRedir: connections[index].reply.integer(caching.redirect(of: client))
-        default: caching.writeTrackingInfo(of: client, to: &connections[index].reply)
-        }
-        return .goOn
-    }
-
-    private mutating func changeTracking(to options: TrackingOptions?, of index: Int) -> Progress {
-        guard let options, options.redirect != 0 else {
-            setTracking(options, target: nil, of: index)
+        let change = caching.perform(command, call.arguments, of: client, reply: &connections[index].reply)
+        guard let change else { return .goOn }
+        guard let options = change.options, options.redirect != 0 else {
+            setTracking(change.options, target: nil, of: index)
             connections[index].reply.ok()
             return .goOn
         }
-        let client = connections[index].socket
         return askAllCores(slot: index) {
             $0.addresses(ofClient: UInt64(options.redirect))
         } finish: { state, found, reply in
@@ -378,8 +350,6 @@ extension CoreState {
 
     // MARK: Hot keys
 
-    func hotKeys(count: Int = .max) -> [HotKey] { caching.hotKeys(of: shard, count: count) }
-
     /// HOTKEYS
     mutating func performHotKeys(_ index: Int, _ call: borrowing Call) -> Progress {
         guard let command = HotKeysCommand(call.arguments, reply: &connections[index].reply) else {
@@ -387,7 +357,7 @@ extension CoreState {
         }
         let client = connections[index].socket
         return askAllCores(slot: index) {
-            $0.hotKeys()
+            $0.caching.hotKeys(of: $0.shard)
         } finish: { state, found, reply in
             command.write(found, visibility: state.visibility(to: client), to: &reply)
         }

@@ -193,7 +193,8 @@ extension CoreState {
         case .export(let action): performForExport(action)
         case .deliver(let channel, let payload, let isSharded):
             broadcast(Publication(channel: channel, payload: payload, isSharded: isSharded))
-        case .acknowledgeMessages(let batch, let origin): tell(origin) { $0.delivered(batch, to: []) }
+        case .acknowledgeMessages(let batch, let origin):
+            tell(origin) { $0.receivePubSub(.delivered(number: batch, receivers: [])) }
         }
     }
 }

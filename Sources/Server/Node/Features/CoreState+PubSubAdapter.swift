@@ -185,12 +185,7 @@ extension CoreState {
         performPubSubActions()
     }
 
-    /// The cluster bus has taken the messages of a batch.
-    mutating func delivered(_ number: UInt64, to receivers: [Int]) {
-        receivePubSub(.delivered(number: number, receivers: receivers))
-    }
-
-    private mutating func receivePubSub(_ message: CorePubSub.Message) {
+    mutating func receivePubSub(_ message: CorePubSub.Message) {
         pubsub.receive(message)
         performPubSubActions()
     }

@@ -16,8 +16,8 @@ extension CoreState {
 
     /// Bytes of the table of connections, of their buffers, and of those that the next ones take.
     private var clientBytes: Int {
-        var sum = connections.capacity * MemoryLayout<Connection>.stride + bufferPool.bytes + cachingBytes
-        sum += (zeroCopy?.heldBytes ?? 0) + memory.scriptBytes
+        var sum = connections.capacity * MemoryLayout<Connection>.stride + bufferPool.bytes
+        sum += caching.byteCount(with: shard) + (zeroCopy?.heldBytes ?? 0) + memory.scriptBytes
         // Beyond `maxmemory-clients` it is clients that go, not keys.
         if tuning.clientBytesMax > 0 {
             return sum + min(clientBudget.bytes + clientBudget.backlogBytes, tuning.clientBytesMax)

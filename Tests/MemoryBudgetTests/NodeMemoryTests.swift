@@ -4,7 +4,7 @@ import Testing
 
 @testable import MemoryBudget
 
-@Suite struct MemoryTotalsTests {
+@Suite struct NodeMemoryTests {
     @Test(arguments: [0, 1, 100, 4096])
     func whatACoreShowsStaysWithinItsBounds(step: Int) {
         var random = SimulatedRandom(seed: UInt64(step))
