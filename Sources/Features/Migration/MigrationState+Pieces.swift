@@ -16,8 +16,6 @@ package struct PieceRead: Sendable {
 
 // Runs the readers of this core's key senders on their keys' cores.
 extension MigrationState {
-    package var isSendingLargeKeys: Bool { !senders.isEmpty }
-
     /// - Parameter audience: the journal consumer that passes the key's writes to the sender. Empty if the caller holds the key's lock.
     package mutating func drive(_ sender: KeySender, for audience: Journal.Audience) {
         senders.append((sender, audience))
