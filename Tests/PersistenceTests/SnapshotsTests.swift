@@ -102,7 +102,7 @@ import Wire
     @Test func shutdownSavesAgainAfterAWriteThatMissedTheSnapshotPoint() throws {
         let bench = try SnapshotBench()
         try bench.fill(keys: 0..<20)
-        bench.afterPoint = { [unowned bench] in bench.cores[1].shard.empty() }
+        bench.afterPoint = { [unowned bench] in bench.cores[1].shard.flush(in: DatabaseIndex(number: 0)) }
         bench.submit(.stop(isForced: false))
         bench.settle()
         #expect(bench.saves == 2 && bench.requests.count { $0 == "stopNode" } == 1)

@@ -9,9 +9,9 @@ import Synchronization
 ///
 /// Bound: nobody reads while the parts that some core has not finished hold `bytesMax` or more. A core may sleep only when its
 /// queue is empty and it cannot read. Then another core is reading or has a batch, and that one asks again afterwards.
-package final class LoadQueues<Batch: Sendable>: Sendable {
+final class LoadQueues<Batch: Sendable>: Sendable {
     /// What a core does next.
-    package enum Work {
+    enum Work {
         /// Read, then call `endReading`.
         case read
         case store(Batch)
@@ -21,15 +21,11 @@ package final class LoadQueues<Batch: Sendable>: Sendable {
     }
 
     /// What a core has read.
-    package struct Part {
-        package var batches: [(core: Int, batch: Batch)] = []
+    struct Part {
+        var batches: [(core: Int, batch: Batch)] = []
         /// The memory that they hold together.
-        package var bytes = 0
-        package var isLast = false
-
-        package init(batches: [(core: Int, batch: Batch)] = [], bytes: Int = 0, isLast: Bool = false) {
-            (self.batches, self.bytes, self.isLast) = (batches, bytes, isLast)
-        }
+        var bytes = 0
+        var isLast = false
     }
 
     private struct Lane {
@@ -49,24 +45,24 @@ package final class LoadQueues<Batch: Sendable>: Sendable {
         var isClosed = false
     }
 
-    package let bytesMax: Int
+    let bytesMax: Int
     private let shared: Mutex<Shared>
 
     /// A part counts as at least this, which bounds the length of the queues.
     private static var partBytesMin: Int { 64 << 10 }
 
-    package init(coreCount: Int) {
+    init(coreCount: Int) {
         // A snapshot has long runs of one core's keys, so every core needs a few blocks. A single core gains nothing by reading ahead.
         bytesMax = coreCount == 1 ? 1 : min(coreCount * (4 << 20), 256 << 20)
         shared = Mutex(Shared(lanes: Array(repeating: Lane(), count: coreCount)))
     }
 
     /// The memory that unfinished parts hold.
-    package var bytesHeld: Int { shared.withLock { $0.bytes } }
+    var bytesHeld: Int { shared.withLock { $0.bytes } }
 
     /// The core has finished its last batch, if it had one.
     /// - Parameter mayRead: false if the core has just found that no bytes have arrived.
-    package func next(for core: CoreID, mayRead: Bool = true) -> Work {
+    func next(for core: CoreID, mayRead: Bool = true) -> Work {
         let index = core.index
         return shared.withLock { shared in
             if let number = shared.lanes[index].current.take(), let part = shared.parts[number] {
@@ -90,7 +86,7 @@ package final class LoadQueues<Batch: Sendable>: Sendable {
     }
 
     /// Queues what has been read, and lets another core read. Returns the cores to wake.
-    package func endReading(_ part: Part) -> [CoreID] {
+    func endReading(_ part: Part) -> [CoreID] {
         shared.withLock { shared in
             shared.isReading = false
             if !part.batches.isEmpty {
@@ -107,7 +103,7 @@ package final class LoadQueues<Batch: Sendable>: Sendable {
     }
 
     /// Nothing more is to be read, because a core has failed. Returns the cores to wake.
-    package func close() -> [CoreID] { shared.withLock { Self.close(&$0) } }
+    func close() -> [CoreID] { shared.withLock { Self.close(&$0) } }
 
     private static func close(_ shared: inout Shared) -> [CoreID] {
         shared.isClosed = true

@@ -18,39 +18,39 @@ import Synchronization
 ///     write the end, sync, rename, sync the folder
 package final class SnapshotJob: Sendable {
     /// The file until it is complete.
-    package let temporaryPath: String
+    let temporaryPath: String
     /// Its folder as it was when the job began: `dir` may change meanwhile.
-    package let folder: String
+    let folder: String
     /// The final name.
-    package let path: String
-    package let options: SnapshotOptions
-    package let hasChecksum: Bool
+    let path: String
+    let options: SnapshotOptions
+    let hasChecksum: Bool
     /// Whether it is written with O_DIRECT. For a large file that saves a copy, and the worker threads that the kernel needs for
     /// buffered writes; the price is some padding, and waiting for the disk.
-    package let isDirect: Bool
+    let isDirect: Bool
     /// Whether the file is synced in steps, so that the final sync has little to do.
-    package let syncsIncrementally: Bool
-    package let isInBackground: Bool
+    let syncsIncrementally: Bool
+    let isInBackground: Bool
     /// The AOF rewrite that this is the base of.
     package let rewrite: AOFRewrite?
     /// The full sync that this is for.
     package let sync: SyncTarget?
     /// Microseconds to wait for each key: for tests that want a snapshot to take its time.
-    package let delayMicros: UInt64
-    package let startedAt: Instant
+    let delayMicros: UInt64
+    let startedAt: Instant
 
     /// Where the next chunk goes. 0 until the header has its place: no chunk is written before.
-    package let offset = Atomic<Int>(0)
-    package let order = Mutex(SnapshotOutputOrder())
+    let offset = Atomic<Int>(0)
+    let order = Mutex(SnapshotOutputOrder())
     /// Writes of all shards at the snapshot point.
-    package let changes = Atomic<UInt64>(0)
+    let changes = Atomic<UInt64>(0)
     /// The sum of each core's peak of unwritten bytes.
-    package let bytesHeld = Atomic<Int>(0)
-    package let isFailed = Atomic<Bool>(false)
+    let bytesHeld = Atomic<Int>(0)
+    let isFailed = Atomic<Bool>(false)
     /// It was cancelled.
     private let wasGivenUp = Atomic<Bool>(false)
     /// Whether any core has met hash fields that expire.
-    package let hasFieldTTLs = Atomic<Bool>(false)
+    let hasFieldTTLs = Atomic<Bool>(false)
     private let shared = Mutex(Shared())
 
     private struct Shared {
@@ -64,16 +64,16 @@ package final class SnapshotJob: Sendable {
     }
 
     /// What went wrong.
-    package struct Failure: CustomStringConvertible {
+    struct Failure: CustomStringConvertible {
         let step: String
         /// What the disk said, if it was the disk.
         let error: DiskError?
 
         init(_ step: String, _ error: DiskError? = nil) { (self.step, self.error) = (step, error) }
 
-        package var description: String { error.map { "\(step): \($0)" } ?? step }
+        var description: String { error.map { "\(step): \($0)" } ?? step }
         /// For clients whose writes are refused because of it.
-        package var errno: Int32 { error?.errno ?? EIO }
+        var errno: Int32 { error?.errno ?? EIO }
     }
 
     /// Where a snapshot goes that is not `dbfilename` in `dir`.
@@ -112,19 +112,19 @@ package final class SnapshotJob: Sendable {
     }
 
     /// The replicas' pipe, if this job writes no file.
-    package var pipe: SnapshotPipe? { sync?.isDiskless == true ? sync?.pipe : nil }
+    var pipe: SnapshotPipe? { sync?.isDiskless == true ? sync?.pipe : nil }
 
     /// Bytes of the line `$EOF:<mark> CR LF` at the start of that pipe.
     private static let framingBytes = 47
 
     /// Adds a chunk to that pipe, from any core.
-    package func send(_ content: borrowing SnapshotContent, to pipe: SnapshotPipe) {
+    func send(_ content: borrowing SnapshotContent, to pipe: SnapshotPipe) {
         let start = pipe.write(content.bytes.bytes) - Self.framingBytes
         add(SummedPiece(offset: start, length: content.bytes.count, sum: content.sum.value))
     }
 
     /// The result for Replication, once the job is over.
-    package var syncOutcome: SyncOutcome {
+    var syncOutcome: SyncOutcome {
         if let failure { return .failed("\(failure)") }
         let hasFieldTTLs = hasFieldTTLs.load(ordering: .relaxed)
         return pipe == nil
@@ -133,10 +133,10 @@ package final class SnapshotJob: Sendable {
     }
 
     /// A piece of the file has been written.
-    package func add(_ piece: SummedPiece) { shared.withLock { $0.pieces.add(piece) } }
+    func add(_ piece: SummedPiece) { shared.withLock { $0.pieces.add(piece) } }
 
     /// A shard's share of a database.
-    package func add(database: Int, keys: Int, expiring: Int) {
+    func add(database: Int, keys: Int, expiring: Int) {
         shared.withLock {
             let known = $0.databases[database] ?? (0, 0)
             $0.databases[database] = (known.keys + keys, known.expiring + expiring)
@@ -144,26 +144,26 @@ package final class SnapshotJob: Sendable {
     }
 
     /// Fails the job, so that all cores end their shares. The first reason is kept.
-    package func fail(_ failure: Failure) {
+    func fail(_ failure: Failure) {
         shared.withLock { if $0.failure == nil { $0.failure = failure } }
         isFailed.store(true, ordering: .releasing)
     }
 
-    package func fail(_ step: String, _ error: DiskError? = nil) { fail(Failure(step, error)) }
+    func fail(_ step: String, _ error: DiskError? = nil) { fail(Failure(step, error)) }
 
     /// Cancels the job, because the shutdown snapshot will contain all of it.
-    package func giveUp() {
+    func giveUp() {
         wasGivenUp.store(true, ordering: .relaxed)
         fail("cancelled in favour of the shutdown snapshot")
     }
 
-    package var isGivenUp: Bool { wasGivenUp.load(ordering: .relaxed) }
+    var isGivenUp: Bool { wasGivenUp.load(ordering: .relaxed) }
 
     /// What went wrong first.
-    package var failure: Failure? { shared.withLock { $0.failure } }
+    var failure: Failure? { shared.withLock { $0.failure } }
 
     /// Keys of all databases at the snapshot point.
-    package var keys: Int { shared.withLock { $0.databases.values.reduce(0) { $0 + $1.keys } } }
+    var keys: Int { shared.withLock { $0.databases.values.reduce(0) { $0 + $1.keys } } }
 
     func ageSeconds(at instant: Instant) -> Int64 {
         Int64(instant.nanoseconds(since: startedAt) / 1_000_000_000)
@@ -198,13 +198,13 @@ package final class SnapshotJob: Sendable {
     }
 
     /// Bytes of the whole file, once all pieces are known.
-    package var length: Int {
+    var length: Int {
         let end = end()
         return end.offset + end.bytes.count
     }
 
     /// The last bytes of the file, and where they go.
-    package func end() -> (bytes: [UInt8], offset: Int) {
+    func end() -> (bytes: [UInt8], offset: Int) {
         let pieces = shared.withLock { $0.pieces }
         if options.writesRecords {
             return SnapshotLayout.endOfRecords(after: pieces, summed: options.sumsRecords)

@@ -6,28 +6,28 @@ import Synchronization
 /// Written by the first core, which runs the jobs, unless noted otherwise.
 package final class SnapshotStatus: Sendable {
     /// When the last good snapshot was finished, in seconds; at first, when the node started.
-    package let lastSaveSeconds: Atomic<Int64>
+    let lastSaveSeconds: Atomic<Int64>
     /// When the last attempt began, in seconds.
-    package let lastTrySeconds = Atomic<Int64>(0)
+    let lastTrySeconds = Atomic<Int64>(0)
     /// Whether the last snapshot in the background failed.
-    package let hasFailed = Atomic<Bool>(false)
+    let hasFailed = Atomic<Bool>(false)
     /// How long the last one took; -1 before there was one.
-    package let lastDurationSeconds = Atomic<Int64>(-1)
+    let lastDurationSeconds = Atomic<Int64>(-1)
     /// When the one under way began, in seconds; -1 when there is none.
-    package let startedSeconds = Atomic<Int64>(-1)
+    let startedSeconds = Atomic<Int64>(-1)
     /// Whether the one under way is a BGSAVE rather than a SAVE.
-    package let isInBackground = Atomic<Bool>(false)
+    let isInBackground = Atomic<Bool>(false)
     /// Whether a job is under way, also one for an AOF rewrite or a full sync.
-    package let isUnderWay = Atomic<Bool>(false)
+    let isUnderWay = Atomic<Bool>(false)
     /// Good snapshots so far.
     package let saves = Atomic<Int>(0)
     /// Writes of all shards that the last good snapshot contains.
-    package let changesSaved = Atomic<UInt64>(0)
+    let changesSaved = Atomic<UInt64>(0)
     /// Keys of the snapshot under way. Every core adds to those that are done.
-    package let keysTotal = Atomic<Int>(0)
-    package let keysDone = Atomic<Int>(0)
+    let keysTotal = Atomic<Int>(0)
+    let keysDone = Atomic<Int>(0)
     /// The most that the last snapshot held in memory.
-    package let lastBytesHeld = Atomic<Int>(0)
+    let lastBytesHeld = Atomic<Int>(0)
 
     /// Cores that hold so much of a snapshot that writes have to wait for the disk.
     package let coresCongested = Atomic<Int>(0)
@@ -35,7 +35,7 @@ package final class SnapshotStatus: Sendable {
     /// The file that is being loaded.
     package let load = Mutex<LoadJob?>(nil)
     /// How far the last load was when it ended: the cores learn of the end one by one, and an AOF replay counts on from there.
-    package let loaded: Mutex<LoadFigures>
+    let loaded: Mutex<LoadFigures>
     /// The temporary file of the job under way: removed if the node ends before it does.
     package let temporaryPath = Mutex<String?>(nil)
 
@@ -76,7 +76,7 @@ package final class SnapshotStatus: Sendable {
     }
 
     /// How far the load under way is, or the last one was.
-    package func loadFigures(nowSeconds: Int64) -> LoadFigures {
+    func loadFigures(nowSeconds: Int64) -> LoadFigures {
         let job = load.withLock { $0 }
         return job.map { LoadFigures($0, nowSeconds: nowSeconds) } ?? loaded.withLock { $0 }
     }

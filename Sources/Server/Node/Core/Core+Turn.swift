@@ -1,3 +1,4 @@
+import Hooks
 import Keyspace
 import Reactor
 import Wire
@@ -83,7 +84,7 @@ extension CoreState {
         let refusal = Affinity.runThisThreadFirst()
         guard refusal != 0 else { return }
         priority.giveUp()
-        if id == Self.director {
+        if id == .first {
             node.logger.info(
                 "core-realtime \(tuning.realtime.rawValue): \(errorName(refusal)): snapshots may delay clients; grant CAP_SYS_NICE to avoid that"
             )

@@ -36,7 +36,7 @@ extension CoreState {
     /// Once a millisecond: what others may have said about snapshots.
     private mutating func lookAround() {
         background.lookedAround = now
-        if id == Self.director {
+        if id == .first {
             stopIfAsked()
             reportIfAsked()
         }
@@ -95,7 +95,7 @@ extension CoreState {
         panel.changes.store(shard.changes, ordering: .relaxed)
         saveIfDue()
         rewriteIfDue()
-        if id == Self.director {
+        if id == .first {
             if !aof.logLoadProgress(nowSeconds: now.rawValue / 1000) { snapshots.logLoadProgress(at: moment) }
             snapshots.logSaveProgress(at: instant)
             flushIfDue()

@@ -5,9 +5,6 @@ import Reactor
 import Wire
 
 extension CoreState {
-    /// The core that does what the node does once.
-    static var director: CoreID { .first }
-
     /// For lines that the operator reads.
     var logger: Logger { node.sink.logger(core: id.index) }
 

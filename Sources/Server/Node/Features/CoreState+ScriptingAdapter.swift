@@ -84,7 +84,7 @@ extension CoreState {
 
     /// Repeats a FUNCTION command of the AOF. All cores read it, and the first one acts.
     func replayFunctionChange(_ arguments: Arguments) -> ScriptError? {
-        guard id == Self.director else { return nil }
+        guard id == .first else { return nil }
         do throws(ScriptError) {
             try node.scripting.functions.apply(try functionLoader.change(for: arguments, isRepeated: true))
             return nil

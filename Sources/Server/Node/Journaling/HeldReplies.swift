@@ -63,7 +63,7 @@ extension CoreState {
         if aof.hasUnreadJournal { return false }
         if heldReplies.connections.isEmpty { return true }
         if hasAOFStatusChanged { return false }
-        if id == Self.director { return true }
+        if id == .first { return true }
         node.aof.status.sleepers[id.index / 64].value.bitwiseOr(1 << (id.index % 64), ordering: .releasing)
         // Pairs with the fence in `wakeCoresAwaitingAOF`: we see the new status, or the writer sees our bit.
         atomicMemoryFence(ordering: .sequentiallyConsistent)
@@ -123,7 +123,7 @@ extension Core where Ring: ~Copyable {
     /// This core has appended to the journal.
     mutating func wakeAOFWriter() {
         state.journaling.mustWakeAOF = false
-        wakeIfAsleep(CoreState.director)
+        wakeIfAsleep(CoreID.first)
     }
 
     /// The AOF's status has changed.

@@ -1,3 +1,4 @@
+import Hooks
 import CacheTables
 import Commands
 import MemoryBudget
@@ -52,7 +53,7 @@ extension CoreState {
     /// This core's interpreters. Core 0 also counts the source text, which all cores share.
     private var scriptBytes: Int {
         let shared =
-            id == Self.director
+            id == .first
             ? node.scripting.scripts.size.bytes + node.scripting.functions.current.bytes : 0
         return shared + scripting.scriptInterpreter.usedBytes + scripting.functionInterpreter.usedBytes
     }
