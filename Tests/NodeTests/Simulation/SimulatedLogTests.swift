@@ -138,11 +138,11 @@ import Testing
             backlogMost = max(backlogMost, Int(backlog))
         }
         #expect((10_000..<12_000).contains(backlogMost))
-        #expect(harness.node.persistence.coresCongested.load(ordering: .relaxed) == 1)
+        #expect(harness.node.aof.status.isBacklogged.load(ordering: .relaxed) == true)
         (disk.faults.writeMillis, disk.faults.syncMillis) = (0, 0)
         harness.wait(millis: 130_000)
         #expect(String(decoding: peer.read(), as: UTF8.self) == String(repeating: "+OK\r\n", count: 300))
-        #expect(harness.node.persistence.coresCongested.load(ordering: .relaxed) == 0)
+        #expect(harness.node.aof.status.isBacklogged.load(ordering: .relaxed) == false)
     }
 
     /// A value that moves between cores is written by one and removed by the other. Also when the same files are replayed once more.
