@@ -1,6 +1,7 @@
 import Commands
 import Hooks
 import Keyspace
+import MemoryBudget
 import Reactor
 import Synchronization
 import Wire

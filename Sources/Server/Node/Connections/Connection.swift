@@ -1,6 +1,7 @@
 import Access
 import Commands
 import Hooks
+import MemoryBudget
 import ReplicationProtocol
 import Service
 import Keyspace

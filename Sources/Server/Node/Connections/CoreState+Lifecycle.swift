@@ -3,6 +3,7 @@ import Commands
 import Glibc
 import Hooks
 import Keyspace
+import MemoryBudget
 import Persistence
 import Reactor
 import Service
@@ -346,7 +347,7 @@ extension CoreState {
         recycleBuffer(slot: slot)
         enforceLimits(slot)
         if connections[slot].flags.contains(.throttled),
-            connections[slot].outputBytes < CoreTuning.outputThrottled
+            connections[slot].outputBytes < OutputSize.throttled
         {
             endThrottle(slot: slot)
         }

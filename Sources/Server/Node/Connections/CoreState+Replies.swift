@@ -1,4 +1,5 @@
 import Commands
+import MemoryBudget
 import Reactor
 import Wire
 
@@ -21,7 +22,7 @@ extension CoreState {
             connections[slot].park(since: start)
         }
         if connections[slot].reply.buffer.count &+ connections[slot].order.parkedBytes
-            >= CoreTuning.outputWorthChecking
+            >= OutputSize.worthChecking
         {
             weighOutput(slot: slot)
         }
@@ -60,7 +61,7 @@ extension CoreState {
         connections[slot].fulfil(ticket, with: reply)
         enforceLimits(slot)
         if connections[slot].order.isEmpty { connections[slot].flags.subtract(.spread) }
-        if connections[slot].outputBytes >= CoreTuning.outputWorthChecking { weighOutput(slot: slot) }
+        if connections[slot].outputBytes >= OutputSize.worthChecking { weighOutput(slot: slot) }
         addToFlushList(slot: slot)
     }
 
@@ -84,7 +85,7 @@ extension CoreState {
         guard connections[slot].flags.isDisjoint(with: [.closing, .closingAfterReply, .replyOff])
         else { return }
         // One that reads gets a line of any length.
-        if connections[slot].outputBytes >= CoreTuning.outputWorthChecking {
+        if connections[slot].outputBytes >= OutputSize.worthChecking {
             limitOutput(slot: slot)
             guard !connections[slot].flags.contains(.closing) else { return }
         }
@@ -107,7 +108,7 @@ extension CoreState {
         let isShared = connections[slot].flags.contains(.shared)
         guard isShared || (limit.hardBytes == 0 && limit.softBytes == 0) else { return }
         let patience = Int(connections[slot].patience) << 10
-        if connections[slot].outputBytes >= CoreTuning.outputThrottled + patience { throttle(slot: slot) }
+        if connections[slot].outputBytes >= OutputSize.throttled + patience { throttle(slot: slot) }
     }
 
     /// A connection may have so much output standing: beyond its class's limit it is closed.

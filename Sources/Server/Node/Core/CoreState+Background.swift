@@ -1,5 +1,6 @@
 import Hooks
 import Keyspace
+import MemoryBudget
 import Reactor
 
 /// When the periodic work of a core is due. Lives on one core.
@@ -109,7 +110,7 @@ extension CoreState {
         bufferPool.trim()
         trimConnections()
         shard.giveBackUnused()
-        freeFlushedScripts()
+        if scripting.suspended == nil { scripting.code.freeFlushed() }
         countClientBytes()
     }
 
@@ -117,7 +118,7 @@ extension CoreState {
     private mutating func visitConnections() {
         for slot in 0..<connections.count where connections[slot].flags.contains(.open) {
             limitOutput(slot: slot)
-            if connections[slot].outputBytes < CoreTuning.outputThrottled { connections[slot].patience = 0 }
+            if connections[slot].outputBytes < OutputSize.throttled { connections[slot].patience = 0 }
             if tuning.timeoutSeconds > 0, isIdle(slot: slot) { closeForTimeout(slot) }
         }
     }

@@ -12,6 +12,7 @@ import PubSub
 import Reactor
 import Replication
 import Regions
+import Scripting
 import Service
 import Wire
 
@@ -40,7 +41,7 @@ struct CoreState: ~Copyable {
     var active = FeatureSet.all
     var replication: ReplicationState
     var pubsub: CorePubSub
-    var scripting = ScriptingState()
+    var scripting: ScriptingState
     var caching: CoreCaching
     var blocking = BlockingState()
     var regions = RegionState()
@@ -141,6 +142,7 @@ struct CoreState: ~Copyable {
             tuning: ReplicationTuning(tuning), shared: node.replication, journal: node.journal,
             disk: node.disk,
             logger: node.sink.logger(core: id.index))
+        scripting = ScriptingState(code: CoreScripts(node.scripting))
         slice = TurnSlice(length: tuning.sliceCycles)
         statistics = CoreStatistics()
         admin = Administration(core: id, coreCount: node.coreCount, shared: node.admin)

@@ -76,11 +76,6 @@ struct CoreTuning: Sendable {
     static let unauthenticatedQueryBufferLimit = 1 << 20
     /// So many bytes of replies wait for those of other cores behind them: beyond that a send of their own is worth it.
     static let heldBackMax = 16 << 10
-    /// Less output than this is looked at once a second only.
-    static let outputWorthChecking = 64 << 10
-    /// A client with so much unread output is not worked for until it reads, unless its class has a limit in
-    /// `client-output-buffer-limit`: then that decides, as in Redis. Enough to keep a fast network busy.
-    static let outputThrottled = 512 << 10
     /// A carry that begins with so much is lent a buffer of the pool.
     static let carryWorthPooling = 4 << 10
     /// A connection that has to wait stops receiving above this; its peer's window fills. What waits counts toward `maxmemory`: it

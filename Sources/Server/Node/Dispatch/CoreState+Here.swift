@@ -15,7 +15,7 @@ extension CoreState {
         let start = beginReply(slot: slot)
         var progress = Progress.goOn
         var index = StatIndex(call.command)
-        let roundsBegun = control.begun
+        let waitingBefore = control.clientCount
         switch CommandTable.resolve(call.arguments, reply: &connections[slot].reply) {
         case .refused:
             noteRefused(slot, call)
@@ -33,8 +33,8 @@ extension CoreState {
         }
         // What has to wait is executed, and counted, later.
         if case .stopBefore = progress { return progress }
-        if control.begun != roundsBegun {
-            nameRound(index, call)
+        if control.clientCount != waitingBefore {
+            nameWaitingCommand(index, call)
         } else {
             noteExecution(slot, of: index, replySince: start, call)
         }

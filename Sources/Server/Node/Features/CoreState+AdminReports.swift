@@ -60,13 +60,13 @@ extension CoreState {
     mutating func reportIfAsked() {
         guard node.admin.metrics.isWanted else { return }
         let hotKeysMax = node.admin.metrics.acceptRequest()
-        collectFromCores {
+        collect {
             (
                 answer: $0.coreAnswer(withLatencies: true),
                 hotKeys: $0.caching.hotKeys(of: $0.shard, count: hotKeysMax)
             )
         } then: { state, cores in
-            let report = state.nodeReport(cores.map(\.answer).sorted { $0.report.core < $1.report.core })
+            let report = state.nodeReport(cores.map(\.answer))
             state.node.admin.metrics.deliver(MetricsReport(node: report, hotKeys: cores.flatMap(\.hotKeys)))
         }
     }

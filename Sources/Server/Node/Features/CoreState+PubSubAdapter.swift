@@ -1,6 +1,7 @@
 import Commands
 import Hooks
 import Keyspace
+import MemoryBudget
 import PubSub
 import Reactor
 import Service
@@ -169,7 +170,7 @@ extension CoreState {
 
     /// A push has been written to a connection.
     mutating func endPush(_ index: Int) {
-        if connections[index].outputBytes >= CoreTuning.outputWorthChecking { limitOutput(slot: index) }
+        if connections[index].outputBytes >= OutputSize.worthChecking { limitOutput(slot: index) }
         enforceLimits(index)
         addToFlushList(slot: index)
     }

@@ -11,7 +11,7 @@ extension CoreState {
         do throws(ScriptError) {
             switch command {
             case .scriptLoad:
-                let name = try cachedScript(call.arguments[2], isLoaded: true).name
+                let name = try scripting.code.cached(call.arguments[2], isLoaded: true, scriptLimits).name
                 connections[index].reply.bulk(name.span.raw)
             case .functionLoad, .functionDelete, .functionFlush, .functionRestore:
                 return try changeFunctions(index, call)

@@ -2,6 +2,7 @@ import BasicContainers
 import Commands
 import Hooks
 import Keyspace
+import MemoryBudget
 import Reactor
 import Wire
 
@@ -207,4 +208,19 @@ extension HopBatch.Body {
         replies.buffer.removeAll(keepingCapacity: replies.buffer.capacity <= 1 << 18)
         replyEnds.removeAll(keepingCapacity: replyEnds.capacity <= 1 << 12)
     }
+}
+
+extension HopBatch.Body {
+    /// The replies to the last `count` requests count against an account.
+    mutating func charge(last count: Int = 1, to account: OutputAccount?) {
+        guard let account else { return }
+        let previous = charges.isEmpty ? nil : charges[charges.count - 1]
+        let next = previous?.account === account ? previous : ReplyCharge(account)
+        charges.append(contentsOf: repeatElement(nil, count: requests.count - count - charges.count))
+        charges.append(contentsOf: repeatElement(next, count: count))
+    }
+
+    /// What the reply to request `index` counts against.
+    @inline(__always)
+    func charge(at index: Int) -> ReplyCharge? { index < charges.count ? charges[index] : nil }
 }

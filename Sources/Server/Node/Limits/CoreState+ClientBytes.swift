@@ -11,7 +11,7 @@ extension CoreState {
     /// Counts the connections' memory. Looks at every connection: once a second, and when some have gone.
     mutating func countClientBytes() {
         // What a running script works with has its own limit, and no key is evicted for it.
-        if scripting.suspended == nil, !timeStands { memory.scriptBytes = scriptBytes }
+        if scripting.suspended == nil, !timeStands { memory.scriptBytes = scripting.code.byteCount(withSources: id == .first) }
         memory.setClientBytes(clientBytes, spare: bufferPool.bytes, at: instant)
     }
 
@@ -48,26 +48,6 @@ extension CoreState {
             }
         }
         return bytes
-    }
-
-    /// This core's interpreters. Core 0 also counts the source text, which all cores share.
-    private var scriptBytes: Int {
-        let shared =
-            id == .first
-            ? node.scripting.scripts.size.bytes + node.scripting.functions.current.bytes : 0
-        return shared + scripting.scriptInterpreter.usedBytes + scripting.functionInterpreter.usedBytes
-    }
-
-    /// Frees the compiled code of flushed scripts and functions. Not to be called from a running script.
-    mutating func freeFlushedScripts() {
-        guard scripting.suspended == nil else { return }
-        if case let epoch = node.scripting.scripts.epoch, epoch != scripting.compiledEpoch {
-            scripting.scriptInterpreter.abandon()
-            scripting.compiledEpoch = epoch
-        }
-        scripting.scripts.forgetRemoved(from: node.scripting.scripts)
-        refreshFunctions()
-        if scripting.functions.libraries.isEmpty { scripting.functionInterpreter.abandon() }
     }
 }
 

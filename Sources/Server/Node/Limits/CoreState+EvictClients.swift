@@ -1,6 +1,7 @@
 import Hooks
 import Memcached
 import BasicContainers
+import MemoryBudget
 import Synchronization
 import Wire
 
@@ -125,7 +126,7 @@ extension Connection {
 
     /// The replies that a shared connection is busy reading.
     fileprivate var sharedBacklogBytes: Int {
-        guard flags.contains(.throttled) || outputBytes >= CoreTuning.outputThrottled else { return 0 }
+        guard flags.contains(.throttled) || outputBytes >= OutputSize.throttled else { return 0 }
         return reply.buffer.count + inFlight.count + order.parkedBytes
     }
 

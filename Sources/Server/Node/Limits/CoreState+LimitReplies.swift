@@ -1,6 +1,7 @@
 import BasicContainers
 import Commands
 import Configuration
+import MemoryBudget
 import Service
 import Wire
 

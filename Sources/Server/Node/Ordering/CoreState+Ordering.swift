@@ -2,6 +2,7 @@ import Commands
 import Durability
 import Hooks
 import Keyspace
+import MemoryBudget
 import Reactor
 import Wire
 

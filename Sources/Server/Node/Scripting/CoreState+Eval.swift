@@ -80,50 +80,15 @@ extension CoreState {
         for key in 3..<(3 + request.keyCount) where key > 3 && owner(of: arguments[key]) != core {
             return false
         }
-        if request.script.reach != .unknown { return request.script.reach == .declared }
-        guard request.keyCount > 0, !request.script.flags.contains(.allowCrossSlotKeys) else { return false }
-        if cluster.isOn { return true }
-        guard tuning.scripts.trustsHashTags, let tag = Self.hashTag(of: arguments[3]) else { return false }
-        for key in 4..<(3 + request.keyCount) where Self.hashTag(of: arguments[key]) != tag { return false }
-        return true
-    }
-
-    private static func hashTag(of key: RawSpan) -> ArraySlice<UInt8>? {
-        let bytes = key.copied()
-        guard let open = bytes.firstIndex(of: UInt8(ascii: "{")),
-            let close = bytes[open...].firstIndex(of: UInt8(ascii: "}")), close > open + 1
-        else { return nil }
-        return bytes[open..<close]
+        return request.script.staysWithItsKeys(
+            arguments, keyCount: request.keyCount, isInCluster: cluster.isOn,
+            trustsHashTags: tuning.scripts.trustsHashTags)
     }
 
     // MARK: Which script
 
     private mutating func request(_ index: Int, _ call: borrowing Call) throws(ScriptError) -> ScriptRequest {
-        let name = call.arguments[1]
-        let script: Script
-        let keyCount: Int
-        switch call.command {
-        case .eval, .evalRO:
-            keyCount = try Self.keyCount(in: call.arguments)
-            script = try cachedScript(name, isLoaded: false)
-        case .evalsha, .evalshaRO:
-            let missing = ScriptError("NOSCRIPT No matching script. Please use EVAL.")
-            guard let digest = SHA1(hexadecimal: name) else { throw missing }
-            keyCount = try Self.keyCount(in: call.arguments)
-            guard let found = scripting.scripts.find(digest, in: node.scripting.scripts) else {
-                throw missing
-            }
-            script = found
-        default:
-            refreshFunctions()
-            guard let found = scripting.functions.find(name.copied()) else {
-                throw ScriptError("ERR Function not found")
-            }
-            guard Decimal.parse(call.arguments[2]) != nil else {
-                throw ScriptError("ERR Bad number of keys provided")
-            }
-            (script, keyCount) = (found, try Self.keyCount(in: call.arguments))
-        }
+        let (script, keyCount) = try scripting.code.find(call.command, call.arguments, scriptLimits)
         var request = ScriptRequest(
             script: script, command: call.command, keyCount: keyCount, database: call.database,
             version: connections[index].reply.version, flags: call.flags, origin: id,
@@ -145,42 +110,13 @@ extension CoreState {
         let output = Int(clamping: tuning.outputLimit(of: flags).hardBytes)
         let memory = flags.contains(.noEvict) ? 0 : tuning.clientBytesMax
         let limit = output > 0 && memory > 0 ? min(output, memory) : max(output, memory)
-        return limit > 0 ? max(limit, CoreTuning.outputWorthChecking) : 0
+        return limit > 0 ? max(limit, OutputSize.worthChecking) : 0
     }
 
-    private static func keyCount(in arguments: Arguments) throws(ScriptError) -> Int {
-        guard let count = Decimal.parse(arguments[2]) else {
-            throw ScriptError("ERR value is not an integer or out of range")
-        }
-        guard count >= 0 else { throw ScriptError("ERR Number of keys can't be negative") }
-        guard count <= arguments.count - 3 else {
-            throw ScriptError("ERR Number of keys can't be greater than number of args")
-        }
-        return Int(count)
-    }
-
-    /// The script with this text. A new one enters the cache if it compiles.
-    mutating func cachedScript(_ text: RawSpan, isLoaded: Bool) throws(ScriptError) -> Script {
-        let digest = SHA1(of: text)
-        let cache = node.scripting.scripts
-        if let known = scripting.scripts.find(digest, in: cache) {
-            if isLoaded { try cache.add(known, as: digest, isLoaded: true) }
-            return known
-        }
-        let script = try Script(text, digest: digest)
-        let interpreter =
-            scripting.suspended == nil
-            ? idleInterpreter(for: script)
-            : Interpreter(forFunctions: false, limit: tuning.scripts.memoryLimit)
-        try interpreter.prepare(script)
-        try cache.add(script, as: digest, isLoaded: isLoaded, maxMemory: tuning.maxMemory)
-        return script
-    }
-
-    mutating func refreshFunctions() {
-        let version = node.scripting.functions.version
-        guard version != scripting.functionsVersion else { return }
-        (scripting.functions, scripting.functionsVersion) = (node.scripting.functions.current, version)
+    var scriptLimits: CoreScripts.Limits {
+        CoreScripts.Limits(
+            interpreterBytes: tuning.scripts.memoryLimit, maxMemory: tuning.maxMemory,
+            isRunning: scripting.suspended != nil)
     }
 
     // MARK: Whether it may run
@@ -189,25 +125,9 @@ extension CoreState {
     mutating func needs(ofScriptsIn requests: borrowing HopBatch.Body) -> CommandFlags {
         var needs: CommandFlags = []
         for request in requests.requests {
-            let command = request.command
-            guard command == .eval || command == .evalsha || command == .fcall else { continue }
-            // An earlier command of the transaction may load a script that is unknown so far.
-            let flags = scriptFlags(command, named: requests.arguments(of: request)[1]) ?? .undeclared
-            if flags.contains(.noWrites) { continue }
-            needs.insert(flags.isDisjoint(with: [.undeclared, .allowOOM]) ? [.write, .denyOOM] : .write)
+            needs.formUnion(scripting.code.needs(of: request.command, requests.arguments(of: request)))
         }
         return needs
-    }
-
-    /// Nil if there is no such script, or its shebang line is invalid. The call reports that when it runs.
-    private mutating func scriptFlags(_ command: CommandID, named name: RawSpan) -> ScriptFlags? {
-        if command == .fcall {
-            refreshFunctions()
-            return scripting.functions.find(name.copied())?.flags
-        }
-        guard let digest = command == .eval ? SHA1(of: name) : SHA1(hexadecimal: name) else { return nil }
-        if let known = scripting.scripts.find(digest, in: node.scripting.scripts) { return known.flags }
-        return command == .eval ? (try? Script(name, digest: digest))?.flags : nil
     }
 
     /// Throws a refusal; returns how the caller goes on if it has to wait. A script without a shebang line is refused

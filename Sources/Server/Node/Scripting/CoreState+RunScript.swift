@@ -32,23 +32,6 @@ extension CoreState {
         return index
     }
 
-    /// The interpreter for a script, without code that has been removed. No script may be under way here.
-    mutating func idleInterpreter(for script: Script) -> Interpreter {
-        let interpreter = scripting.interpreter(for: script)
-        interpreter.limit = tuning.scripts.memoryLimit
-        if script.isFunction {
-            refreshFunctions()
-            if scripting.loadedVersion != scripting.functionsVersion {
-                interpreter.keepOnly(scripting.functions)
-            }
-            scripting.loadedVersion = scripting.functionsVersion
-        } else if case let epoch = node.scripting.scripts.epoch, epoch != scripting.compiledEpoch {
-            interpreter.abandon()
-            scripting.compiledEpoch = epoch
-        }
-        return interpreter
-    }
-
     // MARK: Locks
 
     /// A call that holds one shard or all for a script that runs on `core`.
@@ -106,7 +89,7 @@ extension CoreState {
     ) -> Bool {
         precondition(scripting.suspended == nil, "a core runs one script at a time")
         var run = ScriptRun(
-            request: request, interpreter: idleInterpreter(for: request.script), time: holder?.time ?? now,
+            request: request, interpreter: scripting.code.idleInterpreter(for: request.script, limit: tuning.scripts.memoryLimit), time: holder?.time ?? now,
             beganCycles: Cycles.now(), holder: holder)
         let client = scriptClient
         connections[client].flags.remove([.readOnly, .asking])
@@ -276,7 +259,7 @@ extension CoreState {
         statistics.cyclesMark = Cycles.now()
         let cycles = statistics.cyclesMark &- run.beganCycles
         noteShared(StatIndex(command), cycles: cycles, reply: reply)
-        showScriptMemory(of: run)
+        scripting.code.showMemory(after: run.request.script)
         guard cycles >= tuning.noteworthyCycles else { return }
         followTime(to: statistics.cyclesMark)
         noteLatency(cycles, command)
@@ -284,19 +267,5 @@ extension CoreState {
         guard run.request.origin != id else { return logSlow(cycles, command, arguments, of: caller) }
         let copy = RequestCopy(arguments)
         tell(run.request.origin) { $0.logSlow(cycles, command, copy.arguments, of: caller) }
-    }
-
-    /// For INFO, in steps of 64 KiB, so that cores seldom write the shared counters.
-    private mutating func showScriptMemory(of run: ScriptRun) {
-        let bytes = (run.interpreter.usedBytes + 0xFFFF) & ~0xFFFF
-        if run.request.script.isFunction, bytes != scripting.shownBytes.functions {
-            node.scripting.functionInterpreterBytes.add(
-                bytes - scripting.shownBytes.functions, ordering: .relaxed)
-            scripting.shownBytes.functions = bytes
-        } else if !run.request.script.isFunction, bytes != scripting.shownBytes.scripts {
-            node.scripting.scriptInterpreterBytes.add(
-                bytes - scripting.shownBytes.scripts, ordering: .relaxed)
-            scripting.shownBytes.scripts = bytes
-        }
     }
 }

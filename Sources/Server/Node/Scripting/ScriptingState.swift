@@ -24,24 +24,11 @@ import Wire
 struct ScriptingState: ~Copyable {
     /// The script client's index among the connections; nil on a core whose ring has reserved none.
     var client: Int?
-    let scriptInterpreter = Interpreter(forFunctions: false, limit: .max)
-    let functionInterpreter = Interpreter(forFunctions: true, limit: .max)
-    var scripts = ScriptCache.View()
-    /// `ScriptCache.epoch` when the script interpreter was last emptied.
-    var compiledEpoch: UInt64 = 0
-    var functions = FunctionSet()
-    var functionsVersion: UInt64 = 0
-    /// `functionsVersion` when the function interpreter last forgot removed libraries.
-    var loadedVersion: UInt64 = 0
+    var code: CoreScripts
     /// A script that goes on in a later turn.
     var suspended: ScriptRun?
     /// The reply of the script that has just ended.
     var reply = ReplyWriter()
-    var shownBytes = (scripts: 0, functions: 0)
-
-    func interpreter(for script: Script) -> Interpreter {
-        script.isFunction ? functionInterpreter : scriptInterpreter
-    }
 }
 
 /// An admitted EVAL or FCALL, apart from its arguments.
@@ -109,6 +96,10 @@ struct ScriptRun {
 extension Connection.Flags {
     /// Executes the commands of scripts. It has no socket.
     static let scriptClient = Connection.Flags(rawValue: 1 << 46)
+    /// Has said `HELLO SCRIPTERRORS`.
+    static var marksScriptErrors: Connection.Flags { Connection.Flags(rawValue: 1 << 59) }
+    /// EXEC's array already shows that its commands ran.
+    var marksScriptError: Bool { contains(.marksScriptErrors) && !contains(.executing) }
     /// No limit on output applies to it.
     static let unlimited: Connection.Flags = [.replicationLink, .scriptClient]
 }

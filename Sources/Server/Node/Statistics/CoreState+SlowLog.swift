@@ -71,11 +71,14 @@ extension CoreState {
         guard call.isWrite || call.route == .multiKey else { return }
         let cycles = call.parts.reduce(0) { $0 &+ $1.cycles }
         noteShared(StatIndex(call.command), cycles: cycles, reply: reply)
-        guard cycles >= tuning.noteworthyCycles else { return }
-        noteLatency(cycles, call.command)
-        guard belongsInSlowLog(cycles, call.command) else { return }
         let request = call.request
-        logSlow(cycles, call.command, request.arguments, of: call.asker)
+        noteIfSlow(cycles, call.command, request.arguments, of: call.asker)
+    }
+
+    mutating func noteIfSlow(_ cycles: UInt64, _ command: CommandID, _ arguments: Arguments, of client: SocketID) {
+        guard cycles >= tuning.noteworthyCycles else { return }
+        noteLatency(cycles, command)
+        if belongsInSlowLog(cycles, command) { logSlow(cycles, command, arguments, of: client) }
     }
 
     func belongsInSlowLog(_ cycles: UInt64, _ command: CommandID) -> Bool {

@@ -2,19 +2,30 @@ import Synchronization
 import Wire
 
 /// A limit for which a client is disconnected.
-enum ClientLimit: UInt8 {
+package enum ClientLimit: UInt8 {
     /// `client-output-buffer-limit`
     case outputBuffer = 1
     /// `maxmemory-clients`
     case memory
 }
 
+/// Sizes of a client's unread output.
+@usableFromInline package enum OutputSize {
+    /// Less than this is looked at once a second only.
+    @inlinable package static var worthChecking: Int { 64 << 10 }
+    /// A client with so much is not worked for until it reads, unless its class has a limit in `client-output-buffer-limit`: then that
+    /// decides, as in Redis. Enough to keep a fast network busy.
+    @inlinable package static var throttled: Int { 512 << 10 }
+}
+
 /// Bytes that all clients of the node take. Shared.
-final class ClientMemory: Sendable {
+package final class ClientMemory: Sendable {
     /// In the buffers of connections; counted only under `maxmemory-clients`.
-    let buffered = Atomic<Int>(0)
+    package let buffered = Atomic<Int>(0)
     /// Replies that have been built and have not reached their connection.
-    let inTransit = Atomic<Int>(0)
+    package let inTransit = Atomic<Int>(0)
+
+    package init() {}
 }
 
 /// How large the next reply to one client may be. Shared: the client's core keeps it current, and every core that builds
@@ -23,12 +34,12 @@ final class ClientMemory: Sendable {
 /// A reply that does not fit is abandoned where it is built, and the account is marked. The client's core looks at the mark
 /// whenever a reply arrives and disconnects the client, which therefore never receives an incomplete reply. A
 /// shared connection gets an error in place of that reply, and is not marked.
-final class OutputAccount: Sendable {
+package final class OutputAccount: Sendable {
     /// Smaller changes are not written to memory that other cores read.
-    static let granularity = 16 << 10
+    package static let granularity = 16 << 10
 
     /// For replies that nobody will read: it never has room.
-    static let discarding: OutputAccount = {
+    package static let discarding: OutputAccount = {
         let account = OutputAccount(ClientMemory())
         account.mark(.outputBuffer)
         return account
@@ -46,7 +57,7 @@ final class OutputAccount: Sendable {
     private let backlogBytes = Atomic<Int>(0)
     private let backlogMillis = Atomic<Int64>(0)
 
-    init(_ memory: ClientMemory) { self.memory = memory }
+    package init(_ memory: ClientMemory) { self.memory = memory }
 
     deinit {
         let bytes = backlogBytes.load(ordering: .relaxed)
@@ -54,18 +65,18 @@ final class OutputAccount: Sendable {
     }
 
     /// Since when a shared connection has had a backlog, in milliseconds since 1970.
-    var backlogStart: Int64? {
+    package var backlogStart: Int64? {
         let millis = backlogMillis.load(ordering: .relaxed)
         return millis == 0 ? nil : millis
     }
 
     /// Takes the state of a shared connection. A transaction does not wait for a backlog, so its replies count together.
-    func share(queued bytes: Int, isInTransaction: Bool, nowMillis: Int64) {
+    package func share(queued bytes: Int, isInTransaction: Bool, nowMillis: Int64) {
         if !isShared.load(ordering: .relaxed) { isShared.store(true, ordering: .relaxed) }
         if limitsEachReply.load(ordering: .relaxed) == isInTransaction {
             limitsEachReply.store(!isInTransaction, ordering: .relaxed)
         }
-        let backlog = bytes < CoreTuning.outputThrottled ? 0 : bytes
+        let backlog = bytes < OutputSize.throttled ? 0 : bytes
         let before = backlogBytes.load(ordering: .relaxed)
         guard backlog != before else { return }
         backlogBytes.store(backlog, ordering: .relaxed)
@@ -76,7 +87,7 @@ final class OutputAccount: Sendable {
     }
 
     /// The account for the replies of one transaction, which count together also on a shared connection.
-    func forTransaction() -> OutputAccount {
+    package func forTransaction() -> OutputAccount {
         guard isShared.load(ordering: .relaxed) else { return self }
         let account = OutputAccount(memory)
         account.isShared.store(true, ordering: .relaxed)
@@ -87,10 +98,10 @@ final class OutputAccount: Sendable {
     }
 
     /// The limit that a reply has run into.
-    var exceededLimit: ClientLimit? { ClientLimit(rawValue: exceeded.load(ordering: .relaxed)) }
+    package var exceededLimit: ClientLimit? { ClientLimit(rawValue: exceeded.load(ordering: .relaxed)) }
 
     /// Takes the bytes in the client's output buffer and the two limits; 0 is no limit.
-    func update(queued bytes: Int, outputMax: Int, memoryMax: Int) {
+    package func update(queued bytes: Int, outputMax: Int, memoryMax: Int) {
         Self.set(queued, to: bytes - bytes % Self.granularity)
         Self.set(self.outputMax, to: outputMax)
         Self.set(self.memoryMax, to: min(memoryMax, Int.max / 4))
@@ -101,16 +112,16 @@ final class OutputAccount: Sendable {
     }
 
     /// Bytes that the next reply may have, and the limit that says so.
-    var room: (bytes: Int, limit: ClientLimit) {
+    package var room: (bytes: Int, limit: ClientLimit) {
         if let exceededLimit { return (0, exceededLimit) }
         var own = queued.load(ordering: .relaxed) + inTransit.load(ordering: .relaxed)
         let (outputMax, memoryMax) = (outputMax.load(ordering: .relaxed), memoryMax.load(ordering: .relaxed))
-        let small = CoreTuning.outputWorthChecking
+        let small = OutputSize.worthChecking
         var forOutput = min(outputMax > 0 ? max(outputMax, small) : .max, Int.max / 2) - own
         if limitsEachReply.load(ordering: .relaxed) {
             // Other cores build a pipeline's replies at once, so these share twice the limit. Small ones always pass.
             let limit = min(forOutput + own, Int.max / 4)
-            forOutput = max(small, min(limit, 2 * limit + CoreTuning.outputThrottled - own))
+            forOutput = max(small, min(limit, 2 * limit + OutputSize.throttled - own))
             own = 0
         }
         guard memoryMax > 0 else { return (max(0, forOutput), .outputBuffer) }
@@ -127,15 +138,15 @@ final class OutputAccount: Sendable {
     }
 
     /// No further reply is built for the client.
-    func mark(_ limit: ClientLimit) {
+    package func mark(_ limit: ClientLimit) {
         if exceededLimit == nil { exceeded.store(limit.rawValue, ordering: .relaxed) }
     }
 
     /// Limits a writer that will hold one whole reply.
-    func limit(_ reply: inout ReplyWriter) { reply.limit = room.bytes }
+    package func limit(_ reply: inout ReplyWriter) { reply.limit = room.bytes }
 
     /// Abandons the reply in such a writer if it did not fit.
-    func dropIfOverLimit(_ reply: inout ReplyWriter) {
+    package func dropIfOverLimit(_ reply: inout ReplyWriter) {
         guard reply.isOverLimit else { return }
         noteAbandonedReply(room.limit)
         reply.buffer.removeAll(keepingCapacity: false)
@@ -150,28 +161,28 @@ final class OutputAccount: Sendable {
 
 /// Replies on their way to one client: they count against its account until this is released or freed. Travels with them,
 /// owned by one core at a time.
-final class ReplyCharge {
+package final class ReplyCharge {
     /// Stands in for an abandoned reply. An error, so that merging it with other cores' parts yields it again.
-    static let placeholder = Array("-ERR reply too large\r\n".utf8)
+    package static let placeholder = Array("-ERR reply too large\r\n".utf8)
 
-    let account: OutputAccount
+    package let account: OutputAccount
     private var charged = 0
     private var uncharged = 0
     private var nearestLimit = ClientLimit.outputBuffer
 
-    init(_ account: OutputAccount) { self.account = account }
+    package init(_ account: OutputAccount) { self.account = account }
 
     deinit { release() }
 
     /// Limits the reply that is written next.
-    func begin(_ reply: inout ReplyWriter) {
+    package func begin(_ reply: inout ReplyWriter) {
         let room = account.room
         reply.limit = reply.buffer.count + room.bytes
         nearestLimit = room.limit
     }
 
     /// Counts the reply written since `start`, or abandons it if it did not fit.
-    func end(_ reply: inout ReplyWriter, since start: Int) {
+    package func end(_ reply: inout ReplyWriter, since start: Int) {
         let length = reply.buffer.count - start
         if reply.isOverLimit {
             account.noteAbandonedReply(nearestLimit)
@@ -188,7 +199,7 @@ final class ReplyCharge {
     }
 
     /// Counts one core's part of a reply. Returns false if it does not fit: `placeholder` stands for it then.
-    func admit(_ byteCount: Int) -> Bool {
+    package func admit(_ byteCount: Int) -> Bool {
         let room = account.room
         guard byteCount <= room.bytes else {
             account.noteAbandonedReply(room.limit)
@@ -199,31 +210,16 @@ final class ReplyCharge {
     }
 
     /// The replies are about to be counted elsewhere.
-    func release() {
+    package func release() {
         if charged > 0 { account.addInTransit(-charged) }
         (charged, uncharged) = (0, 0)
     }
 
     /// Counts a reply that fits.
-    func add(_ bytes: Int) {
+    package func add(_ bytes: Int) {
         uncharged += bytes
         guard uncharged >= OutputAccount.granularity else { return }
         account.addInTransit(uncharged)
         (charged, uncharged) = (charged + uncharged, 0)
     }
-}
-
-extension HopBatch.Body {
-    /// The replies to the last `count` requests count against an account.
-    mutating func charge(last count: Int = 1, to account: OutputAccount?) {
-        guard let account else { return }
-        let previous = charges.isEmpty ? nil : charges[charges.count - 1]
-        let next = previous?.account === account ? previous : ReplyCharge(account)
-        charges.append(contentsOf: repeatElement(nil, count: requests.count - count - charges.count))
-        charges.append(contentsOf: repeatElement(next, count: count))
-    }
-
-    /// What the reply to request `index` counts against.
-    @inline(__always)
-    func charge(at index: Int) -> ReplyCharge? { index < charges.count ? charges[index] : nil }
 }

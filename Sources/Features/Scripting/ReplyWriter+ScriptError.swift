@@ -3,16 +3,9 @@ import Wire
 // `HELLO SCRIPTERRORS`: an error from a script that has begun to run is sent as a bulk error, also in RESP2. A proxy or
 // a client can then tell it from a refusal with the same text, after which the script may be sent again.
 
-extension Connection.Flags {
-    static var marksScriptErrors: Connection.Flags { Connection.Flags(rawValue: 1 << 59) }
-
-    /// EXEC's array already shows that its commands ran.
-    var marksScriptError: Bool { contains(.marksScriptErrors) && !contains(.executing) }
-}
-
 extension ReplyWriter {
     /// Turns the only reply in the buffer into a bulk error, if it is a simple error.
-    mutating func markScriptError() {
+    package mutating func markScriptError() {
         guard buffer.count >= 3, buffer.bytes.byte(at: 0) == ReplyKind.error.rawValue else { return }
         var marked = ByteBuffer()
         marked.append(Array("!\(buffer.count - 3)\r\n".utf8))

@@ -1,0 +1,181 @@
+import Commands
+import Hooks
+import Wire
+
+/// One core's interpreters, and its view of the node's scripts and functions.
+package struct CoreScripts {
+    package struct Limits {
+        var interpreterBytes: Int
+        var maxMemory: Int
+        /// A script is under way on this core, so its interpreter cannot compile another.
+        var isRunning: Bool
+
+        package init(interpreterBytes: Int, maxMemory: Int, isRunning: Bool) {
+            (self.interpreterBytes, self.maxMemory, self.isRunning) = (interpreterBytes, maxMemory, isRunning)
+        }
+    }
+
+    private let shared: SharedScripting
+    private let scriptInterpreter = Interpreter(forFunctions: false, limit: .max)
+    private let functionInterpreter = Interpreter(forFunctions: true, limit: .max)
+    private var scripts = ScriptCache.View()
+    /// `ScriptCache.epoch` when the script interpreter was last emptied.
+    private var compiledEpoch: UInt64 = 0
+    private var functions = FunctionSet()
+    private var functionsVersion: UInt64 = 0
+    /// `functionsVersion` when the function interpreter last forgot removed libraries.
+    private var loadedVersion: UInt64 = 0
+    private var shownBytes = (scripts: 0, functions: 0)
+
+    package init(_ shared: SharedScripting) { self.shared = shared }
+
+    // MARK: Which script
+
+    /// The script that an EVAL, EVALSHA or FCALL names, and how many keys it declares.
+    package mutating func find(_ command: CommandID, _ arguments: Arguments, _ limits: Limits)
+        throws(ScriptError) -> (script: Script, keyCount: Int)
+    {
+        switch command {
+        case .eval, .evalRO:
+            let keyCount = try Self.keyCount(in: arguments)
+            return (try cached(arguments[1], isLoaded: false, limits), keyCount)
+        case .evalsha, .evalshaRO:
+            let missing = ScriptError("NOSCRIPT No matching script. Please use EVAL.")
+            guard let digest = SHA1(hexadecimal: arguments[1]) else { throw missing }
+            let keyCount = try Self.keyCount(in: arguments)
+            guard let found = scripts.find(digest, in: shared.scripts) else { throw missing }
+            return (found, keyCount)
+        default:
+            refreshFunctions()
+            guard let found = functions.find(arguments[1].copied()) else {
+                throw ScriptError("ERR Function not found")
+            }
+            guard Decimal.parse(arguments[2]) != nil else { throw ScriptError("ERR Bad number of keys provided") }
+            return (found, try Self.keyCount(in: arguments))
+        }
+    }
+
+    private static func keyCount(in arguments: Arguments) throws(ScriptError) -> Int {
+        guard let count = Decimal.parse(arguments[2]) else {
+            throw ScriptError("ERR value is not an integer or out of range")
+        }
+        guard count >= 0 else { throw ScriptError("ERR Number of keys can't be negative") }
+        guard count <= arguments.count - 3 else {
+            throw ScriptError("ERR Number of keys can't be greater than number of args")
+        }
+        return Int(count)
+    }
+
+    /// The script with this text. A new one enters the cache if it compiles.
+    package mutating func cached(_ text: RawSpan, isLoaded: Bool, _ limits: Limits) throws(ScriptError) -> Script {
+        let digest = SHA1(of: text)
+        if let known = scripts.find(digest, in: shared.scripts) {
+            if isLoaded { try shared.scripts.add(known, as: digest, isLoaded: true) }
+            return known
+        }
+        let script = try Script(text, digest: digest)
+        let interpreter =
+            limits.isRunning
+            ? Interpreter(forFunctions: false, limit: limits.interpreterBytes)
+            : idleInterpreter(for: script, limit: limits.interpreterBytes)
+        try interpreter.prepare(script)
+        try shared.scripts.add(script, as: digest, isLoaded: isLoaded, maxMemory: limits.maxMemory)
+        return script
+    }
+
+    /// What a queued command needs if it runs a script: `write` if that may write, `denyOOM` if it cannot start on a full node.
+    package mutating func needs(of command: CommandID, _ arguments: Arguments) -> CommandFlags {
+        guard command == .eval || command == .evalsha || command == .fcall else { return [] }
+        // An earlier command of the transaction may load a script that is unknown so far.
+        let flags = flags(of: command, named: arguments[1]) ?? .undeclared
+        if flags.contains(.noWrites) { return [] }
+        return flags.isDisjoint(with: [.undeclared, .allowOOM]) ? [.write, .denyOOM] : .write
+    }
+
+    /// Nil if there is no such script, or its shebang line is invalid. The call reports that when it runs.
+    private mutating func flags(of command: CommandID, named name: RawSpan) -> ScriptFlags? {
+        if command == .fcall {
+            refreshFunctions()
+            return functions.find(name.copied())?.flags
+        }
+        guard let digest = command == .eval ? SHA1(of: name) : SHA1(hexadecimal: name) else { return nil }
+        if let known = scripts.find(digest, in: shared.scripts) { return known.flags }
+        return command == .eval ? (try? Script(name, digest: digest))?.flags : nil
+    }
+
+    private mutating func refreshFunctions() {
+        let version = shared.functions.version
+        guard version != functionsVersion else { return }
+        (functions, functionsVersion) = (shared.functions.current, version)
+    }
+
+    // MARK: Interpreters
+
+    /// The interpreter for a script, without code that has been removed. No script may be under way.
+    package mutating func idleInterpreter(for script: Script, limit: Int) -> Interpreter {
+        let interpreter = script.isFunction ? functionInterpreter : scriptInterpreter
+        interpreter.limit = limit
+        if script.isFunction {
+            refreshFunctions()
+            if loadedVersion != functionsVersion { interpreter.keepOnly(functions) }
+            loadedVersion = functionsVersion
+        } else {
+            forgetFlushedScripts()
+        }
+        return interpreter
+    }
+
+    /// Frees the compiled code of flushed scripts and functions. No script may be under way.
+    package mutating func freeFlushed() {
+        forgetFlushedScripts()
+        scripts.forgetRemoved(from: shared.scripts)
+        refreshFunctions()
+        if functions.libraries.isEmpty { functionInterpreter.abandon() }
+    }
+
+    private mutating func forgetFlushedScripts() {
+        guard case let epoch = shared.scripts.epoch, epoch != compiledEpoch else { return }
+        scriptInterpreter.abandon()
+        compiledEpoch = epoch
+    }
+
+    /// - Parameter withSources: also counts the source text, which all cores share.
+    package func byteCount(withSources: Bool) -> Int {
+        let sources = withSources ? shared.scripts.size.bytes + shared.functions.current.bytes : 0
+        return sources + scriptInterpreter.usedBytes + functionInterpreter.usedBytes
+    }
+
+    /// For INFO, in steps of 64 KiB, so that cores seldom write the shared counters.
+    package mutating func showMemory(after script: Script) {
+        let bytes = ((script.isFunction ? functionInterpreter : scriptInterpreter).usedBytes + 0xFFFF) & ~0xFFFF
+        if script.isFunction, bytes != shownBytes.functions {
+            shared.functionInterpreterBytes.add(bytes - shownBytes.functions, ordering: .relaxed)
+            shownBytes.functions = bytes
+        } else if !script.isFunction, bytes != shownBytes.scripts {
+            shared.scriptInterpreterBytes.add(bytes - shownBytes.scripts, ordering: .relaxed)
+            shownBytes.scripts = bytes
+        }
+    }
+}
+
+extension Script {
+    /// Whether a call may be taken to use only its declared keys, or keys of their hash slot.
+    package func staysWithItsKeys(_ arguments: Arguments, keyCount: Int, isInCluster: Bool, trustsHashTags: Bool)
+        -> Bool
+    {
+        if reach != .unknown { return reach == .declared }
+        guard keyCount > 0, !flags.contains(.allowCrossSlotKeys) else { return false }
+        if isInCluster { return true }
+        guard trustsHashTags, let tag = Self.hashTag(of: arguments[3]) else { return false }
+        for key in 4..<(3 + keyCount) where Self.hashTag(of: arguments[key]) != tag { return false }
+        return true
+    }
+
+    private static func hashTag(of key: RawSpan) -> ArraySlice<UInt8>? {
+        let bytes = key.copied()
+        guard let open = bytes.firstIndex(of: UInt8(ascii: "{")),
+            let close = bytes[open...].firstIndex(of: UInt8(ascii: "}")), close > open + 1
+        else { return nil }
+        return bytes[open..<close]
+    }
+}

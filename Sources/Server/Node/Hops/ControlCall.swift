@@ -1,0 +1,232 @@
+import Commands
+import Hooks
+import MemoryBudget
+import Service
+import Reactor
+import Wire
+
+/// A question to one core on behalf of a command that asks all of them: INFO, CONFIG SET, CLIENT LIST, ...
+/// Owned by one core at a time, like a batch.
+final class ControlCall: @unchecked Sendable {
+    let origin: CoreID
+    let round: UInt64
+    let core: CoreID
+    let body: @Sendable (inout CoreState) -> any Sendable
+    var answer: (any Sendable)?
+    /// Processor cycles that it took.
+    var cycles: UInt64 = 0
+
+    init(
+        origin: CoreID, round: UInt64, core: CoreID,
+        body: @escaping @Sendable (inout CoreState) -> any Sendable
+    ) {
+        self.origin = origin
+        self.round = round
+        self.core = core
+        self.body = body
+    }
+}
+
+/// What a core has asked of all cores, beside the data path.
+struct ControlState {
+    /// One question.
+    struct Round {
+        var answers: [(any Sendable)?]
+        var awaited: Int
+        /// The most that a core has spent on it.
+        var cycles: UInt64 = 0
+        /// The key in `clients` of the client that it is asked for; 0 for none.
+        let client: UInt64
+        let finish: @Sendable (inout CoreState, [(any Sendable)?]) -> Void
+    }
+
+    /// A client that waits for one question or several.
+    struct Client {
+        let pending: PendingReply
+        /// What its reply counts against.
+        let account: OutputAccount?
+        var cycles: UInt64 = 0
+        /// For the statistics; set when the command has returned to the dispatcher.
+        var command: (index: StatIndex, id: CommandID, request: RequestCopy)?
+    }
+
+    var rounds: [UInt64: Round] = [:]
+    var roundCount: UInt64 = 0
+    var clients: [UInt64: Client] = [:]
+    var clientCount: UInt64 = 0
+}
+
+// Asking cores: one by `tell`, all by `collect`, or all at one point of the order of writes by `beginStepOnAllShards`. The other
+// functions here are made of those. None is for the data path, so closures and existentials are fine.
+extension CoreState {
+    typealias CoreTask<Answer> = @Sendable (inout CoreState) -> Answer
+
+    /// Has another core, or this one a little later, do something. Nobody waits for it.
+    mutating func tell(_ core: CoreID, _ body: @escaping CoreTask<Void>) {
+        // Rounds are counted from 1: the answer to round 0 finds nobody.
+        outbox.post(.control(ControlCall(origin: id, round: 0, core: core, body: { body(&$0) })), to: core)
+    }
+
+    mutating func tellAllCores(_ body: @escaping CoreTask<Void>) {
+        for core in 0..<coreCount { tell(CoreID(core), body) }
+    }
+
+    /// Runs `body` on every core, and then `finish` here with the answers in the order of the cores.
+    mutating func collect<Answer: Sendable>(
+        for client: UInt64 = 0, _ body: @escaping CoreTask<Answer>,
+        then finish: @escaping @Sendable (inout CoreState, [Answer]) -> Void
+    ) {
+        let round = openRound(awaiting: coreCount, for: client) { state, answers in
+            finish(&state, answers.compactMap { $0.flatMap { $0 as? Answer } })
+        }
+        for index in 0..<coreCount {
+            let call = ControlCall(origin: id, round: round, core: CoreID(index)) { body(&$0) }
+            outbox.post(.control(call), to: call.core)
+        }
+    }
+
+    /// Every core runs `prepare`, the writes that were admitted before that finish, and then all run `step` as one.
+    mutating func stepAfterPendingWrites(
+        _ prepare: @escaping CoreTask<Void>, step: @escaping CoreTask<Void>, finish: @escaping CoreTask<Void>
+    ) {
+        if coreCount > 1 { return collect(prepare) { state, _ in state.stepAfterMail(step, finish: finish) } }
+        prepare(&self)
+        beginStepOnAllShards(step, finish: finish)
+    }
+
+    /// Mail between two cores keeps its order, so a message from each to each arrives behind all that was under way.
+    private mutating func stepAfterMail(_ step: @escaping CoreTask<Void>, finish: @escaping CoreTask<Void>) {
+        let round = openRound(awaiting: coreCount * (coreCount - 1), for: 0) { state, _ in
+            state.beginStepOnAllShards(step, finish: finish)
+        }
+        tellAllCores { [origin = id] sender in
+            for index in 0..<sender.coreCount where index != sender.id.index {
+                let call = ControlCall(origin: origin, round: round, core: CoreID(index)) { _ in true }
+                sender.outbox.post(.control(call), to: call.core)
+            }
+        }
+    }
+
+    private mutating func openRound(
+        awaiting count: Int, for client: UInt64,
+        finish: @escaping @Sendable (inout CoreState, [(any Sendable)?]) -> Void
+    ) -> UInt64 {
+        control.roundCount += 1
+        control.rounds[control.roundCount] = ControlState.Round(
+            answers: Array(repeating: nil, count: coreCount), awaited: count, client: client, finish: finish)
+        return control.roundCount
+    }
+
+    /// Another core asks.
+    mutating func perform(_ call: ControlCall) {
+        let began = Cycles.now()
+        call.answer = call.body(&self)
+        call.cycles = Cycles.now() &- began
+        outbox.post(.controlDone(call), to: call.origin)
+    }
+
+    /// A core has answered.
+    mutating func finish(_ call: ControlCall) {
+        guard var round = control.rounds.removeValue(forKey: call.round) else { return }
+        round.answers[call.core.index] = call.answer
+        round.cycles = max(round.cycles, call.cycles)
+        round.awaited -= 1
+        guard round.awaited == 0 else { return control.rounds[call.round] = round }
+        control.clients[round.client]?.cycles += round.cycles
+        round.finish(&self, round.answers)
+    }
+
+    // MARK: For a client, whose later commands wait, so that they see what this one has changed
+
+    /// Asks every core, and has `finish` write the reply from the answers.
+    /// - Parameter settlesWrites: the client is answered only behind all writes that were under way between cores.
+    mutating func askAllCores<Answer: Sendable>(
+        slot: Int, settlesWrites: Bool = false, _ body: @escaping CoreTask<Answer>,
+        finish: @escaping @Sendable (inout CoreState, [Answer], inout ReplyWriter) -> Void
+    ) -> Progress {
+        if coreCount == 1 {
+            let answers = [body(&self)]
+            return answerAtOnce(slot) { finish(&$0, answers, &$1) }
+        }
+        let client = awaitCores(slot)
+        collect(for: client, body) { state, answers in
+            let reply: CoreTask<Void> = { $0.answer(client) { finish(&$0, answers, &$1) } }
+            if settlesWrites { state.stepAfterMail({ _ in }, finish: reply) } else { reply(&state) }
+        }
+        return .stopAfter
+    }
+
+    /// The same, and asks on for as long as `next` makes another question of the answers so far.
+    mutating func askAllCores<Answer: Sendable>(
+        slot: Int, _ body: @escaping CoreTask<Answer>, then next: @escaping @Sendable ([[Answer]]) -> CoreTask<Answer>?,
+        finish: @escaping @Sendable ([[Answer]], inout ReplyWriter) -> Void
+    ) -> Progress {
+        if coreCount == 1 {
+            var answers = [[body(&self)]]
+            while let another = next(answers) { answers.append([another(&self)]) }
+            return answerAtOnce(slot) { finish(answers, &$1) }
+        }
+        let client = awaitCores(slot)
+        @Sendable func ask(_ state: inout CoreState, _ question: @escaping CoreTask<Answer>, after earlier: [[Answer]]) {
+            state.collect(for: client, question) { state, answers in
+                let all = earlier + [answers]
+                guard let another = next(all) else { return state.answer(client) { finish(all, &$1) } }
+                ask(&state, another, after: all)
+            }
+        }
+        ask(&self, body, after: [])
+        return .stopAfter
+    }
+
+    /// Has every core run `step` as one, behind the writes under way. A transaction that says this has to hold all shards itself.
+    mutating func performAsOneStep(
+        slot: Int, _ step: @escaping CoreTask<Void>,
+        finish: @escaping @Sendable (inout CoreState, inout ReplyWriter) -> Void
+    ) -> Progress {
+        if coreCount == 1 || connections[slot].flags.contains(.executing) {
+            return askAllCores(slot: slot, step) { state, _, reply in finish(&state, &reply) }
+        }
+        let client = awaitCores(slot)
+        stepAfterPendingWrites({ _ in }, step: step, finish: { $0.answer(client, finish) })
+        return .stopAfter
+    }
+
+    /// The client that has just begun to wait has sent this command, which is counted when it is answered.
+    mutating func nameWaitingCommand(_ index: StatIndex, _ call: borrowing Call) {
+        control.clients[control.clientCount]?.command = (index, call.command, RequestCopy(call.arguments))
+    }
+
+    private mutating func awaitCores(_ slot: Int) -> UInt64 {
+        let account = replyAccount(slot)
+        control.clientCount += 1
+        control.clients[control.clientCount] = ControlState.Client(pending: deferReply(slot), account: account)
+        return control.clientCount
+    }
+
+    /// The reply has a writer of its own: `write` may change anything of this core, connections included.
+    private mutating func answerAtOnce(_ slot: Int, _ write: (inout CoreState, inout ReplyWriter) -> Void)
+        -> Progress
+    {
+        var reply = ReplyWriter(version: connections[slot].reply.version, room: connections[slot].reply.room)
+        write(&self, &reply)
+        if reply.isOverLimit { connections[slot].reply.exceedLimit() }
+        connections[slot].reply.raw(reply.buffer.bytes)
+        return .goOn
+    }
+
+    private mutating func answer(_ number: UInt64, _ write: (inout CoreState, inout ReplyWriter) -> Void) {
+        guard let client = control.clients.removeValue(forKey: number) else { return }
+        var reply = ReplyWriter(version: client.pending.version)
+        let began = Cycles.now()
+        client.account?.limit(&reply)
+        write(&self, &reply)
+        client.account?.dropIfOverLimit(&reply)
+        if let (index, command, request) = client.command {
+            let cycles = client.cycles + (Cycles.now() &- began)
+            noteShared(index, cycles: cycles, reply: reply.buffer.bytes)
+            noteIfSlow(cycles, command, request.arguments, of: client.pending.client)
+        }
+        fulfil(client.pending.client, ticket: client.pending.ticket, with: reply.buffer.bytes)
+        unblock(client.pending.client)
+    }
+}
