@@ -127,9 +127,9 @@ let package = Package(
         module("Engine/CacheTables", ["Wire"]),
         module("Engine/Keyspace", ["CacheTables", "Memory"]),
         module("Engine/Durability", ["CShims", "Keyspace", "Wire"], exclude: ["Recovery/Recovery.md"]),
+        module("Engine/Memcached", ["Wire"]),
         module("Engine/Commands", ["CacheTables", "Durability", "Keyspace", "Memcached", "Wire"]),
 
-        module("Protocols/Memcached", ["Wire"]),
         module("Protocols/ReplicationProtocol", ["Wire"], for: .speed),
         module("Protocols/ClusterProtocol", ["ReplicationProtocol", "Wire"], for: .speed),
 

@@ -1,68 +1,71 @@
 /// What the house asks of its sources. Each rule is a function from sources to complaints in sentences; each has a
 /// test over the repository and one that feeds it a bad sample.
 enum Rules {
+    /// What a feature may import: the layers below it, and so neither Node nor another feature.
+    private static let belowFeatures: Set<String> = [
+        "CShims", "Wire", "Reactor", "CacheTables", "Keyspace", "Durability", "Commands", "Memcached",
+        "ReplicationProtocol",
+        "ClusterProtocol", "Journal", "TLS", "Access", "Configuration", "Service", "Hooks", "BasicContainers",
+        "Logging", "Glibc", "Synchronization",
+    ]
+    private static let features: Set<String> = [
+        "Admin", "Caching", "Cluster", "MemoryBudget", "Migration", "Persistence", "PubSub", "Regions",
+        "Replication", "Scripting",
+    ]
+
     /// Who may import whom: the table of the architecture. Modules of the toolchain are listed with their users.
-    static let imports: [String: Set<String>] = [
+    static let imports: [String: Set<String>] = Dictionary(
+        uniqueKeysWithValues: features.map { ($0, belowFeatures) }
+    )
+    .merging(otherImports) { _, own in own }
+
+    private static let otherImports: [String: Set<String>] = [
+        "Scripting": belowFeatures.union(["CLua"]),
+        "Node": belowFeatures.union(features),
+        "NodeProgram": belowFeatures.union(["Admin", "Monitoring", "Node"]),
+        "CacheTables": ["Glibc", "Synchronization", "Wire"],
+        "Commands": ["CacheTables", "Durability", "Glibc", "Keyspace", "Memcached", "Wire"],
+        "Durability": ["CShims", "Keyspace", "Wire"],
+        "Keyspace": ["CacheTables", "Glibc", "Memory"],
         "Memory": ["CShims", "Glibc", "Synchronization"],
+        "Reactor": ["BasicContainers", "CShims", "Glibc", "Synchronization"],
         "Wire": ["Glibc"],
-        "Reactor": ["CShims", "BasicContainers", "Glibc", "Synchronization"],
-        "Keyspace": ["Caching", "Memory", "Glibc"],
+        "ClusterProtocol": ["ReplicationProtocol", "Wire"],
         "Memcached": ["Wire"],
-        "Commands": ["Caching", "Durability", "Keyspace", "Memcached", "Wire", "Glibc"],
-        "Durability": ["Keyspace", "Wire", "CShims"],
-        "Configuration": ["Access", "Commands", "Durability", "Keyspace", "Wire", "Glibc"],
-        "Service": ["CShims", "Configuration", "Reactor", "Logging", "Glibc", "Synchronization"],
-        "Statistics": ["Commands", "Reactor", "BasicContainers"],
-        "PersistenceFiles": [
-            "Commands", "Configuration", "Durability", "Reactor", "Service", "Statistics", "Wire", "Logging",
-            "Glibc", "Synchronization",
+        "ReplicationProtocol": ["Wire"],
+        "Access": ["COpenSSL", "Commands", "Wire"],
+        "Configuration": [
+            "Access", "Commands", "Durability", "Glibc", "Keyspace", "Synchronization", "Wire",
         ],
-        "Journal": ["Wire", "BasicContainers", "Synchronization"],
-        "Replication": ["Wire"],
-        "Cluster": ["Replication", "Wire"],
-        "Regions": ["Cluster", "Commands", "Keyspace", "Wire"],
-        "PubSub": ["Wire", "Synchronization"],
-        "Access": ["COpenSSL", "Commands", "Wire", "Glibc", "Synchronization"],
-        "TLS": ["COpenSSL", "Reactor", "Wire", "Glibc", "Synchronization"],
-        "Scripting": ["CLua", "COpenSSL", "Commands", "Wire", "Glibc", "Synchronization"],
-        "Caching": ["Wire", "Glibc", "Synchronization"],
-        "Monitoring": [
-            "CMicroHTTP", "Access", "ClusterAdmin", "Reactor", "Service", "Wire", "Glibc", "Synchronization",
+        "Hooks": [
+            "CLua", "CShims", "ClusterProtocol", "Commands", "Durability", "Glibc", "Journal", "Keyspace",
+            "Reactor", "Synchronization", "Wire",
         ],
-        "Node": [
-            "Access", "TLS", "Scripting", "Caching", "Monitoring",
-            "PubSub", "Regions",
-            "Cluster",
-            "Replication",
-            "Journal",
-            "Memcached",
-            "Configuration", "PersistenceFiles", "Service", "Statistics",
-            "Durability", "Commands", "Keyspace", "Wire", "Reactor", "CShims", "Logging", "Glibc",
-            "Synchronization", "BasicContainers",
+        "Journal": ["BasicContainers", "Synchronization", "Wire"],
+        "Service": [
+            "BasicContainers", "CShims", "Commands", "Configuration", "Glibc", "Keyspace", "Logging",
+            "Reactor", "Synchronization", "TLS",
         ],
-        "Doctor": ["Configuration", "Service", "Node", "Reactor"],
-        "Bench": ["TLS", "Wire", "Reactor", "BasicContainers", "Histogram", "Glibc", "Synchronization"],
+        "TLS": ["COpenSSL", "Glibc", "Reactor", "Synchronization", "Wire"],
+        "Bench": ["BasicContainers", "Glibc", "Histogram", "Reactor", "Synchronization", "Wire"],
         "ClusterAdmin": [
-            "Synchronization", "TLS", "Etcd", "Topology", "Configuration", "Reactor", "Service", "Wire",
-            "Glibc",
+            "Configuration", "Etcd", "Glibc", "Reactor", "Service", "Synchronization", "TLS", "Wire",
         ],
-        "Topology": ["Wire"],
-        "Etcd": ["CCurl", "Topology", "FoundationEssentials"],
+        "Doctor": ["Configuration", "Reactor", "Service"],
+        "Etcd": ["CCurl", "FoundationEssentials", "Wire"],
+        "Monitoring": ["CMicroHTTP", "Configuration", "Glibc", "Reactor", "Service", "Wire"],
         "Proxy": [
-            "Access", "Caching", "Monitoring", "TLS",
-            "CShims", "ClusterAdmin", "Commands", "Etcd", "Memcached", "Reactor", "Service", "Topology",
-            "Wire",
-            "Logging", "Glibc", "Synchronization",
-        ],
-        "CoronetClient": ["NIOCore", "NIOPosix", "NIOSSL", "Logging", "CoreMetrics", "Synchronization"],
-        "CoronetCache": [
-            "CoronetClient", "NIOCore", "Logging", "CoreMetrics", "Synchronization", "Foundation",
+            "CShims", "CacheTables", "ClusterAdmin", "Commands", "Etcd", "Glibc", "Logging", "Memcached",
+            "Monitoring", "Reactor", "Service", "Synchronization", "TLS", "Wire",
         ],
         "coronet": [
-            "Etcd", "Proxy", "Monitoring", "TLS",
-            "Configuration", "PersistenceFiles", "Service", "Node", "Doctor", "Bench", "ArgumentParser",
-            "ClusterAdmin", "Logging", "Glibc",
+            "ArgumentParser", "Bench", "ClusterAdmin", "Configuration", "Doctor", "Etcd", "Glibc", "Logging",
+            "NodeProgram", "Persistence", "Proxy", "Service", "TLS",
         ],
+        "CoronetCache": [
+            "CoreMetrics", "CoronetClient", "Foundation", "Logging", "NIOCore", "Synchronization",
+        ],
+        "CoronetClient": ["CoreMetrics", "Logging", "NIOCore", "NIOPosix", "NIOSSL", "Synchronization"],
     ]
 
     /// Arrows point down only.
@@ -102,27 +105,27 @@ enum Rules {
         "Service/Process/Pipe.swift": "pipe(2) fills two integers",
         "Service/Process/Signals.swift": "signal sets are C structs",
         "Service/Process/ServiceManager.swift": "getenv(3), and a datagram from arrays",
-        "Node/Program/Semaphore.swift": "a semaphore of the C library must not move",
+        "Hooks/Threads/Semaphore.swift": "a semaphore of the C library must not move",
         "Service/Process/ProcessReport.swift": "getrusage(2), getrlimit(2) and their like fill structs",
         "Cluster/ClusterContext.swift": "open(2) of the lock file",
         "NodeProgram/NodeListeners.swift": "unlink(2) of the Unix socket",
         "Node/Core/Core+Flush.swift": "a reply buffer is lent to the ring until its send is over",
         "Node/Connections/ZeroCopyReplies.swift": "a reply buffer is registered with the ring by address",
         "Persistence/AOF/Writing/AOFState+Write.swift": "a batch is lent to the ring until it is written",
-        "Node/Links/Core+Links.swift": "a link's buffer is lent to the ring until its send is over",
+        "Node/Core/Core+Links.swift": "a link's buffer is lent to the ring until its send is over",
         "Node/Features/Core+ReplicaSends.swift": "a buffer is lent to the ring until its send is over",
         "Hooks/Links/SocketAddress.swift": "the shim writes an address into a string",
         "Node/Hops/Inbox.swift": "a lock-free stack of retained addresses, on a cache line of its own",
         "Node/Hops/MailGrid.swift": "an envelope is handed from core to core, owned by one at a time",
-        "Node/Borrowing/CoreLock.swift": "the address of a core's state, guarded by an atomic",
+        "Node/Exclusive/ShardLoan.swift": "handed from core to core, owned by one at a time",
+        "Hooks/SHA1.swift": "OpenSSL's SHA-1 takes buffers",
         "Node/Hops/Fence.swift": "read by other cores while it does not change",
         "Node/Ordering/MultiWrites.swift": "counters on cache lines of their own",
         "Node/Hops/HopBatch.swift": "handed from core to core, owned by one at a time",
         "Node/Ordering/MultiCall.swift": "handed from core to core, owned by one at a time",
         "Node/Transactions/Transaction.swift": "read by other cores while it does not change",
-        "Node/Control/ControlCall.swift": "handed from core to core, owned by one at a time",
+        "Node/Hops/ControlCall.swift": "handed from core to core, owned by one at a time",
         "Caching/Tracking/CoreCaching+TrackReads.swift": "handed from core to core, owned by one at a time",
-        "Node/Clients/Monitor.swift": "handed from core to core, owned by one at a time",
         "ClusterAdmin/Nodes/NodeConnection.swift": "the resolver and socket calls take structs and buffers",
         "ClusterAdmin/Local/ChildProcess.swift": "posix_spawn(3) takes structs and C strings",
         "ClusterAdmin/Local/LocalDirectory.swift": "system calls that take paths",
@@ -140,7 +143,7 @@ enum Rules {
         "Durability/RDB/LZF.swift": "liblzf takes addresses",
         "Durability/RDB/CRC64.swift": "the shim of the processor's instruction takes an address",
         "Persistence/Snapshots/Snapshots+Ring.swift": "a chunk is lent to the ring until it is written",
-        "PersistenceFiles/FileRepair.swift": "system calls that take paths and buffers",
+        "Persistence/FileRepair.swift": "system calls that take paths and buffers",
     ]
 
     static func unsafeStaysInItsRooms(_ sources: [SourceFile]) -> [String] {
@@ -228,6 +231,28 @@ enum Rules {
         }
     }
 
+    /// Node is the request path. What would take it beyond these is a feature, and belongs in a module of its own.
+    static let nodeLimits = (lines: 15_000, coreFields: 66, coreExtensions: 78)
+
+    static func nodeStaysSmall(_ sources: [SourceFile]) -> [String] {
+        let node = sources.filter { $0.module == "Node" }
+        let core = node.filter { $0.pathInModule == "Core/CoreState.swift" }.flatMap(\.code)
+        return [
+            (
+                node.reduce(0) { $0 + $1.text.utf8.count { $0 == UInt8(ascii: "\n") } }, nodeLimits.lines,
+                "lines"
+            ),
+            (
+                core.count { $0.hasPrefix("    var ") || $0.hasPrefix("    let ") }, nodeLimits.coreFields,
+                "fields of CoreState"
+            ),
+            (
+                node.count { $0.code.contains("extension CoreState {") }, nodeLimits.coreExtensions,
+                "files that extend CoreState"
+            ),
+        ].filter { $0.0 > $0.1 }.map { "Node has \($0.0) \($0.2); the limit is \($0.1)" }
+    }
+
     /// A module's main file opens with what lives there and whose core it is.
     static let mainFiles: [String: String] = ["coronet": "Coronet.swift", "Reactor": "RingDriver.swift"]
 
@@ -235,7 +260,7 @@ enum Rules {
         Set(sources.map(\.module)).sorted().compactMap { module in
             let name = mainFiles[module] ?? "\(module).swift"
             guard let file = sources.first(where: { $0.module == module && $0.pathInModule == name }) else {
-                return "Sources/\(module): there is no \(name) to say what lives there"
+                return "\(module): there is no \(name) to say what lives there"
             }
             let comment = file.text.split(separator: "\n").prefix { $0.hasPrefix("//") }
             return comment.count >= 2

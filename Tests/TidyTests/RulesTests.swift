@@ -33,6 +33,25 @@ import Testing
         #expect(Rules.importsStayInBorders([file("Sources/Engine/Wire/A.swift", "// import Node")]).isEmpty)
     }
 
+    @Test(arguments: ["Node", "Replication"]) func aFeatureThatSeesTheCoreOrAnotherFeature(module: String) {
+        #expect(
+            Rules.importsStayInBorders([file("Sources/Features/Cluster/A.swift", "import \(module)")]).count
+                == 1)
+    }
+
+    @Test func aNodeThatHasGrown() {
+        let limits = Rules.nodeLimits
+        let fields = file(
+            "Sources/Server/Node/Core/CoreState.swift",
+            String(repeating: "    var x = 1\n", count: limits.coreFields + 1))
+        let long = file("Sources/Server/Node/A.swift", String(repeating: "\n", count: limits.lines + 1))
+        let extending = file("Sources/Server/Node/B.swift", "extension CoreState {\n}\n")
+        for sources in [[fields], [long], Array(repeating: extending, count: limits.coreExtensions + 1)] {
+            #expect(Rules.nodeStaysSmall(sources).count == 1)
+        }
+        #expect(Rules.nodeStaysSmall([extending]).isEmpty)
+    }
+
     @Test func unsafeInTheWrongRoom() {
         let line = "let x = unsafe base.load()"
         #expect(Rules.unsafeStaysInItsRooms([file("Sources/Engine/Commands/A.swift", line)]).count == 1)

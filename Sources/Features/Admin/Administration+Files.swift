@@ -4,7 +4,6 @@ import Configuration
 import Hooks
 import Logging
 import Service
-import Wire
 
 /// A command that reads or writes a file. It runs on the file thread, and only its client waits.
 package enum FileCommand: Equatable, Sendable {

@@ -2,7 +2,6 @@ import Configuration
 import Hooks
 import Reactor
 import Service
-import Wire
 
 /// One core's slow log, latency history and copy of the settings. Lives on that core.
 package struct Administration {

@@ -1,5 +1,4 @@
 import ClusterProtocol
-import Hooks
 import Keyspace
 import Reactor
 import Wire

@@ -1,4 +1,3 @@
-import Hooks
 import Synchronization
 
 /// One core's memory, or the sum over several, in bytes. The last two are kept only under `maxmemory`.

@@ -1,7 +1,5 @@
 import ClusterProtocol
 import Commands
-import Hooks
-import Keyspace
 import Wire
 
 // Subscriptions live on the subscriber's core, so no message can follow the confirmation that ends one.

@@ -1,4 +1,3 @@
-import Hooks
 import Synchronization
 
 extension RegionContext {

@@ -1,6 +1,4 @@
 import Commands
-import Hooks
-import Journal
 import Keyspace
 import Synchronization
 import Wire

@@ -7,7 +7,6 @@ import Keyspace
 import Logging
 import Reactor
 import Synchronization
-import Wire
 
 /// One core's part in a region. Lives on that core, and does nothing on a node without the `region` directive.
 package struct RegionState {

@@ -50,7 +50,9 @@ package struct CoreScripts {
             guard let found = functions.find(arguments[1].copied()) else {
                 throw ScriptError("ERR Function not found")
             }
-            guard Decimal.parse(arguments[2]) != nil else { throw ScriptError("ERR Bad number of keys provided") }
+            guard Decimal.parse(arguments[2]) != nil else {
+                throw ScriptError("ERR Bad number of keys provided")
+            }
             return (found, try Self.keyCount(in: arguments))
         }
     }
@@ -67,7 +69,9 @@ package struct CoreScripts {
     }
 
     /// The script with this text. A new one enters the cache if it compiles.
-    package mutating func cached(_ text: RawSpan, isLoaded: Bool, _ limits: Limits) throws(ScriptError) -> Script {
+    package mutating func cached(_ text: RawSpan, isLoaded: Bool, _ limits: Limits) throws(ScriptError)
+        -> Script
+    {
         let digest = SHA1(of: text)
         if let known = scripts.find(digest, in: shared.scripts) {
             if isLoaded { try shared.scripts.add(known, as: digest, isLoaded: true) }
@@ -147,7 +151,8 @@ package struct CoreScripts {
 
     /// For INFO, in steps of 64 KiB, so that cores seldom write the shared counters.
     package mutating func showMemory(after script: Script) {
-        let bytes = ((script.isFunction ? functionInterpreter : scriptInterpreter).usedBytes + 0xFFFF) & ~0xFFFF
+        let bytes =
+            ((script.isFunction ? functionInterpreter : scriptInterpreter).usedBytes + 0xFFFF) & ~0xFFFF
         if script.isFunction, bytes != shownBytes.functions {
             shared.functionInterpreterBytes.add(bytes - shownBytes.functions, ordering: .relaxed)
             shownBytes.functions = bytes
@@ -160,7 +165,9 @@ package struct CoreScripts {
 
 extension Script {
     /// Whether a call may be taken to use only its declared keys, or keys of their hash slot.
-    package func staysWithItsKeys(_ arguments: Arguments, keyCount: Int, isInCluster: Bool, trustsHashTags: Bool)
+    package func staysWithItsKeys(
+        _ arguments: Arguments, keyCount: Int, isInCluster: Bool, trustsHashTags: Bool
+    )
         -> Bool
     {
         if reach != .unknown { return reach == .declared }

@@ -1,5 +1,4 @@
 import Commands
-import Wire
 
 /// Which keys a script can touch, as far as its text tells.
 package enum KeyReach: Sendable {

@@ -1,6 +1,5 @@
 import Hooks
 import Synchronization
-import Wire
 
 /// What a script promises or is allowed, from its `#!lua flags=` line or its registration.
 package struct ScriptFlags: OptionSet, Sendable {

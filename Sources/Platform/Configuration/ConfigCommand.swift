@@ -1,11 +1,10 @@
 import Access
+import Commands
 import Wire
 
 /// CONFIG GET, SET and REWRITE as functions over values. Node finds out who asks and writes the reply.
 public enum ConfigCommand {
     /// The reply to what cannot be done while data is being loaded.
-    package static let loadingError: StaticString = "LOADING Redis is loading the dataset in memory"
-
     /// Names and values for the patterns given, each name once.
     ///
     /// A pattern without `* ? [` is a name, shown as the client wrote it. Redis answers in the order of its hash
@@ -62,7 +61,7 @@ public enum ConfigCommand {
                     text: "ERR Unknown option or number of arguments for CONFIG SET - '\(argument)'")
             }
             try check(argument, id, mayChangeGuarded: mayChangeGuarded, after: changes.map(\.argument))
-            if isLoading, Directive[id].staysWhileLoading { throw SetError(text: "\(loadingError)") }
+            if isLoading, Directive[id].staysWhileLoading { throw SetError(text: "\(Refusal.loading)") }
             changes.append((argument, id, arguments[index + 1]))
         }
         var changed = store

@@ -15,12 +15,3 @@ extension ReplyWriter {
     /// The answer to options that make no sense.
     package mutating func syntaxError() { error("ERR syntax error") }
 }
-
-extension RawSpan {
-    /// Whether these bytes are exactly `word`, which is in lower case.
-    package func spellsExactly(_ word: StaticString) -> Bool {
-        guard spells(word) else { return false }
-        for index in 0..<byteCount where 0x41...0x5A ~= byte(at: index) { return false }
-        return true
-    }
-}

@@ -1,5 +1,4 @@
 import Configuration
-import Node
 import Reactor
 import Service
 

@@ -1,8 +1,7 @@
-import CShims
 import Configuration
+import CShims
 import Glibc
 import Hooks
-import Keyspace
 import Logging
 import Monitoring
 import Node

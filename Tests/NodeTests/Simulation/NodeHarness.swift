@@ -233,7 +233,9 @@ final class NodeHarness {
             if cores[index].ring.buffersOnLoan > 0 { sentences.append("core \(index) holds receive buffers") }
             if !cores[index].state.ordering.locks.isIdle { sentences.append("core \(index) holds locks") }
             if !cores[index].state.gatherings.underWay.isEmpty { sentences.append("core \(index) gathers") }
-            if !cores[index].state.control.rounds.isEmpty { sentences.append("core \(index) asks") }
+            if cores[index].state.control.rounds.count + cores[index].state.control.clients.count > 0 {
+                sentences.append("core \(index) asks")
+            }
         }
         return sentences
     }

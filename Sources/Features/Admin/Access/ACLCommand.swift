@@ -1,7 +1,6 @@
 import Access
 import Commands
 import Configuration
-import Hooks
 import Keyspace
 import Logging
 import Synchronization

@@ -1,5 +1,4 @@
 import Access
-import Commands
 import Hooks
 import Wire
 

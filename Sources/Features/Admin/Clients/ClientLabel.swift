@@ -1,4 +1,3 @@
-import Hooks
 import Wire
 
 /// A word that a client chooses for itself and that others read in lists. An empty one is none.

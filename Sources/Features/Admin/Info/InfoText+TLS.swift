@@ -1,5 +1,3 @@
-import Service
-
 extension InfoText {
     mutating func writeTLS() {
         guard let tls = report.facts.tls else { return }

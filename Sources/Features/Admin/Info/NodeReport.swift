@@ -2,7 +2,6 @@ import Access
 import Configuration
 import Hooks
 import Keyspace
-import Reactor
 import Service
 
 /// All that INFO shows: what the cores said, and what belongs to the whole process. A plain value, so that the text is

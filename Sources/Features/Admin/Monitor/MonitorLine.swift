@@ -1,4 +1,3 @@
-import Commands
 import Wire
 
 /// How MONITOR shows a command: `+1700000000.123456 [0 127.0.0.1:50000] "SET" "key" "value"`.

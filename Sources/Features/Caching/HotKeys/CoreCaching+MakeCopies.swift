@@ -1,9 +1,6 @@
 import CacheTables
-import Configuration
 import Hooks
 import Keyspace
-import Reactor
-import Wire
 
 // The owner's side of read copies. Every core enters a new copy into its table, from then on revokes it for the writes that it
 // dispatches, and acknowledges it. The copy becomes valid after the last acknowledgement. Those travel behind what their cores have

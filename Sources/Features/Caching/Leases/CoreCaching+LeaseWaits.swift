@@ -3,7 +3,6 @@ import Commands
 import Hooks
 import Keyspace
 import Reactor
-import Wire
 
 /// A `LEASE.GET ... WAIT` that has not run yet. A client has one at most.
 package struct LeaseWaiter: Sendable {

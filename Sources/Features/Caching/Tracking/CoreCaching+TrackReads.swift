@@ -2,7 +2,6 @@ import CacheTables
 import Commands
 import Hooks
 import Keyspace
-import Wire
 
 /// A tracking client. Lives on the core of its connection.
 package struct Tracker {

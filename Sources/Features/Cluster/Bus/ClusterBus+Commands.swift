@@ -1,5 +1,4 @@
 import ClusterProtocol
-import Hooks
 import Wire
 
 // Runs CLUSTER subcommands on the machine.

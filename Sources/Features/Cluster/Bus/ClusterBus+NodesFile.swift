@@ -4,7 +4,6 @@ import Logging
 import Reactor
 import Service
 import Synchronization
-import Wire
 
 // Saves nodes.conf on a thread of its own. Frames and replies that depend on a change leave only after it is on disk.
 extension ClusterBus {

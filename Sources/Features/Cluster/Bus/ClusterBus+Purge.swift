@@ -1,5 +1,4 @@
 import ClusterProtocol
-import Hooks
 
 // Has all cores delete the keys of slots that the node has lost. They begin once all have stopped admitting requests for the slots.
 extension ClusterBus {

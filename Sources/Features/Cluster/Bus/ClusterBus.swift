@@ -3,7 +3,6 @@ import Hooks
 import Logging
 import Reactor
 import Synchronization
-import Wire
 
 /// The cluster machine with its links and its file. Lives on core 0.
 ///

@@ -1,5 +1,4 @@
 import Commands
-import Hooks
 import Wire
 
 /// A MIGRATE whose arguments have been checked.

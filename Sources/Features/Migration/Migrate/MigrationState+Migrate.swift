@@ -1,6 +1,5 @@
 import Commands
 import Hooks
-import Journal
 import Keyspace
 import Logging
 import Wire

@@ -1,10 +1,8 @@
 import ClusterProtocol
-import Commands
 import Hooks
 import Journal
 import Reactor
 import ReplicationProtocol
-import Wire
 
 // The source sends keys in rounds: core 0 asks every core for a bounded chunk. One round at a time keeps each key's states in order.
 //

@@ -1,6 +1,5 @@
 import Commands
 import Hooks
-import Keyspace
 import Reactor
 import ReplicationProtocol
 import Wire

@@ -1,10 +1,9 @@
-import Durability
 import Configuration
+import Durability
 import Glibc
 import Logging
 import Reactor
 import Synchronization
-import Wire
 
 /// The folder of the append-only file and its manifest. Shared by all cores; its steps block, and are rare: the disk thread takes those of a
 /// rewrite, the first core those with which a log starts.

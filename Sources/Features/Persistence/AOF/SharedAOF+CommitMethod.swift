@@ -1,5 +1,4 @@
 import Durability
-import Configuration
 import Logging
 import Reactor
 

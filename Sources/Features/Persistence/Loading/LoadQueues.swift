@@ -1,5 +1,4 @@
 import Hooks
-import Reactor
 import Synchronization
 
 /// Carries the records of a file, which is read once, to the cores that own their keys. Shared.

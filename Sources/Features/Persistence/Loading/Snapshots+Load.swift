@@ -1,7 +1,6 @@
 import Durability
 import Glibc
 import Hooks
-import Journal
 import Keyspace
 import Reactor
 import Wire

@@ -1,9 +1,7 @@
 import Configuration
 import Durability
 import Hooks
-import Reactor
 import Service
-import Wire
 
 // The end of a load, on the first core.
 extension Snapshots {

@@ -1,6 +1,6 @@
+import Commands
 import Configuration
 import Hooks
-import Keyspace
 import Reactor
 import Wire
 
@@ -10,7 +10,7 @@ extension Snapshots {
         -> CommandResult
     {
         // Keys that are not loaded yet would be missing in the new file.
-        if isNodeLoading { return refuse(ConfigCommand.loadingError, &reply) }
+        if isNodeLoading { return refuse(Refusal.loading, &reply) }
         var saves = true
         for index in 2..<arguments.count {
             let option = arguments[index]

@@ -1,5 +1,4 @@
 import Durability
-import Journal
 import Reactor
 
 /// One core's part in a snapshot job. Lives on its core.

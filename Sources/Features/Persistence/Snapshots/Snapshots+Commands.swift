@@ -1,6 +1,4 @@
-import Configuration
 import Hooks
-import Keyspace
 import Wire
 
 // The commands, on the client's core, and the save points.

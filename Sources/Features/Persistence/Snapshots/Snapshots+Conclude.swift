@@ -1,7 +1,6 @@
 import Glibc
 import Hooks
 import Reactor
-import Wire
 
 // The end of a job: its statistics, and the replies to those who wait. On the first core.
 extension Snapshots {

@@ -1,9 +1,9 @@
+import Commands
 import Configuration
 import Durability
 import Glibc
 import Hooks
 import Reactor
-import Wire
 
 // The beginning of a job, up to its header. On the first core.
 extension Snapshots {
@@ -34,7 +34,7 @@ extension Snapshots {
     private mutating func saveInBackground(
         for waiter: SnapshotWaiter, schedules: Bool, _ totals: Totals, at moment: Moment
     ) {
-        if status.isLoading { return reply(to: waiter) { $0.error(ConfigCommand.loadingError) } }
+        if status.isLoading { return reply(to: waiter) { $0.error(Refusal.loading) } }
         guard let job = coordinator.job else {
             coordinator.queuedPointWaiters.append(waiter)
             return startBackgroundSave(totals, at: moment)

@@ -1,5 +1,4 @@
 import Durability
-import Hooks
 import Journal
 import Keyspace
 import Reactor

@@ -1,6 +1,5 @@
 import Durability
 import Hooks
-import Keyspace
 import Logging
 import Reactor
 

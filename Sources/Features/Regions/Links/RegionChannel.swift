@@ -1,4 +1,3 @@
-import ClusterProtocol
 import Wire
 
 struct PeerAddress: Hashable, Comparable, Sendable, CustomStringConvertible {

@@ -3,7 +3,6 @@ import Commands
 import Configuration
 import Hooks
 import Journal
-import Keyspace
 import Logging
 import Reactor
 import Synchronization

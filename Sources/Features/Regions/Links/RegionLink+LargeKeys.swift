@@ -1,7 +1,5 @@
-import ClusterProtocol
 import Commands
 import Keyspace
-import Wire
 
 /// The stale keys of one target that are too large for an export. They are sent in pieces, one key at a time.
 struct LargeKeyQueue {

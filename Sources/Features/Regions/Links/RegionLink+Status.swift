@@ -1,5 +1,3 @@
-import ClusterProtocol
-
 /// What INFO says of a link.
 struct RegionLinkStatus: Equatable, Sendable {
     enum State: String, Sendable {

@@ -1,4 +1,3 @@
-import ClusterProtocol
 import Commands
 import Keyspace
 import Wire

@@ -1,7 +1,6 @@
 import ClusterProtocol
 import Commands
 import Keyspace
-import Wire
 
 /// A request to the node to put the current state of keys into the journal, addressed to one target.
 struct RegionExport: Sendable {

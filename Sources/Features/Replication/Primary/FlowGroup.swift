@@ -1,6 +1,5 @@
 import Hooks
 import Journal
-import Reactor
 import ReplicationProtocol
 import Synchronization
 

@@ -1,6 +1,5 @@
 import Hooks
 import Journal
-import Keyspace
 import Reactor
 import ReplicationProtocol
 

@@ -1,4 +1,3 @@
-import Commands
 import Hooks
 import Journal
 import ReplicationProtocol

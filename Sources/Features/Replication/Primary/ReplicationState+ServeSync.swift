@@ -3,8 +3,6 @@ import Durability
 import Hooks
 import Journal
 import ReplicationProtocol
-import Service
-import Wire
 
 /// PSYNC or SYNC, on its way to the coordinator.
 package struct SyncRequest: Sendable {

@@ -1,5 +1,4 @@
 import Hooks
-import Reactor
 import ReplicationProtocol
 import Synchronization
 

@@ -1,7 +1,5 @@
 import Configuration
 import Hooks
-import Journal
-import Reactor
 import ReplicationProtocol
 import Wire
 

@@ -1,8 +1,6 @@
 import Hooks
-import Journal
 import Keyspace
 import ReplicationProtocol
-import Wire
 
 // A replica applies frames one batch at a time, as it does a plain stream, and a batch one round at a time. The first core
 // only orders frames and counts: the core that received a frame has parsed it, and each core executes its own commands

@@ -1,7 +1,5 @@
 import Commands
-import Configuration
 import Hooks
-import Journal
 import ReplicationProtocol
 import Wire
 

@@ -1,8 +1,6 @@
 import Commands
-import Configuration
 import Hooks
 import Keyspace
-import Reactor
 import ReplicationProtocol
 import Wire
 

@@ -1,5 +1,4 @@
 import Hooks
-import Journal
 import ReplicationProtocol
 
 /// A FAILOVER under way: pause writes, wait for a replica to catch up, follow it with `PSYNC … FAILOVER`.

@@ -1,4 +1,3 @@
-import Configuration
 import Hooks
 import Journal
 import Keyspace

@@ -2,7 +2,6 @@ import Commands
 import Hooks
 import Keyspace
 import Reactor
-import Wire
 
 /// One core's part in blocking commands. docs/blocking.md describes the whole.
 ///

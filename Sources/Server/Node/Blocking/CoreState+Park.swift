@@ -4,7 +4,6 @@ import Commands
 import Hooks
 import Keyspace
 import Reactor
-import Service
 import Wire
 
 // A blocking command on its client's core: the first attempt, the wait, and its end.

@@ -3,7 +3,6 @@ import Commands
 import Hooks
 import Keyspace
 import PubSub
-import Reactor
 import Wire
 
 // Blocking commands on the core of their keys: who waits for which key, and serving them after a write.

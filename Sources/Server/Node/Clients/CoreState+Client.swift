@@ -1,7 +1,5 @@
 import Admin
 import Commands
-import Keyspace
-import Wire
 
 extension CoreState {
     /// CLIENT: connections seen from outside. What concerns others asks all cores.

@@ -1,9 +1,6 @@
 import Access
 import Admin
 import Commands
-import Journal
-import Reactor
-import Wire
 
 // Connections as other clients see them: CLIENT INFO, LIST and KILL.
 extension CoreState {

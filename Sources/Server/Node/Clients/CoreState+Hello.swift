@@ -2,7 +2,6 @@ import Access
 import Admin
 import Commands
 import Hooks
-import Wire
 
 // Who the client is, and which dialect it wants. On the connection's core.
 extension CoreState {

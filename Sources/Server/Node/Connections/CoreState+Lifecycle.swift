@@ -2,9 +2,7 @@ import BasicContainers
 import Commands
 import Glibc
 import Hooks
-import Keyspace
 import MemoryBudget
-import Persistence
 import Reactor
 import Service
 import Wire
@@ -72,7 +70,7 @@ extension CoreState {
             statistics.counters.connectionsRejected += 1
             // Who has gone already (a health check that ends with a reset) comes from nowhere: no warning for that.
             if !SocketAddress.hasPeer(descriptor) { admin.excuseRejection() }
-            return ProtectedMode.explanation
+            return Refusal.protectedMode
         }
         return nil
     }

@@ -1,7 +1,6 @@
 import Commands
 import MemoryBudget
 import Reactor
-import Wire
 
 extension CoreState {
     /// Where the next reply of this connection begins in its reply buffer.

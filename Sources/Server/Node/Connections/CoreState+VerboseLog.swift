@@ -1,7 +1,5 @@
-import Keyspace
 import Configuration
 import Logging
-import Reactor
 
 // What `loglevel` says beyond notice. Verbose: who comes and goes. Debug: what each core has, every five seconds.
 extension CoreState {

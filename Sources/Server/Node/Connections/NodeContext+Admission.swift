@@ -1,6 +1,5 @@
 import Logging
 import Reactor
-import Scripting
 
 // A node that writes its last snapshot takes no new clients: they would be dropped a moment later, and whoever is refused at
 // once turns to another node. The Unix socket cannot be opened again if the snapshot fails: it serves until that is there.

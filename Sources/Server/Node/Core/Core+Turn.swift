@@ -1,7 +1,4 @@
-import Hooks
-import Keyspace
 import Reactor
-import Wire
 
 extension Core where Ring: ~Copyable {
     /// One turn of the loop. The order has its reasons:

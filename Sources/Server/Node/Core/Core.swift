@@ -1,7 +1,4 @@
-import Commands
-import Keyspace
 import Reactor
-import Wire
 
 /// One core of the node: a ring, and all that the core owns. Created, run and destroyed on its own pinned thread.
 ///

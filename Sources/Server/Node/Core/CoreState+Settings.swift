@@ -1,7 +1,6 @@
 import Admin
 import Commands
 import Configuration
-import Hooks
 import Logging
 import Persistence
 import Reactor

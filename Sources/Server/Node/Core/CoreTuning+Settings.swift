@@ -1,12 +1,9 @@
 import Cluster
-import Persistence
-import Commands
 import Configuration
-import Hooks
 import Keyspace
 import MemoryBudget
+import Persistence
 import Reactor
-import Service
 import Wire
 
 extension CoreTuning {

@@ -1,4 +1,3 @@
-import Access
 import Admin
 import Caching
 import Cluster
@@ -14,8 +13,8 @@ import MemoryBudget
 import Persistence
 import PubSub
 import Reactor
-import Replication
 import Regions
+import Replication
 import Scripting
 import Service
 import Synchronization
@@ -124,27 +123,4 @@ final class NodeContext: Sendable {
 
     /// Whether no core of a node that stops has a client left.
     var isDrained: Bool { cores.allSatisfy { $0.isDrained.load(ordering: .acquiring) } }
-}
-
-/// Who this node is; made once at start.
-struct NodeIdentity: Sendable {
-    /// 40 hexadecimal digits, new at each start.
-    let runID: String
-    /// 40 hexadecimal digits per core: the names of the endpoints in cluster replies.
-    let endpointIDs: [String]
-    let startedAt: UnixMillis
-
-    /// A new identity for a node of so many cores.
-    static func new(coreCount: Int) -> NodeIdentity {
-        NodeIdentity(
-            runID: hexadecimal(),
-            endpointIDs: (0..<coreCount).map { _ in hexadecimal() },
-            startedAt: UnixMillis(rawValue: SystemClock.wallNanos / 1_000_000))
-    }
-
-    /// 40 random hexadecimal digits.
-    private static func hexadecimal() -> String {
-        var generator = SystemRandomNumberGenerator()
-        return (0..<40).map { _ in String(Int.random(in: 0..<16, using: &generator), radix: 16) }.joined()
-    }
 }

@@ -1,9 +1,8 @@
 import Commands
 import Hooks
+import Keyspace
 import MemoryBudget
 import Service
-import Keyspace
-import Reactor
 import Wire
 
 extension CoreState {

@@ -1,5 +1,4 @@
 import Commands
-import Hooks
 import Keyspace
 import Reactor
 import Replication

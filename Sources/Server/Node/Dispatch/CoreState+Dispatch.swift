@@ -1,9 +1,6 @@
-import CacheTables
 import Commands
 import Hooks
 import Service
-import Keyspace
-import Reactor
 import Wire
 
 extension CoreState {

@@ -2,8 +2,6 @@ import Admin
 import Commands
 import Reactor
 import Service
-import Keyspace
-import Wire
 
 extension CoreState {
     /// Commands of the connection and the server: answered by the core that holds the connection, some of them

@@ -1,5 +1,4 @@
 import Access
-import Admin
 import BasicContainers
 import Commands
 import Configuration

@@ -1,9 +1,6 @@
 import Commands
 import Hooks
 import Service
-import Keyspace
-import Reactor
-import Wire
 
 extension CoreState {
     /// A command with several keys, or for every shard. If all its keys belong to one core it goes there as if it had one;

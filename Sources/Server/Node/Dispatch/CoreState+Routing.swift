@@ -2,9 +2,7 @@ import Caching
 import Cluster
 import ClusterProtocol
 import Commands
-import Hooks
 import Keyspace
-import Reactor
 import Service
 import Synchronization
 import Wire

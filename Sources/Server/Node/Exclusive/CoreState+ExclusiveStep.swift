@@ -1,4 +1,3 @@
-import Hooks
 import Reactor
 
 /// The exclusive step: one core locks all shards, and runs the scripts of its clients that need them, one after the other.

@@ -2,7 +2,6 @@ import Configuration
 import Hooks
 import Keyspace
 import Reactor
-import Scripting
 import Wire
 
 extension NodeHandle {

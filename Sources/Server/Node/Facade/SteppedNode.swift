@@ -1,10 +1,8 @@
 import Configuration
 import Hooks
 import Keyspace
-import Persistence
 import Reactor
 import Service
-import Wire
 
 /// A node whose cores all run on the caller's thread, one turn at a time, for measurements at core counts that the host
 /// does not have.

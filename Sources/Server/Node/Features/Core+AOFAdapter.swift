@@ -1,4 +1,3 @@
-import Hooks
 import Persistence
 import Reactor
 import Replication

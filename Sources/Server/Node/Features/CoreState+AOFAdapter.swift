@@ -4,7 +4,6 @@ import Persistence
 import Reactor
 import Replication
 import ReplicationProtocol
-import Wire
 
 extension CoreState {
     var isAOFInUse: Bool { feedsAOF || aof.isInUse }

@@ -1,8 +1,5 @@
-import Logging
 import Hooks
-import Keyspace
-import Reactor
-import Wire
+import Logging
 
 extension CoreState {
     /// For lines that the operator reads.

@@ -1,13 +1,10 @@
 import Admin
-import CShims
 import Commands
+import CShims
 import Glibc
 import Hooks
-import Keyspace
 import Logging
-import Reactor
 import Service
-import Wire
 
 extension CoreState {
     private mutating func performAdminActions() {

@@ -1,13 +1,11 @@
 import Admin
 import Caching
 import Commands
-import Hooks
 import Keyspace
 import Persistence
 import PubSub
 import Reactor
 import Replication
-import Service
 import Wire
 
 /// One core's report for Admin, and those of its other features, which Admin does not know.

@@ -1,9 +1,6 @@
 import Cluster
-import ClusterProtocol
 import Commands
 import Hooks
-import Keyspace
-import Migration
 import PubSub
 import Reactor
 import ReplicationProtocol
@@ -131,18 +128,9 @@ extension CoreState {
         connections[index].flags.contains(.unixSocket) ? nil : connections[index].descriptor
     }
 
-    /// Blocks the connection on a control round with one answer, which any core may give. The round counts the command's statistics.
+    /// Blocks the connection until the first core answers. The command is counted then.
     private mutating func awaitClusterReply(_ index: Int) -> PendingClusterReply {
-        let version = connections[index].reply.version
-        control.begun += 1
-        control.rounds[control.begun] = ControlRound(
-            asker: connections[index].socket, ticket: awaitPlace(slot: index), version: version, coreCount: 1,
-            settlesWrites: false
-        ) { _, answers, reply in
-            for case let bytes as [UInt8] in answers { reply.buffer.append(bytes) }
-        }
-        block(slot: index)
-        return PendingClusterReply(origin: id, number: control.begun, version: version)
+        PendingClusterReply(origin: id, number: awaitCores(index), version: connections[index].reply.version)
     }
 
     // MARK: Actions
@@ -176,7 +164,7 @@ extension CoreState {
         switch request {
         case .refreshRoutes: refreshRoutes()
         case .answer(let pending, let bytes):
-            perform(ControlCall(origin: pending.origin, round: pending.number, core: .first) { _ in bytes })
+            tell(pending.origin) { $0.answer(pending.number) { $1.buffer.append(bytes) } }
         case .refuseSync(let refuses):
             replication.refusesSync = refuses
             if !refuses { withReplication { replication, _ in replication.settleHistory() } }

@@ -1,5 +1,4 @@
 import Hooks
-import Keyspace
 import MemoryBudget
 import Reactor
 

@@ -3,7 +3,6 @@ import ClusterProtocol
 import Commands
 import Hooks
 import Journal
-import Keyspace
 import Migration
 import Reactor
 import Wire

@@ -2,7 +2,6 @@ import Admin
 import Commands
 import Hooks
 import Keyspace
-import Reactor
 import Wire
 
 extension CoreState {

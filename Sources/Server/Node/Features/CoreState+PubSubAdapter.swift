@@ -1,9 +1,7 @@
 import Commands
 import Hooks
-import Keyspace
 import MemoryBudget
 import PubSub
-import Reactor
 import Service
 import Wire
 

@@ -1,6 +1,5 @@
 import ClusterProtocol
 import Commands
-import Hooks
 import Keyspace
 import Reactor
 import Regions

@@ -1,6 +1,5 @@
 import Commands
 import Hooks
-import Keyspace
 import Persistence
 import Reactor
 import Service

@@ -158,7 +158,8 @@ extension CoreState {
 
     /// The same, and asks on for as long as `next` makes another question of the answers so far.
     mutating func askAllCores<Answer: Sendable>(
-        slot: Int, _ body: @escaping CoreTask<Answer>, then next: @escaping @Sendable ([[Answer]]) -> CoreTask<Answer>?,
+        slot: Int, _ body: @escaping CoreTask<Answer>,
+        then next: @escaping @Sendable ([[Answer]]) -> CoreTask<Answer>?,
         finish: @escaping @Sendable ([[Answer]], inout ReplyWriter) -> Void
     ) -> Progress {
         if coreCount == 1 {
@@ -167,7 +168,9 @@ extension CoreState {
             return answerAtOnce(slot) { finish(answers, &$1) }
         }
         let client = awaitCores(slot)
-        @Sendable func ask(_ state: inout CoreState, _ question: @escaping CoreTask<Answer>, after earlier: [[Answer]]) {
+        @Sendable func ask(
+            _ state: inout CoreState, _ question: @escaping CoreTask<Answer>, after earlier: [[Answer]]
+        ) {
             state.collect(for: client, question) { state, answers in
                 let all = earlier + [answers]
                 guard let another = next(all) else { return state.answer(client) { finish(all, &$1) } }
@@ -196,10 +199,12 @@ extension CoreState {
         control.clients[control.clientCount]?.command = (index, call.command, RequestCopy(call.arguments))
     }
 
-    private mutating func awaitCores(_ slot: Int) -> UInt64 {
+    /// Blocks a client until `answer` is called with the number that this returns.
+    mutating func awaitCores(_ slot: Int) -> UInt64 {
         let account = replyAccount(slot)
         control.clientCount += 1
-        control.clients[control.clientCount] = ControlState.Client(pending: deferReply(slot), account: account)
+        control.clients[control.clientCount] = ControlState.Client(
+            pending: deferReply(slot), account: account)
         return control.clientCount
     }
 
@@ -214,7 +219,7 @@ extension CoreState {
         return .goOn
     }
 
-    private mutating func answer(_ number: UInt64, _ write: (inout CoreState, inout ReplyWriter) -> Void) {
+    mutating func answer(_ number: UInt64, _ write: (inout CoreState, inout ReplyWriter) -> Void) {
         guard let client = control.clients.removeValue(forKey: number) else { return }
         var reply = ReplyWriter(version: client.pending.version)
         let began = Cycles.now()

@@ -2,7 +2,6 @@ import Commands
 import Hooks
 import Keyspace
 import MemoryBudget
-import Reactor
 import Wire
 
 /// What a core has to say to the others at the end of its turn. Lives on one core.

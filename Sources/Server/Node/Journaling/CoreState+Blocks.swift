@@ -1,5 +1,4 @@
 import Commands
-import Journal
 import Keyspace
 import Wire
 

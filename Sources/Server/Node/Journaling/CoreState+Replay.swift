@@ -1,7 +1,6 @@
 import Commands
 import Persistence
 import Reactor
-import Scripting
 import Wire
 
 // Executes the records of the AOF at a node's start.

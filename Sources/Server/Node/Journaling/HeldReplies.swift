@@ -1,4 +1,3 @@
-import Durability
 import Hooks
 import Journal
 import Persistence
@@ -123,7 +122,7 @@ extension Core where Ring: ~Copyable {
     /// This core has appended to the journal.
     mutating func wakeAOFWriter() {
         state.journaling.mustWakeAOF = false
-        wakeIfAsleep(CoreID.first)
+        wakeIfAsleep(.first)
     }
 
     /// The AOF's status has changed.

@@ -1,9 +1,5 @@
-import Hooks
-import CacheTables
 import Commands
 import MemoryBudget
-import PubSub
-import Scripting
 import Wire
 
 // What the connections and their scripts take: it counts toward `maxmemory`, as in Redis, so that the process stays within it.
@@ -11,7 +7,9 @@ extension CoreState {
     /// Counts the connections' memory. Looks at every connection: once a second, and when some have gone.
     mutating func countClientBytes() {
         // What a running script works with has its own limit, and no key is evicted for it.
-        if scripting.suspended == nil, !timeStands { memory.scriptBytes = scripting.code.byteCount(withSources: id == .first) }
+        if scripting.suspended == nil, !timeStands {
+            memory.scriptBytes = scripting.code.byteCount(withSources: id == .first)
+        }
         memory.setClientBytes(clientBytes, spare: bufferPool.bytes, at: instant)
     }
 

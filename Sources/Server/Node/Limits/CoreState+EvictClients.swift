@@ -1,9 +1,7 @@
-import Hooks
-import Memcached
 import BasicContainers
+import Hooks
 import MemoryBudget
 import Synchronization
-import Wire
 
 /// What one core's clients take of `maxmemory-clients`. Lives on one core.
 struct ClientBudget {

@@ -3,7 +3,6 @@ import Commands
 import Configuration
 import MemoryBudget
 import Service
-import Wire
 
 // Applies `client-output-buffer-limit` and `maxmemory-clients` on the client's own core.
 extension CoreState {

@@ -1,6 +1,5 @@
 import BasicContainers
 import MemoryBudget
-import Wire
 
 // `HELLO SHARED`: a proxy sends the commands of many clients over this connection, so one large reply must not close it.
 // The output limits apply to each reply instead, and one that exceeds them is replaced by an error. What bounds the

@@ -1,7 +1,6 @@
 import BasicContainers
 import Commands
 import Hooks
-import Keyspace
 import Memcached
 import Reactor
 import Wire

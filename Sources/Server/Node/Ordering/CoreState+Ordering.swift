@@ -1,5 +1,4 @@
 import Commands
-import Durability
 import Hooks
 import Keyspace
 import MemoryBudget

@@ -1,7 +1,5 @@
 import Commands
-import Durability
 import Keyspace
-import Reactor
 import Wire
 
 // What the steps of a multi-shard call do to this core's shard, and what becomes of the answers.

@@ -1,8 +1,5 @@
-import Commands
 import Hooks
-import Reactor
 import Scripting
-import Wire
 
 // Scripts that take long: they can be killed, and after `busy-reply-threshold` other clients get BUSY.
 extension CoreState {

@@ -1,11 +1,7 @@
-import Access
-import CacheTables
 import ClusterProtocol
 import Commands
 import Hooks
-import Keyspace
 import MemoryBudget
-import Reactor
 import Scripting
 import Service
 import Wire

@@ -1,7 +1,5 @@
-import ClusterProtocol
 import Commands
 import Hooks
-import Keyspace
 import Reactor
 import Scripting
 import Service
@@ -89,7 +87,9 @@ extension CoreState {
     ) -> Bool {
         precondition(scripting.suspended == nil, "a core runs one script at a time")
         var run = ScriptRun(
-            request: request, interpreter: scripting.code.idleInterpreter(for: request.script, limit: tuning.scripts.memoryLimit), time: holder?.time ?? now,
+            request: request,
+            interpreter: scripting.code.idleInterpreter(
+                for: request.script, limit: tuning.scripts.memoryLimit), time: holder?.time ?? now,
             beganCycles: Cycles.now(), holder: holder)
         let client = scriptClient
         connections[client].flags.remove([.readOnly, .asking])

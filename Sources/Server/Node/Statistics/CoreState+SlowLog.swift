@@ -75,7 +75,9 @@ extension CoreState {
         noteIfSlow(cycles, call.command, request.arguments, of: call.asker)
     }
 
-    mutating func noteIfSlow(_ cycles: UInt64, _ command: CommandID, _ arguments: Arguments, of client: SocketID) {
+    mutating func noteIfSlow(
+        _ cycles: UInt64, _ command: CommandID, _ arguments: Arguments, of client: SocketID
+    ) {
         guard cycles >= tuning.noteworthyCycles else { return }
         noteLatency(cycles, command)
         if belongsInSlowLog(cycles, command) { logSlow(cycles, command, arguments, of: client) }

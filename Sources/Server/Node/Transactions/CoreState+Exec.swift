@@ -2,7 +2,6 @@ import Commands
 import Hooks
 import Keyspace
 import Reactor
-import Service
 import Wire
 
 // EXEC: takes the keys, has the commands executed, lets the keys go.

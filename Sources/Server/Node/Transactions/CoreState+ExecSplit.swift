@@ -1,6 +1,5 @@
 import BasicContainers
 import Commands
-import Keyspace
 import Service
 import Wire
 

@@ -1,6 +1,5 @@
 import Commands
 import Service
-import Keyspace
 import Wire
 
 // MULTI, what is queued behind it, DISCARD.

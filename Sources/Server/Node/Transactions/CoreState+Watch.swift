@@ -1,7 +1,6 @@
 import Commands
 import Hooks
 import Keyspace
-import Wire
 
 // WATCH, UNWATCH: states of keys as they are, compared when all keys of the transaction are held.
 extension CoreState {

@@ -1,10 +1,8 @@
 import Access
-import Admin
 import Commands
 import Configuration
 import Hooks
 import Monitoring
-import Wire
 
 extension NodeMetrics {
     /// The names that HOTKEYS would give this caller on the node's plain port.

@@ -1,6 +1,5 @@
 import Hooks
 import Reactor
-import Wire
 
 // Every core replays its own keys, a slice a turn.
 extension AOFState {

@@ -1,4 +1,3 @@
-import Durability
 import Glibc
 import Hooks
 import Reactor

@@ -1,5 +1,3 @@
-import Durability
-import Hooks
 import Reactor
 
 // What follows when the disk fails, on the first core.

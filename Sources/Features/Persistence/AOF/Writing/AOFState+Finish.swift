@@ -1,5 +1,4 @@
 import Durability
-import Hooks
 import Reactor
 
 // The node stops. No client is served meanwhile, so the AOF turns the ring itself.

@@ -1,10 +1,8 @@
 import Durability
-import Hooks
 import Journal
 import Keyspace
 import Reactor
 import ReplicationProtocol
-import Wire
 
 // The AOF as a consumer of the journal, on the first core.
 extension AOFState {

@@ -3,51 +3,6 @@ import Service
 import Keyspace
 import Reactor
 
-/// CLIENT PAUSE: until when which commands wait. Lives on one core; each core holds its own copy.
-struct PauseState {
-    /// What waits.
-    enum Extent: Sendable { case writes, everything }
-
-    private(set) var until = UnixMillis(rawValue: 0)
-    private(set) var extent = Extent.writes
-    /// Somebody has asked for it.
-    private(set) var isRequested = false
-    /// A replica is catching up to take over. CLIENT UNPAUSE does not end this.
-    var isForFailover = false
-    /// Nothing may change the data, not even expiry or eviction.
-    var isTimed: Bool { isRequested || isForFailover }
-    /// The disk does not keep up with a snapshot or the log: writes wait for it.
-    var isCongested = false
-    /// The node stops: behind its last snapshot there are no writes, whatever clients say.
-    var isForGood = false
-
-    var isActive: Bool { isTimed || isCongested || isForGood }
-
-    /// Begins a pause, or makes one that is under way longer or wider.
-    mutating func begin(_ extent: Extent, until end: UnixMillis) {
-        if isRequested {
-            until = max(until, end)
-            if extent == .everything { self.extent = .everything }
-        } else {
-            until = end
-            self.extent = extent
-            isRequested = true
-        }
-    }
-
-    mutating func end() { isRequested = false }
-
-    /// Whether a command has to wait.
-    func holds(_ flags: CommandFlags) -> Bool {
-        flags.contains(.write) ? isActive : isRequested && extent == .everything
-    }
-
-    /// Milliseconds until it ends, or until it is looked at again.
-    func remaining(at now: UnixMillis) -> UInt64 {
-        isCongested || isForGood || isForFailover ? 1 : UInt64(max(0, until.rawValue - now.rawValue))
-    }
-}
-
 extension CoreState {
     /// Whether a pause can hold a client's command. CLIENT never waits: it ends the pause.
     func isPausable(_ index: Int, _ command: CommandID) -> Bool {

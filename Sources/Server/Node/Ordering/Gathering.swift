@@ -1,6 +1,5 @@
 import Commands
 import Hooks
-import Keyspace
 import MemoryBudget
 import Reactor
 import Wire

@@ -1,48 +1,37 @@
-import Commands
 import Wire
 
 /// Collects the replies of several shards and makes one of them. Reusable.
-struct ReplyMerge: ~Copyable {
+package struct ReplyMerge: ~Copyable {
     /// Memory that it keeps for its next use.
-    static let bytesKept = 16 << 10
+    package static let bytesKept = 16 << 10
 
     /// For each key, in order: the part that answers for it. Only `Merge.gather` needs it.
-    var partOfKey: [UInt16] = []
+    package var partOfKey: [UInt16] = []
     /// All replies, in the order of their arrival.
     private var bytes = ByteBuffer()
     /// By part: what is left of its reply there.
     private var places: [(start: Int, end: Int)] = []
 
-    mutating func begin(partCount: Int) {
+    package init() {}
+
+    package mutating func begin(partCount: Int) {
         places.append(contentsOf: repeatElement((start: 0, end: 0), count: partCount))
     }
 
-    mutating func add(_ reply: RawSpan, of part: Int) {
+    package mutating func add(_ reply: RawSpan, of part: Int) {
         places[part] = (bytes.count, bytes.count + reply.byteCount)
         bytes.append(reply)
     }
 
-    /// A writer that appends to the replies, so that one need not be copied.
-    mutating func borrowWriter(version: RESPVersion) -> ReplyWriter {
-        var lent = ReplyWriter(version: version)
-        swap(&lent.buffer, &bytes)
-        return lent
-    }
-
-    mutating func giveBack(_ lent: inout ReplyWriter, withReplyOf part: Int, from start: Int) {
-        swap(&lent.buffer, &bytes)
-        places[part] = (start, bytes.count)
-    }
-
     /// Forgets the replies.
-    mutating func reset() {
+    package mutating func reset() {
         bytes.removeAll(keepingCapacity: bytes.capacity <= Self.bytesKept)
         places.removeAll(keepingCapacity: true)
         partOfKey.removeAll(keepingCapacity: partOfKey.count <= Self.bytesKept / 16)
     }
 
     /// Writes the merged reply and resets. An error of any shard is the reply.
-    mutating func write(_ merge: Merge, into writer: inout ReplyWriter) {
+    package mutating func write(_ merge: Merge, into writer: inout ReplyWriter) {
         defer { reset() }
         for place in places
         where place.end > place.start && bytes.bytes.byte(at: place.start) == UInt8(ascii: "-") {

@@ -1,0 +1,49 @@
+import Commands
+import Keyspace
+
+/// CLIENT PAUSE: until when which commands wait. Lives on one core; each core holds its own copy.
+package struct PauseState {
+    /// What waits.
+    package enum Extent: Sendable { case writes, everything }
+
+    package private(set) var until = UnixMillis(rawValue: 0)
+    package private(set) var extent = Extent.writes
+    /// Somebody has asked for it.
+    package private(set) var isRequested = false
+    /// A replica is catching up to take over. CLIENT UNPAUSE does not end this.
+    package var isForFailover = false
+    /// Nothing may change the data, not even expiry or eviction.
+    package var isTimed: Bool { isRequested || isForFailover }
+    /// The disk does not keep up with a snapshot or the log: writes wait for it.
+    package var isCongested = false
+    /// The node stops: behind its last snapshot there are no writes, whatever clients say.
+    package var isForGood = false
+
+    package var isActive: Bool { isTimed || isCongested || isForGood }
+
+    package init() {}
+
+    /// Begins a pause, or makes one that is under way longer or wider.
+    package mutating func begin(_ extent: Extent, until end: UnixMillis) {
+        if isRequested {
+            until = max(until, end)
+            if extent == .everything { self.extent = .everything }
+        } else {
+            until = end
+            self.extent = extent
+            isRequested = true
+        }
+    }
+
+    package mutating func end() { isRequested = false }
+
+    /// Whether a command has to wait.
+    package func holds(_ flags: CommandFlags) -> Bool {
+        flags.contains(.write) ? isActive : isRequested && extent == .everything
+    }
+
+    /// Milliseconds until it ends, or until it is looked at again.
+    package func remaining(at now: UnixMillis) -> UInt64 {
+        isCongested || isForGood || isForFailover ? 1 : UInt64(max(0, until.rawValue - now.rawValue))
+    }
+}
