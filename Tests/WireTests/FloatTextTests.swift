@@ -23,6 +23,22 @@ import Wire
         return String(decoding: text.prefix(Int(length)).map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 
+    @Test func numbersOfEverydaySizeAgreeWithTheCLibrary() {
+        var random = SeededGenerator(seed: 40)
+        for round in 0..<5000 {
+            let power = pow(10, Double(Int.random(in: -5...16, using: &random)))
+            let factor = Double.random(in: -10..<10, using: &random)
+            let value = [power.nextDown, power, Double(Float(factor * power)), factor * power][round % 4]
+            #expect(general(value) == printed("%.17g", value))
+            #expect(fixed(Extended(value)) == trimmed(Extended(value)))
+            let text = printed("%.\(Int.random(in: 1...20, using: &random))g", value)
+            let (double, extended) = (
+                FloatText.parse(text.utf8.span.raw), FloatText.parseExtended(text.utf8.span.raw)
+            )
+            #expect(double == Double(text) && extended == Extended(text), "\(text)")
+        }
+    }
+
     /// `%.17Lf` without trailing zeros and without a minus in front of nothing.
     private func trimmed(_ value: Extended) -> String {
         var text = printed("%.17Lf", value)

@@ -10,6 +10,7 @@ extension FloatText {
         if magnitude < 1e15, magnitude == magnitude.rounded(.towardZero) {
             return Decimal.append(UInt64(magnitude), to: &buffer)
         }
+        if magnitude >= 0.001, magnitude < 1e15 { return appendFraction(magnitude, to: &buffer) }
         let isSubnormal = magnitude.exponentBitPattern == 0
         let significand = magnitude.significandBitPattern | (isSubnormal ? 0 : 1 << 52)
         let exponent = (isSubnormal ? 1 : Int(magnitude.exponentBitPattern)) - 1075
@@ -81,17 +82,13 @@ extension FloatText {
         if value.isNaN { return buffer.append("nan") }
         if value.isInfinite { return buffer.append(value < 0 ? "-inf" : "inf") }
         let (significand, exponent) = parts(value.magnitude)
-        var digits: [UInt8]
-        if exponent >= 0 {
-            var whole = BigDecimal(significand)
-            whole.multiply(byPowerOfTwo: exponent)
-            digits = whole.digits()
-        } else {
-            digits = fixedDigits(significand, shift: -exponent)
+        guard exponent >= 0 else {
+            return appendFixed(significand, shift: -exponent, isNegative: value.sign == .minus, to: &buffer)
         }
-        // Whatever rounds to nothing is a plain zero.
-        if value.sign == .minus, digits != [UInt8(ascii: "0")] { buffer.append(UInt8(ascii: "-")) }
-        buffer.append(digits)
+        var whole = BigDecimal(significand)
+        whole.multiply(byPowerOfTwo: exponent)
+        if value.sign == .minus { buffer.append(UInt8(ascii: "-")) }
+        buffer.append(whole.digits())
     }
 
     /// `magnitude` as an integer times a power of two.
@@ -102,28 +99,6 @@ extension FloatText {
         let bias = (1 << (Extended.exponentBitCount - 1)) - 1
         let exponent = max(1, Int(magnitude.exponentBitPattern)) - bias - Extended.significandBitCount
         return (magnitude.significandBitPattern | hidden, exponent)
-    }
-
-    /// The text of significand × 2^-shift, rounded to 17 places, ties to even, trailing zeros dropped.
-    private static func fixedDigits(_ significand: UInt64, shift: Int) -> [UInt8] {
-        // 10^17 takes 57 bits, so the product fits; shifted by 128 or more it is below one half.
-        let scaled = UInt128(significand) * 100_000_000_000_000_000
-        guard shift < 128 else { return [UInt8(ascii: "0")] }
-        var rounded = scaled >> UInt128(shift)
-        let rest = scaled - rounded << UInt128(shift)
-        let half: UInt128 = 1 << UInt128(shift - 1)
-        if rest > half || rest == half && rounded & 1 == 1 { rounded += 1 }
-
-        let (whole, fraction) = rounded.quotientAndRemainder(dividingBy: 100_000_000_000_000_000)
-        // whole < 2^64, since it is at most the significand.
-        var digits = BigDecimal(UInt64(whole)).digits()
-        guard fraction > 0 else { return digits }
-        var places = BigDecimal(UInt64(fraction)).digits()
-        digits.append(UInt8(ascii: "."))
-        digits.append(contentsOf: repeatElement(UInt8(ascii: "0"), count: 17 - places.count))
-        while places.last == UInt8(ascii: "0") { places.removeLast() }
-        digits.append(contentsOf: places)
-        return digits
     }
 }
 

@@ -14,12 +14,15 @@
 public enum FloatText {
     /// The number that `text` spells.
     public static func parse(_ text: RawSpan) -> Double? {
+        if let value = ShortDecimal(text)?.double { return value }
+        if let value = parseInfinity(text) { return value }
         guard let text = ascii(text), let value = Double(text), isFaithful(value, text) else { return nil }
         return value
     }
 
     /// The number that `text` spells, which must be shorter than 5 KiB.
     public static func parseExtended(_ text: RawSpan) -> Extended? {
+        if let value = ShortDecimal(text)?.extended { return value }
         guard text.byteCount < 5 * 1024, let text = ascii(text), let value = Extended(text),
             isFaithful(value, text)
         else { return nil }

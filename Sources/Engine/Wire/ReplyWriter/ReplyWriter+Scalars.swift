@@ -4,15 +4,43 @@ extension ReplyWriter {
     /// A floating-point number with 17 significant digits; in RESP2 a bulk.
     public mutating func double(_ value: Double) {
         guard buffer.count <= limit else { return exceedLimit() }
-        var text = ByteBuffer()
-        FloatText.append(value, to: &text)
-        if version == .v2 {
-            bulk(text.bytes)
-        } else {
-            buffer.append(UInt8(ascii: ","))
-            buffer.append(text.bytes)
-            buffer.append("\r\n")
+        number { FloatText.append(value, to: &$0) }
+    }
+
+    /// A floating-point number whose text of up to 99 bytes `append` writes; in RESP2 a bulk.
+    @inline(__always)
+    package mutating func number(_ append: (inout ByteBuffer) -> Void) {
+        if version == .v2 { return shortBulk(append) }
+        guard buffer.count <= limit else { return exceedLimit() }
+        buffer.append(UInt8(ascii: ","))
+        append(&buffer)
+        buffer.append(word: 0x0A0D, length: 2)
+    }
+
+    /// A bulk of up to 99 bytes, which `append` writes straight into the reply.
+    @inline(__always)
+    package mutating func shortBulk(_ append: (inout ByteBuffer) -> Void) {
+        let start = buffer.count
+        // "$0", CR, LF
+        buffer.append(word: 0x0A0D_3024, length: 4)
+        append(&buffer)
+        endShortBulk(from: start)
+    }
+
+    private mutating func endShortBulk(from start: Int) {
+        let length = buffer.count - start - 4
+        precondition(length < 100, "a short bulk has at most 99 bytes")
+        guard start + length <= limit else {
+            buffer.truncate(to: start)
+            return exceedLimit()
         }
+        var bytes = buffer.mutableBytes
+        bytes.storeBytes(of: UInt8(0x30 + length % 10), toByteOffset: start + 1, as: UInt8.self)
+        if length >= 10 {
+            let tens: [1 of UInt8] = [UInt8(0x30 + length / 10)]
+            buffer.insert(tens.span.raw, at: start + 1)
+        }
+        buffer.append(word: 0x0A0D, length: 2)
     }
 
     /// True or false; in RESP2 1 or 0.
