@@ -10,6 +10,7 @@ struct GroupWriter {
     let consumer: [UInt8]
     /// Which argument is the stream's key.
     let keyIndex: Int
+    private var isConsumerTouched = false
 
     /// Nil if the stream or the group does not exist.
     init?(
@@ -28,41 +29,52 @@ struct GroupWriter {
     mutating func touchConsumer(_ call: borrowing Call, on shard: inout Shard, journal: inout Records)
         throws(CommandError)
     {
+        guard !isConsumerTouched else { return }
+        isConsumerTouched = true
         let key = StreamKey.consumers(of: name).adding(consumer)
-        let rank = shard.view(of: stream).find(key)
-        if let rank, shard.view(of: stream).seenMillis(at: rank) == call.now.rawValue { return }
-        try shard.put(key, call.now.rawValue.bigEndianBytes, in: &stream)
-        guard rank == nil else { return }
+        let seenMillis = shard.view(of: stream).seenMillis(of: key)
+        if seenMillis == call.now.rawValue { return }
+        try shard.put(key, ShortBytes(call.now.rawValue), in: &stream)
+        guard seenMillis == nil else { return }
         shard.notify("xgroup-createconsumer", .stream, call, key: keyIndex)
-        record("XGROUP CREATECONSUMER", [consumer], call, &journal)
+        record("XGROUP", "CREATECONSUMER", adding: 1, call, &journal) { $0.bulk(name: consumer) }
     }
 
-    /// Makes an entry pending for the consumer, taking it from whoever had it.
+    /// Makes an entry pending for the consumer.
+    /// - Parameter old: what is pending under this ID now.
     mutating func assign(
-        _ id: StreamID, deliveredMillis: Int64, deliveries: Int64, _ call: borrowing Call,
-        on shard: inout Shard,
-        journal: inout Records
+        _ id: StreamID, replacing old: PendingEntry?, deliveredMillis: Int64, deliveries: Int64,
+        _ call: borrowing Call, on shard: inout Shard, journal: inout Records
     ) throws(CommandError) {
         let entry = PendingEntry(consumer: consumer, deliveredMillis: deliveredMillis, deliveries: deliveries)
         // The entry and its index are written both or not at all.
         guard shard.admit(bytes: 4 * (name.count + consumer.count) + 64, elements: 2, to: &stream) else {
             throw .outOfMemory
         }
-        if let old = shard.view(of: stream).pendingEntry(id, of: name), old.consumer != consumer {
-            shard.remove(.indexes(of: name).adding(old.consumer).adding(id), from: &stream)
-        }
         try shard.put(.pending(of: name).adding(id), entry.bytes, in: &stream)
-        try shard.put(.indexes(of: name).adding(consumer).adding(id), [], in: &stream)
-        guard journal.isOn else { return }
-        let words = "0 \(id) TIME \(deliveredMillis) RETRYCOUNT \(deliveries) FORCE JUSTID"
-        record("XCLAIM", [consumer] + Self.split(words), call, &journal)
+        if old?.consumer != consumer {
+            let indexes = StreamKey.indexes(of: name)
+            if let old { shard.remove(indexes.adding(old.consumer).adding(id), from: &stream) }
+            try shard.put(indexes.adding(consumer).adding(id), ShortBytes(), in: &stream)
+        }
+        record("XCLAIM", adding: 9, call, &journal) { words in
+            words.bulk(name: consumer)
+            words.bulk(integer: 0)
+            words.bulk(id)
+            words.bulk("TIME" as StaticString)
+            words.bulk(integer: deliveredMillis)
+            words.bulk("RETRYCOUNT" as StaticString)
+            words.bulk(integer: deliveries)
+            words.bulk("FORCE" as StaticString)
+            words.bulk("JUSTID" as StaticString)
+        }
     }
 
     /// Forgets a pending entry that is no longer in the stream.
     mutating func drop(_ id: StreamID, _ call: borrowing Call, on shard: inout Shard, journal: inout Records)
     {
         if shard.acknowledge(id, group: name, in: &stream) {
-            record("XACK", Self.split("\(id)"), call, &journal)
+            record("XACK", adding: 1, call, &journal) { $0.bulk(id) }
         }
     }
 
@@ -70,26 +82,26 @@ struct GroupWriter {
         throws(CommandError)
     {
         try shard.put(.groups.adding(name), group.bytes, in: &stream)
-        guard journal.isOn else { return }
-        record(
-            "XGROUP SETID", Self.split("\(group.lastID) ENTRIESREAD \(group.entriesRead ?? -1)"), call,
-            &journal)
-    }
-
-    /// Journals `command key group words...`.
-    private func record(
-        _ command: String, _ words: [[UInt8]], _ call: borrowing Call, _ journal: inout Records
-    ) {
-        let command = Self.split(command)
-        journal.record(command.count + 2 + words.count) {
-            for word in command { $0.bulk(name: word) }
-            $0.bulk(call.arguments[keyIndex])
-            for word in [name] + words { $0.bulk(name: word) }
+        record("XGROUP", "SETID", adding: 3, call, &journal) { words in
+            words.bulk(group.lastID)
+            words.bulk("ENTRIESREAD" as StaticString)
+            words.bulk(integer: group.entriesRead ?? -1)
         }
     }
 
-    private static func split(_ words: String) -> [[UInt8]] {
-        words.utf8.split(separator: 0x20).map(Array.init)
+    /// Journals `command [subcommand] key group`, and the `count` words that `rest` writes.
+    @inline(__always)
+    private func record(
+        _ command: StaticString, _ subcommand: StaticString? = nil, adding count: Int, _ call: borrowing Call,
+        _ journal: inout Records, _ rest: (inout ReplyWriter) -> Void
+    ) {
+        journal.record((subcommand == nil ? 3 : 4) + count) { words in
+            words.bulk(command)
+            if let subcommand { words.bulk(subcommand) }
+            words.bulk(call.arguments[keyIndex])
+            words.bulk(name: name)
+            rest(&words)
+        }
     }
 }
 

@@ -21,6 +21,13 @@ struct StreamRead: SpanningCommand {
         case new
     }
 
+    /// What one stream adds to the reply.
+    private enum Selection {
+        case entries(ranks: Range<Int>)
+        /// Some of them may have been deleted.
+        case pending([StreamID])
+    }
+
     private let version: RESPVersion
     private var count = Int.max
     private var timeoutMillis: Int64?
@@ -53,31 +60,54 @@ struct StreamRead: SpanningCommand {
         return false
     }
 
+    /// With all keys on one shard.
+    static func run(
+        _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, journal: inout Records
+    ) throws(CommandError) {
+        let request = try StreamRead(call, version: reply.version)
+        if let group = request.group, !request.delivers {
+            for key in request.keys {
+                let stream = try shard.readCollection(.stream, call, key: key)
+                guard shard.view(of: stream).group(group.name) == nil else { continue }
+                return try request.refuse(call, key: key, exists: stream.exists, reply: &reply)
+            }
+        }
+        let (place, isSingle) = (reply.place(), request.keys.count == 1)
+        var (found, lastIDs) = (0, [StreamID]())
+        for key in request.keys {
+            var stream = try shard.readCollection(.stream, call, key: key)
+            var writer = request.writer(of: stream, key: key, on: shard)
+            if request.group != nil, writer == nil {
+                return try request.refuse(call, key: key, exists: stream.exists, reply: &reply)
+            }
+            guard let selection = try request.select(in: &stream, by: &writer, call, key: key, on: &shard, journal: &journal)
+            else {
+                if request.group == nil, call.mayBlock { lastIDs.append(shard.view(of: stream).header.lastID) }
+                continue
+            }
+            if isSingle { request.beginReply(streamCount: 1, &reply) }
+            request.beginStream(call.arguments[key], &reply)
+            write(selection, of: shard.view(of: stream), reply: &reply)
+            found += 1
+        }
+        guard found > 0 else { return request.replyEmpty(call, lastIDs: lastIDs, reply: &reply) }
+        guard !isSingle else { return }
+        if reply.version == .v2 { reply.makeArray(of: found, from: place) } else { reply.makeMap(of: found, from: place) }
+    }
+
     func read(_ call: borrowing Call, key index: Int, on shard: inout Shard, journal: inout Records)
         throws(CommandError)
         -> Piece
     {
-        let found = try shard.readCollection(.stream, call, key: index)
-        var piece = Piece(lastID: shard.view(of: found).header.lastID, exists: found.exists)
+        var stream = try shard.readCollection(.stream, call, key: index)
+        var writer = writer(of: stream, key: index, on: shard)
+        var piece = Piece(
+            lastID: shard.view(of: stream).header.lastID, exists: stream.exists, hasGroup: writer != nil)
+        guard delivers, group == nil || piece.hasGroup,
+            let selection = try select(in: &stream, by: &writer, call, key: index, on: &shard, journal: &journal)
+        else { return piece }
         var part = ReplyWriter(version: version, room: replyRoom)
-        let start = starts[index - keys.lowerBound]
-        if let group {
-            guard
-                var writer = GroupWriter(
-                    found, group: group.name, consumer: group.consumer, keyIndex: index, on: shard)
-            else { return Piece(exists: found.exists, hasGroup: false) }
-            guard delivers,
-                let ids = try deliver(from: start, by: &writer, call, on: &shard, journal: &journal)
-            else {
-                return piece
-            }
-            Streams.write(ids, asIDs: false, of: shard.view(of: writer.stream), reply: &part)
-        } else {
-            guard case .after(let id) = start, let first = id.next else { return piece }
-            let ranks = shard.view(of: found).ranks(under: .entries, from: first).prefix(count)
-            guard !ranks.isEmpty else { return piece }
-            part.streamEntries(at: ranks, of: shard.view(of: found))
-        }
+        Self.write(selection, of: shard.view(of: stream), reply: &part)
         piece.entries = ReplyPart(part)
         return piece
     }
@@ -91,83 +121,138 @@ struct StreamRead: SpanningCommand {
         -> Decision
     {
         var found: [(key: Int, entries: ReplyPart)] = []
-        var fixedStarts: [Int: [UInt8]] = [:]
+        var lastIDs: [StreamID] = []
         for (position, key) in keys.enumerated() {
             let piece = try pieces[position]
-            if let group, !piece.hasGroup {
-                if call.isRetry {
-                    throw .message(
-                        piece.exists
-                            ? "NOGROUP the consumer group this client was blocked on no longer exists"
-                            : "UNBLOCKED the stream key no longer exists")
-                }
-                reply.error(
-                    Streams.noGroup(
-                        key: call.arguments[key], group: group.name,
-                        suffix: " in XREADGROUP with GROUP option"))
+            if group != nil, !piece.hasGroup {
+                try refuse(call, key: key, exists: piece.exists, reply: &reply)
                 return .done
             }
             if let entries = piece.entries { found.append((key, entries)) }
-            if group == nil, case .new = starts[position] {
-                fixedStarts[key + keys.count] = Array(piece.lastID.description.utf8)
-            }
+            lastIDs.append(piece.lastID)
         }
         guard delivers else {
             delivers = true
             return .readAgain
         }
-        if !found.isEmpty {
-            if version == .v2 { reply.array(found.count) } else { reply.map(found.count) }
-            for (key, entries) in found {
-                if version == .v2 { reply.array(2) }
-                reply.bulk(call.arguments[key])
-                reply.append(entries)
-            }
-        } else if let timeoutMillis, call.mayBlock {
-            reply.block(
-                Wait(
-                    for: .stream, keys: keys, timeoutMillis: timeoutMillis, replacing: fixedStarts,
-                    needsAllKeys: group != nil && keys.count > 1, endsWithKey: group != nil))
-        } else {
-            reply.nullArray()
+        guard !found.isEmpty else {
+            replyEmpty(call, lastIDs: lastIDs, reply: &reply)
+            return .done
+        }
+        beginReply(streamCount: found.count, &reply)
+        for (key, entries) in found {
+            beginStream(call.arguments[key], &reply)
+            reply.append(entries)
         }
         return .done
     }
 
-    /// New entries, or the consumer's pending ones. Nil if there is nothing new.
-    private func deliver(
-        from start: Start, by writer: inout GroupWriter, _ call: borrowing Call, on shard: inout Shard,
-        journal: inout Records
-    ) throws(CommandError) -> [StreamID]? {
-        var (prefix, last, isNew) = (StreamKey.entries, writer.group.lastID, true)
-        if case .after(let id) = start {
-            (prefix, last, isNew) = (.indexes(of: writer.name).adding(writer.consumer), id, false)
+    // MARK: Replying
+
+    private func beginReply(streamCount: Int, _ reply: inout ReplyWriter) {
+        if version == .v2 { reply.array(streamCount) } else { reply.map(streamCount) }
+    }
+
+    private func beginStream(_ key: RawSpan, _ reply: inout ReplyWriter) {
+        if version == .v2 { reply.array(2) }
+        reply.bulk(key)
+    }
+
+    private static func write(_ selection: Selection, of stream: CollectionView, reply: inout ReplyWriter) {
+        switch selection {
+        case .entries(let ranks): reply.streamEntries(at: ranks, of: stream)
+        case .pending(let ids): Streams.write(ids, asIDs: false, of: stream, reply: &reply)
         }
-        let ranks = last.next.map { shard.view(of: writer.stream).ranks(under: prefix, from: $0) } ?? 0..<0
-        let ids = ranks.prefix(count).map { shard.view(of: writer.stream).id(at: $0) }
-        // A write would wake the waiters again.
-        if ids.isEmpty, call.isRetry { return nil }
+    }
+
+    /// A stream lacks the group.
+    private func refuse(_ call: borrowing Call, key: Int, exists: Bool, reply: inout ReplyWriter) throws(CommandError) {
+        if call.isRetry {
+            throw .message(
+                exists
+                    ? "NOGROUP the consumer group this client was blocked on no longer exists"
+                    : "UNBLOCKED the stream key no longer exists")
+        }
+        reply.error(
+            Streams.noGroup(
+                key: call.arguments[key], group: group?.name ?? [], suffix: " in XREADGROUP with GROUP option"))
+    }
+
+    /// - Parameter lastIDs: of each stream, for an XREAD that may block: what `$` stands for from now on.
+    private func replyEmpty(_ call: borrowing Call, lastIDs: [StreamID], reply: inout ReplyWriter) {
+        guard let timeoutMillis, call.mayBlock else { return reply.nullArray() }
+        var fixedStarts: [Int: [UInt8]] = [:]
+        for (position, key) in keys.enumerated() where group == nil {
+            guard case .new = starts[position] else { continue }
+            fixedStarts[key + keys.count] = Array(lastIDs[position].description.utf8)
+        }
+        reply.block(
+            Wait(
+                for: .stream, keys: keys, timeoutMillis: timeoutMillis, replacing: fixedStarts,
+                needsAllKeys: group != nil && keys.count > 1, endsWithKey: group != nil))
+    }
+
+    // MARK: Selecting entries
+
+    /// Nil for XREAD, and if the stream lacks the group.
+    private func writer(of stream: CollectionRef, key: Int, on shard: borrowing Shard) -> GroupWriter? {
+        guard let group else { return nil }
+        return GroupWriter(stream, group: group.name, consumer: group.consumer, keyIndex: key, on: shard)
+    }
+
+    /// Nil if the stream is left out of the reply. With a writer, the entries are delivered to its consumer.
+    private func select(
+        in stream: inout CollectionRef, by writer: inout GroupWriter?, _ call: borrowing Call, key: Int,
+        on shard: inout Shard, journal: inout Records
+    ) throws(CommandError) -> Selection? {
+        let start = starts[key - keys.lowerBound]
+        guard var writer = writer.take() else {
+            guard case .after(let id) = start else { return nil }
+            let ranks = ranks(under: .entries, after: id, in: shard.view(of: stream))
+            return ranks.isEmpty ? nil : .entries(ranks: ranks)
+        }
+        defer { stream = writer.stream }
+        guard case .after(let id) = start else { return try deliverNew(by: &writer, call, on: &shard, journal: &journal) }
+        let index = StreamKey.indexes(of: writer.name).adding(writer.consumer)
+        let ids = ranks(under: index, after: id, in: shard.view(of: stream)).map { shard.view(of: writer.stream).id(at: $0) }
         try writer.touchConsumer(call, on: &shard, journal: &journal)
-        let now = call.now.rawValue
-        guard isNew else {
-            for id in ids where shard.view(of: writer.stream).find(.entries.adding(id)) != nil {
-                let deliveries =
-                    shard.view(of: writer.stream).pendingEntry(id, of: writer.name)?.nextDelivery ?? 1
-                try writer.assign(
-                    id, deliveredMillis: now, deliveries: deliveries, call, on: &shard, journal: &journal)
-            }
-            return ids
+        for id in ids where shard.view(of: writer.stream).contains(.entries.adding(id)) {
+            let old = shard.view(of: writer.stream).pendingEntry(id, of: writer.name)
+            try writer.assign(
+                id, replacing: old, deliveredMillis: call.now.rawValue, deliveries: old?.nextDelivery ?? 1, call,
+                on: &shard, journal: &journal)
         }
-        guard !ids.isEmpty else { return nil }
+        return .pending(ids)
+    }
+
+    /// Entries sort before everything that a group writes, so their ranks hold throughout.
+    private func deliverNew(
+        by writer: inout GroupWriter, _ call: borrowing Call, on shard: inout Shard, journal: inout Records
+    ) throws(CommandError) -> Selection? {
+        let ranks = ranks(under: .entries, after: writer.group.lastID, in: shard.view(of: writer.stream))
+        // A consumer is not seen while it waits.
+        if ranks.isEmpty, call.isRetry { return nil }
+        try writer.touchConsumer(call, on: &shard, journal: &journal)
+        guard !ranks.isEmpty else { return nil }
         let summary = shard.view(of: writer.stream).streamSummary
-        for id in ids {
+        for rank in ranks {
+            let id = shard.view(of: writer.stream).id(at: rank)
             summary.advance(&writer.group, to: id)
             guard needsAcknowledgement else { continue }
-            try writer.assign(id, deliveredMillis: now, deliveries: 1, call, on: &shard, journal: &journal)
+            let old = shard.view(of: writer.stream).pendingEntry(id, of: writer.name)
+            try writer.assign(
+                id, replacing: old, deliveredMillis: call.now.rawValue, deliveries: 1, call, on: &shard,
+                journal: &journal)
         }
         try writer.saveGroup(call, on: &shard, journal: &journal)
-        return ids
+        return .entries(ranks: ranks)
     }
+
+    private func ranks(under prefix: StreamKey, after id: StreamID, in stream: CollectionView) -> Range<Int> {
+        id.next.map { stream.ranks(under: prefix, from: $0).prefix(count) } ?? 0..<0
+    }
+
+    // MARK: Parsing
 
     private mutating func readOptions(_ call: borrowing Call) throws(CommandError) {
         let isGroupRead = call.command == .xreadgroup

@@ -19,17 +19,22 @@ extension Streams {
         var header = shard.view(of: stream).header
         let id = try options.id.resolved(after: header.lastID, now: call.now)
 
-        var fields = ByteBuffer()
-        for index in first..<call.arguments.count { StreamFields.append(call.arguments[index], to: &fields) }
+        let isNew = !stream.exists
+        var fields = StreamFieldsWriter()
+        fields.begin(fieldCount: count / 2, reserving: 256)
+        for index in stride(from: first, to: first + count, by: 2) { fields.append(call.arguments[index]) }
+        fields.endNames(sharing: shard.view(of: stream).sharedNames)
+        for index in stride(from: first + 1, to: first + count, by: 2) { fields.append(call.arguments[index]) }
         // An RDB file holds an entry in one string.
-        guard fields.count + 8 * count < 500 << 20 else {
+        guard fields.buffer.count + 8 * count < 500 << 20 else {
             throw .message("ERR Elements are too large to be stored")
         }
-        let key = StreamKey.entries.adding(id).bytes
-        try shard.put(key.span.raw, value: fields.bytes, in: &stream).checked()
+        try shard.put(.entries.adding(id), value: fields.buffer.bytes, in: &stream).checked()
         header.lastID = id
         if header.entriesAdded < .max { header.entriesAdded += 1 }
         try shard.put(.header, header.bytes, in: &stream)
+        // A stream of one entry would gain nothing.
+        if !isNew, let list = fields.newList { share(fields.buffer.bytes.extracting(list), in: &stream, on: &shard) }
         shard.notify("xadd", .stream, call)
         journal.record(3 + count) {
             $0.bulk("XADD" as StaticString)
@@ -39,6 +44,12 @@ extension Streams {
         }
         _ = try trim(&stream, options, call, on: &shard, journal: &journal)
         reply.bulk(id)
+    }
+
+    /// Lets later entries refer to a list of field names. Without room for it, they keep their own.
+    private static func share(_ list: RawSpan, in stream: inout CollectionRef, on shard: inout Shard) {
+        let names = shard.view(of: stream).sharedNames.copied() + list.copied()
+        if shard.put(.sharedNames, value: names.span.raw, in: &stream) != .noRoom { shard.joinChanges() }
     }
 
     /// XTRIM key MAXLEN | MINID [= | ~] threshold [LIMIT count] [KEEPREF | DELREF | ACKED]
@@ -132,18 +143,21 @@ extension Streams {
             }
         var count = min(excess, options.limit)
         guard count > 0 else { return 0 }
-        var removal = EntryRemoval(options.policy ?? .keep, from: shard.view(of: stream))
-        if options.policy == .delete {
-            removal.acknowledge(ranks: entries.prefix(count), in: &stream, on: &shard)
-        } else if options.policy == .acknowledged {
-            // Entries that stay do not count, so MAXLEN looks beyond the excess.
-            let candidates = if case .length = threshold { entries } else { entries.prefix(excess) }
-            let (leading, others) = removable(count, among: candidates, of: shard.view(of: stream), removal)
-            for id in others { _ = removal.remove(id, from: &stream, on: &shard) }
-            count = leading
+        var total = count
+        if let policy = options.policy, policy != .keep {
+            var removal = EntryRemoval(policy, from: shard.view(of: stream), isJournaled: journal.isOn)
+            if policy == .delete {
+                removal.acknowledge(ranks: entries.prefix(count), in: &stream, on: &shard)
+            } else {
+                // Entries that stay do not count, so MAXLEN looks beyond the excess.
+                let candidates = if case .length = threshold { entries } else { entries.prefix(excess) }
+                let (leading, others) = removable(count, among: candidates, of: shard.view(of: stream), removal)
+                for id in others { _ = removal.remove(id, from: &stream, on: &shard) }
+                count = leading
+            }
+            try removal.finish(&stream, call, on: &shard, journal: &journal)
+            total = count + removal.removed.count
         }
-        try removal.finish(&stream, call, on: &shard, journal: &journal)
-        let total = count + removal.removed.count
         if total > 0 { shard.notify("xtrim", .stream, call) }
         guard count > 0 else { return total }
         shard.remove(ranks: entries.prefix(count), from: &stream)
@@ -182,7 +196,7 @@ enum RequestedID {
         if text.spells("*") {
             self = .any
         } else if count > 2, text.from(count - 2).spells("-*") {
-            guard let millis = UInt64(text.extracting(0..<count - 2).text) else { throw Streams.invalidID }
+            guard let millis = StreamID.number(text.extracting(0..<count - 2)) else { throw Streams.invalidID }
             self = .at(millis: millis)
         } else {
             guard let id = StreamID(parsing: text) else { throw Streams.invalidID }

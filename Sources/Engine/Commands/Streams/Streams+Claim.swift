@@ -32,7 +32,7 @@ extension Streams {
         }
         var claimed: [StreamID] = []
         for id in options.ids {
-            guard shard.view(of: writer.stream).find(.entries.adding(id)) != nil else {
+            guard shard.view(of: writer.stream).contains(.entries.adding(id)) else {
                 writer.drop(id, call, on: &shard, journal: &journal)
                 continue
             }
@@ -43,7 +43,7 @@ extension Streams {
             let counted = options.wantsIDs ? old?.deliveries ?? 1 : old?.nextDelivery ?? 2
             try writer.touchConsumer(call, on: &shard, journal: &journal)
             try writer.assign(
-                id, deliveredMillis: options.deliveredMillis, deliveries: options.deliveries ?? counted, call,
+                id, replacing: old, deliveredMillis: options.deliveredMillis, deliveries: options.deliveries ?? counted, call,
                 on: &shard, journal: &journal)
             claimed.append(id)
         }
@@ -55,14 +55,13 @@ extension Streams {
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, journal: inout Records
     ) throws(CommandError) {
         let (idleMillisMin, first, count, wantsIDs) = try autoclaimArguments(call)
-        var start = first
         guard var writer = try groupWriter(call, on: &shard, reply: &reply) else { return }
 
         var (claimed, deleted, cursor): ([StreamID], [StreamID], StreamID) = ([], [], .zero)
         var attempts = 10 * count
-        while let rank = shard.view(of: writer.stream).ranks(under: .pending(of: writer.name), from: start)
-            .first
-        {
+        // Consumers and their indexes sort behind the pending entries, so only a drop changes these ranks.
+        var ranks = shard.view(of: writer.stream).ranks(under: .pending(of: writer.name), from: first)
+        while let rank = ranks.first {
             let id = shard.view(of: writer.stream).id(at: rank)
             guard attempts > 0, claimed.count + deleted.count < count else {
                 cursor = id
@@ -70,19 +69,21 @@ extension Streams {
             }
             attempts -= 1
             let entry = shard.view(of: writer.stream).pendingEntry(at: rank)
-            if shard.view(of: writer.stream).find(.entries.adding(id)) == nil {
+            guard shard.view(of: writer.stream).contains(.entries.adding(id)) else {
                 writer.drop(id, call, on: &shard, journal: &journal)
                 deleted.append(id)
-            } else if entry.idleMillis(at: call.now) >= idleMillisMin {
+                ranks.removeLast()
+                continue
+            }
+            ranks.removeFirst()
+            if entry.idleMillis(at: call.now) >= idleMillisMin {
                 try writer.touchConsumer(call, on: &shard, journal: &journal)
                 try writer.assign(
-                    id, deliveredMillis: call.now.rawValue,
+                    id, replacing: entry, deliveredMillis: call.now.rawValue,
                     deliveries: wantsIDs ? entry.deliveries : entry.nextDelivery,
                     call, on: &shard, journal: &journal)
                 claimed.append(id)
             }
-            guard let next = id.next else { break }
-            start = next
         }
         reply.array(3)
         reply.bulk(cursor)
@@ -126,12 +127,11 @@ extension Streams {
     /// An entry that was deleted has a null in place of its fields.
     static func write(_ ids: [StreamID], asIDs: Bool, of stream: CollectionView, reply: inout ReplyWriter) {
         reply.array(ids.count)
+        let shared = stream.sharedNames
         for id in ids where !reply.isOverLimit {
             if asIDs {
                 reply.bulk(id)
-            } else if let rank = stream.find(.entries.adding(id)) {
-                reply.streamEntry(at: rank, of: stream)
-            } else {
+            } else if !stream.readEntry(id, { reply.streamEntry(id, $0, sharing: shared) }) {
                 reply.array(2)
                 reply.bulk(id)
                 reply.nullArray()

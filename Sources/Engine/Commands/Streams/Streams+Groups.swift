@@ -49,8 +49,8 @@ extension Streams {
             reply.integer(1)
         case .xgroupCreateConsumer:
             let key = StreamKey.consumers(of: name).adding(call.arguments[4].copied())
-            guard shard.view(of: stream).find(key) == nil else { return reply.integer(0) }
-            try shard.put(key, call.now.rawValue.bigEndianBytes, in: &stream)
+            guard !shard.view(of: stream).contains(key) else { return reply.integer(0) }
+            try shard.put(key, ShortBytes(call.now.rawValue), in: &stream)
             shard.notify("xgroup-createconsumer", .stream, call, key: 2)
             reply.integer(1)
         default:

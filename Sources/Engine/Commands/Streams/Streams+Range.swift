@@ -30,11 +30,7 @@ extension Streams {
         guard count > 0 else { return reply.nullArray() }
         let stream = shard.view(of: found)
         let ranks = stream.ranks(under: .entries, from: first, through: last)
-        if isReversed {
-            reply.streamEntries(at: ranks.suffix(count).reversed(), of: stream)
-        } else {
-            reply.streamEntries(at: ranks.prefix(count), of: stream)
-        }
+        reply.streamEntries(at: isReversed ? ranks.suffix(count) : ranks.prefix(count), reversed: isReversed, of: stream)
     }
 
     /// XPENDING key group [[IDLE min-idle-time] start end count [consumer]]
@@ -51,18 +47,18 @@ extension Streams {
         let prefix = filter.consumer.map { StreamKey.indexes(of: group).adding($0) } ?? .pending(of: group)
         let place = reply.place()
         var count = 0
-        for rank in stream.ranks(under: prefix, from: filter.first, through: filter.last) {
-            guard count < filter.count, !reply.isOverLimit else { break }
-            let id = stream.id(at: rank)
-            guard let entry = stream.pendingEntry(id, of: group),
-                entry.idleMillis(at: call.now) >= filter.idleMillisMin
-            else { continue }
+        stream.forEach(in: stream.ranks(under: prefix, from: filter.first, through: filter.last)) { element in
+            guard count < filter.count, !reply.isOverLimit else { return false }
+            let id = element.streamID
+            let entry = filter.consumer == nil ? PendingEntry(element.value) : stream.pendingEntry(id, of: group)
+            guard let entry, entry.idleMillis(at: call.now) >= filter.idleMillisMin else { return true }
             reply.array(4)
             reply.bulk(id)
             reply.bulk(name: entry.consumer)
             reply.integer(entry.idleMillis(at: call.now))
             reply.integer(entry.deliveries)
             count += 1
+            return true
         }
         reply.makeArray(of: count, from: place)
     }

@@ -21,7 +21,7 @@ extension Streams {
             return
         }
         let ids = try call.streamIDs(in: options.ids)
-        var removal = EntryRemoval(options.policy, from: shard.view(of: stream))
+        var removal = EntryRemoval(options.policy, from: shard.view(of: stream), isJournaled: journal.isOn)
         for id in ids {
             if let group, !removal.acknowledge(id, group: group, in: &stream, on: &shard) {
                 reply.integer(-1)
@@ -54,16 +54,16 @@ extension Streams {
         var count = 0
         for id in options.ids {
             let old = shard.view(of: writer.stream).pendingEntry(id, of: group)
-            guard shard.view(of: writer.stream).find(.entries.adding(id)) != nil else {
+            guard shard.view(of: writer.stream).contains(.entries.adding(id)) else {
                 // As with XCLAIM, which is how the journal states it: the entry cannot be delivered again.
                 writer.drop(id, call, on: &shard, journal: &journal)
                 if old != nil { count += 1 }
                 continue
             }
             guard old != nil || options.forces else { continue }
-            try shard.put(.consumers(of: group).adding([]), Int64(0).bigEndianBytes, in: &writer.stream)
+            try shard.put(.consumers(of: group).adding([]), ShortBytes(0), in: &writer.stream)
             try writer.assign(
-                id, deliveredMillis: 0, deliveries: options.deliveries(after: old?.deliveries ?? 0), call,
+                id, replacing: old, deliveredMillis: 0, deliveries: options.deliveries(after: old?.deliveries ?? 0), call,
                 on: &shard, journal: &journal)
             count += 1
         }
@@ -101,11 +101,13 @@ struct EntryRemoval {
     private var groups: [[UInt8]] = []
     /// Every group has read the entries up to this one.
     private(set) var readByAll = StreamID.max
-    private var acknowledged: [[UInt8]: [StreamID]] = [:]
+    /// Only while there is a journal.
+    private var acknowledged: [[UInt8]: [StreamID]]?
     private(set) var removed: [StreamID] = []
 
-    init(_ policy: ReferencePolicy, from stream: CollectionView) {
+    init(_ policy: ReferencePolicy, from stream: CollectionView, isJournaled: Bool) {
         self.policy = policy
+        if isJournaled { acknowledged = [:] }
         guard policy != .keep else { return }
         for rank in stream.ranks(under: .groups) {
             groups.append(stream.name(at: rank, under: .groups))
@@ -116,7 +118,7 @@ struct EntryRemoval {
     /// Whether the policy forbids removing an entry.
     func keeps(_ id: StreamID, in stream: CollectionView) -> Bool {
         guard policy == .acknowledged else { return false }
-        for group in groups where stream.find(.pending(of: group).adding(id)) != nil { return true }
+        for group in groups where stream.contains(.pending(of: group).adding(id)) { return true }
         return id > readByAll
     }
 
@@ -125,7 +127,7 @@ struct EntryRemoval {
         _ id: StreamID, group: [UInt8], in stream: inout CollectionRef, on shard: inout Shard
     ) -> Bool {
         guard shard.acknowledge(id, group: group, in: &stream) else { return false }
-        acknowledged[group, default: []].append(id)
+        acknowledged?[group, default: []].append(id)
         return true
     }
 
@@ -146,7 +148,7 @@ struct EntryRemoval {
         for group in groups {
             let pending = shard.view(of: stream).ranks(under: .pending(of: group), from: low, through: high)
             for id in pending.map({ shard.view(of: stream).id(at: $0) })
-            where shard.view(of: stream).find(.entries.adding(id)) != nil {
+            where shard.view(of: stream).contains(.entries.adding(id)) {
                 _ = acknowledge(id, group: group, in: &stream, on: &shard)
             }
         }
@@ -156,7 +158,7 @@ struct EntryRemoval {
     func finish(
         _ stream: inout CollectionRef, _ call: borrowing Call, on shard: inout Shard, journal: inout Records
     ) throws(CommandError) {
-        for (group, ids) in acknowledged.sorted(by: { $0.key.lexicographicallyPrecedes($1.key) }) {
+        for (group, ids) in acknowledged?.sorted(by: { $0.key.lexicographicallyPrecedes($1.key) }) ?? [] {
             journal.record(3 + ids.count) { words in
                 words.bulk("XACK" as StaticString)
                 words.bulk(call.key)

@@ -23,10 +23,21 @@ extension StreamID {
     init?(parsing text: RawSpan, missingSequence: UInt64 = 0) {
         var dash = 0
         while dash < text.byteCount, text.byte(at: dash) != UInt8(ascii: "-") { dash += 1 }
-        guard text.byteCount < 128, let millis = UInt64(text.extracting(0..<dash).text),
-            let sequence = dash == text.byteCount ? missingSequence : UInt64(text.from(dash + 1).text)
+        guard text.byteCount < 128, let millis = Self.number(text.extracting(0..<dash)),
+            let sequence = dash == text.byteCount ? missingSequence : Self.number(text.from(dash + 1))
         else { return nil }
         self.init(millis, sequence)
+    }
+
+    /// One half of an ID, which may have a sign and leading zeros.
+    static func number(_ text: RawSpan) -> UInt64? { Decimal.parseUnsigned(text) ?? UInt64(text.text) }
+}
+
+extension UInt64 {
+    fileprivate var digitCount: Int {
+        var (count, limit): (Int, UInt64) = self < 1_000_000_000_000 ? (1, 10) : (13, 10_000_000_000_000)
+        while count < 20, self >= limit { (count, limit) = (count + 1, limit &* 10) }
+        return count
     }
 }
 
@@ -42,6 +53,7 @@ extension Call {
 
     func streamIDs(in indices: Range<Int>) throws(CommandError) -> [StreamID] {
         var ids: [StreamID] = []
+        ids.reserveCapacity(indices.count)
         for index in indices { ids.append(try streamID(at: index)) }
         return ids
     }
@@ -70,24 +82,47 @@ extension Call {
 }
 
 extension ReplyWriter {
-    mutating func bulk(_ id: StreamID) { bulk(id.description) }
-    mutating func bulk(name: [UInt8]) { bulk(name.span.raw) }
-
-    /// `[id, [field, value, ...]]`
-    mutating func streamEntry(at rank: Int, of stream: CollectionView) {
-        let element = stream[rank]
-        let ranges = StreamFields.ranges(in: element.value)
-        array(2)
-        bulk(StreamID(element.key, at: 1))
-        array(ranges.count)
-        for range in ranges { bulk(element.value.extracting(range)) }
+    mutating func bulk(_ id: StreamID) {
+        let length = id.millis.digitCount + 1 + id.sequence.digitCount
+        guard buffer.count + length <= limit else { return exceedLimit() }
+        buffer.append(UInt8(ascii: "$"))
+        Decimal.append(UInt64(length), to: &buffer)
+        buffer.append(word: 0x0A0D, length: 2)
+        Decimal.append(id.millis, to: &buffer)
+        buffer.append(UInt8(ascii: "-"))
+        Decimal.append(id.sequence, to: &buffer)
+        buffer.append(word: 0x0A0D, length: 2)
     }
 
-    mutating func streamEntries(at ranks: some Collection<Int>, of stream: CollectionView) {
+    mutating func bulk(name: [UInt8]) { bulk(name.span.raw) }
+
+    /// `field value ...`
+    mutating func streamFields(_ entry: RawSpan, sharing shared: RawSpan) {
+        StreamFields.forEach(in: entry, sharing: shared) { name, value in
+            bulk(name)
+            bulk(value)
+        }
+    }
+
+    /// `[id, [field, value, ...]]`
+    mutating func streamEntry(_ id: StreamID, _ entry: RawSpan, sharing shared: RawSpan) {
+        array(2)
+        bulk(id)
+        array(2 * StreamFields.count(in: entry, sharing: shared))
+        streamFields(entry, sharing: shared)
+    }
+
+    mutating func streamEntry(at rank: Int, of stream: CollectionView) {
+        let element = stream[rank]
+        streamEntry(element.streamID, element.value, sharing: stream.sharedNames)
+    }
+
+    mutating func streamEntries(at ranks: Range<Int>, reversed: Bool = false, of stream: CollectionView) {
         array(ranks.count)
-        for rank in ranks {
-            if isOverLimit { return }
-            streamEntry(at: rank, of: stream)
+        let shared = stream.sharedNames
+        stream.forEach(in: ranks, reversed: reversed) { element in
+            streamEntry(element.streamID, element.value, sharing: shared)
+            return !isOverLimit
         }
     }
 
@@ -100,16 +135,8 @@ extension ReplyWriter {
 }
 
 extension Shard {
-    mutating func put(_ key: StreamKey, _ value: [UInt8], in stream: inout CollectionRef) throws(CommandError)
-    {
-        let bytes = key.bytes
-        try put(bytes.span.raw, value: value.span.raw, in: &stream).checked()
-    }
-
-    @discardableResult
-    mutating func remove(_ key: StreamKey, from stream: inout CollectionRef) -> Bool {
-        let bytes = key.bytes
-        return remove(bytes.span.raw, from: &stream)
+    mutating func put(_ key: StreamKey, _ value: ShortBytes, in stream: inout CollectionRef) throws(CommandError) {
+        try put(key, bytes: value, in: &stream).checked()
     }
 
     mutating func removeAll(under prefix: StreamKey, from stream: inout CollectionRef) {

@@ -138,9 +138,9 @@ enum KeyReceiver {
         guard
             var stream = shard.collection(
                 .stream, key, shard.hash(key), in: call.database, at: call.now, .alter),
-            stream.exists, shard.view(of: stream).find(consumer) != nil
+            stream.exists, shard.view(of: stream).contains(consumer)
         else { throw incomplete }
-        try shard.put(consumer, time.bigEndianBytes, in: &stream)
+        try shard.put(consumer, ShortBytes(time), in: &stream)
     }
 
     private static func commit(

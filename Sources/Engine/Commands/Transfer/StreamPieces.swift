@@ -87,7 +87,7 @@ struct StreamPieces: Sendable {
         default:
             // Those before the first entry are trimmed instead, which leaves the highest deleted ID alone.
             let (id, entries) = (map.id(at: rank), map.ranks(under: .entries))
-            guard let first = entries.first, id > map.id(at: first), map.find(.entries.adding(id)) == nil
+            guard let first = entries.first, id > map.id(at: first), !map.contains(.entries.adding(id))
             else { return }
             piece.command("XDEL", [], ["\(id)"])
         }
@@ -108,10 +108,10 @@ struct StreamPieces: Sendable {
         }
         guard let id = next, let rank = outer?.popFirst() else { return false }
         let entry = map[rank]
-        let words = StreamFields.ranges(in: entry.value)
-        piece.begin("XADD", count: 1 + words.count)
-        piece.writer.bulk(id.description)
-        for word in words { piece.writer.bulk(entry.value.extracting(word)) }
+        let shared = map.sharedNames
+        piece.begin("XADD", count: 1 + 2 * StreamFields.count(in: entry.value, sharing: shared))
+        piece.writer.bulk(id)
+        piece.writer.streamFields(entry.value, sharing: shared)
         return true
     }
 

@@ -4,8 +4,7 @@ import Wire
 // Reading a stream's map; see `StreamKey`.
 extension CollectionView {
     package func rank(of key: StreamKey, after: Bool = false) -> Int {
-        let bytes = key.bytes
-        return rank(ofKey: bytes.span.raw, after: after)
+        key.bytes.withBytes { rank(ofKey: $0, after: after) }
     }
 
     /// The ranks of the keys with a prefix.
@@ -19,38 +18,88 @@ extension CollectionView {
         return start..<max(start, rank(of: prefix.adding(last), after: true))
     }
 
-    /// The rank of a key that exists.
-    package func find(_ key: StreamKey) -> Int? {
-        let bytes = key.bytes
-        return rank(of: bytes.span.raw)
+    package func contains(_ key: StreamKey) -> Bool { key.bytes.withBytes { contains($0) } }
+
+    /// Passes the value of a key to `body`; nil if there is no such key.
+    @inline(__always) private func read<Value>(_ key: StreamKey, _ body: (RawSpan) -> Value) -> Value? {
+        key.bytes.withBytes { bytes in
+            guard let value = value(of: bytes) else { return nil }
+            return body(value)
+        }
+    }
+
+    /// Passes the fields of an entry to `body`. False if there is no such entry.
+    package func readEntry(_ id: StreamID, _ body: (RawSpan) -> Void) -> Bool {
+        read(.entries.adding(id), body) != nil
     }
 
     /// The ID that the key at a rank ends with.
-    package func id(at rank: Int) -> StreamID {
-        let element = self[rank]
-        return StreamID(element.key, at: element.key.byteCount - 16)
-    }
+    package func id(at rank: Int) -> StreamID { self[rank].streamID }
 
     package func name(at rank: Int, under prefix: StreamKey) -> [UInt8] { prefix.name(in: self[rank].key) }
 
-    package var header: StreamHeader { find(.header).map { StreamHeader(self[$0].value) } ?? StreamHeader() }
+    // The header and the shared names sort first, and are found faster by rank than by key.
+
+    package var header: StreamHeader {
+        guard count > 0 else { return StreamHeader() }
+        let first = self[0]
+        return first.key.byteCount == 1 ? StreamHeader(first.value) : StreamHeader()
+    }
+
+    /// See `StreamFields`. Only a stream with a header has them.
+    package var sharedNames: RawSpan {
+        @_lifetime(copy self) get {
+            guard count > 1 else { return RawSpan() }
+            let second = self[1]
+            return second.key.byte(at: 0) == 0 ? second.value : RawSpan()
+        }
+    }
 
     package func group(at rank: Int) -> StreamGroup { StreamGroup(self[rank].value) }
-    package func group(_ name: [UInt8]) -> StreamGroup? { find(.groups.adding(name)).map { group(at: $0) } }
+    package func group(_ name: [UInt8]) -> StreamGroup? { read(.groups.adding(name)) { StreamGroup($0) } }
 
     package func pendingEntry(at rank: Int) -> PendingEntry { PendingEntry(self[rank].value) }
 
     package func pendingEntry(_ id: StreamID, of group: [UInt8]) -> PendingEntry? {
-        find(.pending(of: group).adding(id)).map { pendingEntry(at: $0) }
+        read(.pending(of: group).adding(id)) { PendingEntry($0) }
     }
 
     /// When the consumer at a rank was last seen.
     package func seenMillis(at rank: Int) -> Int64 { Int64(bitPattern: self[rank].value.bigEndian(at: 0)) }
 
+    /// Nil if there is no such consumer.
+    package func seenMillis(of consumer: StreamKey) -> Int64? {
+        read(consumer) { Int64(bitPattern: $0.bigEndian(at: 0)) }
+    }
+
     package var streamSummary: StreamSummary {
         let entries = ranks(under: .entries)
         return StreamSummary(
             header: header, length: entries.count, firstID: entries.first.map { id(at: $0) } ?? .zero)
+    }
+}
+
+extension Element {
+    /// The ID that its key in a stream's map ends with.
+    package var streamID: StreamID {
+        let key = key
+        return StreamKey.isEntry(key) ? StreamID(entryKey: key) : StreamID(key, at: key.byteCount - 16)
+    }
+}
+
+// Writing a stream's map.
+extension Shard {
+    package mutating func put(_ key: StreamKey, value: RawSpan, in stream: inout CollectionRef) -> PutOutcome {
+        key.bytes.withBytes { put($0, value: value, in: &stream) }
+    }
+
+    package mutating func put(_ key: StreamKey, bytes: ShortBytes, in stream: inout CollectionRef) -> PutOutcome {
+        bytes.withBytes { put(key, value: $0, in: &stream) }
+    }
+
+    @discardableResult
+    package mutating func remove(_ key: StreamKey, from stream: inout CollectionRef) -> Bool {
+        key.bytes.withBytes { remove($0, from: &stream) }
     }
 }
 

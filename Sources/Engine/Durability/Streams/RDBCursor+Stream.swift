@@ -8,6 +8,7 @@ struct StreamDecoder {
     private let type: UInt8
     private var summary = StreamSummary(header: StreamHeader(), length: 0, firstID: .zero)
     private var top: StreamID?
+    private var sharedNames: [UInt8] = []
     private var group: [UInt8] = []
     private var consumer: [UInt8] = []
     /// The group's pending entries whose consumer has not come yet.
@@ -24,7 +25,7 @@ struct StreamDecoder {
             let (first, pack) = (try cursor.unpacked(), try cursor.unpacked())
             guard first.count == 16 else { throw .value("a stream node's key is no entry ID") }
             var node = StreamNode(items: try PackedItems(.listpack, pack.span.raw))
-            try node.read(from: StreamID(first.span.raw, at: 0), after: &top, &summary, into: &image)
+            try node.read(from: StreamID(first.span.raw, at: 0), after: &top, &summary, &sharedNames, into: &image)
         case .streamSummary: try readSummary(&cursor, into: &image)
         case .group:
             try finishGroup()
@@ -42,12 +43,12 @@ struct StreamDecoder {
             }
         case .consumer:
             consumer = try cursor.unpacked()
-            image.append(.consumers(of: group).adding(consumer), try cursor.littleEndian(8).bigEndianBytes)
+            image.append(.consumers(of: group).adding(consumer), ShortBytes(Int64(bitPattern: try cursor.littleEndian(8))))
         case .heldID: try readIndexEntry(&cursor, into: &image)
         case .returnedID:
             // Entries that no consumer holds go to one with an empty name, from which any can claim them.
             if !hasReturnedEntries {
-                image.append(.consumers(of: group).adding([]), UInt64(0).bigEndianBytes)
+                image.append(.consumers(of: group).adding([]), ShortBytes(0))
             }
             (consumer, hasReturnedEntries) = ([], true)
             try readIndexEntry(&cursor, into: &image)
@@ -76,6 +77,8 @@ struct StreamDecoder {
         }
         summary.header = header
         image.append(.header, header.bytes)
+        let names = sharedNames
+        if !names.isEmpty { image.append(.sharedNames, value: names.span.raw) }
     }
 
     private mutating func readIndexEntry(_ cursor: inout RDBCursor, into image: inout CollectionImage)
@@ -88,7 +91,7 @@ struct StreamDecoder {
         let entry = PendingEntry(
             consumer: consumer, deliveredMillis: found.deliveredMillis, deliveries: found.deliveries)
         image.append(.pending(of: group).adding(id), entry.bytes)
-        image.append(.indexes(of: group).adding(consumer).adding(id), [])
+        image.append(.indexes(of: group).adding(consumer).adding(id), ShortBytes())
     }
 }
 
@@ -117,6 +120,7 @@ private struct StreamNode: ~Copyable {
 
     mutating func read(
         from first: StreamID, after top: inout StreamID?, _ summary: inout StreamSummary,
+        _ sharedNames: inout [UInt8],
         into image: inout CollectionImage
     )
         throws(RDBError)
@@ -125,7 +129,7 @@ private struct StreamNode: ~Copyable {
         let names = try take(try number())
         guard try number() == 0 else { throw Self.malformed }
         var found: (live: Int64, deleted: Int64) = (0, 0)
-        var fields = ByteBuffer()
+        var fields = StreamFieldsWriter()
         while next < items.count {
             let start = next
             let flags = try number()
@@ -140,13 +144,17 @@ private struct StreamNode: ~Copyable {
                 continue
             }
             if let top, id <= top { throw .value("a stream's entries are out of order") }
-            fields.removeAll()
-            for (position, index) in words.enumerated() {
-                if isSame { StreamFields.append(items[names.lowerBound + position], to: &fields) }
-                StreamFields.append(items[index], to: &fields)
+            let (step, own) = isSame ? (1, names) : (2, words)
+            fields.begin(fieldCount: words.count / step)
+            for index in stride(from: own.lowerBound, to: own.upperBound, by: step) {
+                fields.append(items[index])
             }
-            let key = StreamKey.entries.adding(id).bytes
-            image.append(key.span.raw, value: fields.bytes)
+            fields.endNames(sharing: sharedNames.span.raw)
+            if top != nil, let list = fields.newList { sharedNames += fields.buffer.bytes.extracting(list).copied() }
+            for index in stride(from: words.lowerBound + step - 1, to: words.upperBound, by: step) {
+                fields.append(items[index])
+            }
+            image.append(.entries.adding(id), value: fields.buffer.bytes)
             if top == nil { summary.firstID = id }
             (top, found.live, summary.length) = (id, found.live + 1, summary.length + 1)
         }
@@ -167,8 +175,11 @@ private struct StreamNode: ~Copyable {
 }
 
 extension CollectionImage {
-    fileprivate mutating func append(_ key: StreamKey, _ value: [UInt8]) {
-        let bytes = key.bytes
-        append(bytes.span.raw, value: value.span.raw)
+    fileprivate mutating func append(_ key: StreamKey, value: RawSpan) {
+        key.bytes.withBytes { append($0, value: value) }
+    }
+
+    fileprivate mutating func append(_ key: StreamKey, _ value: ShortBytes) {
+        value.withBytes { append(key, value: $0) }
     }
 }

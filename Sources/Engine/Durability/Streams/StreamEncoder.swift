@@ -80,7 +80,7 @@ struct StreamEncoder {
             steps += [.pending(pending), .length(pending.count)]
         case .pending(let ranks) where !ranks.isEmpty:
             let entry = map.pendingEntry(at: ranks.lowerBound)
-            buffer.append(map.id(at: ranks.lowerBound).bytes)
+            buffer.appendRaw(map.id(at: ranks.lowerBound))
             buffer.append(word: UInt64(bitPattern: entry.deliveredMillis), length: 8)
             buffer.appendRDB(length: UInt64(entry.deliveries))
             steps.append(.pending(ranks.dropFirst()))
@@ -92,7 +92,7 @@ struct StreamEncoder {
             buffer.append(word: UInt64(bitPattern: map.seenMillis(at: ranks.lowerBound)), length: 8)
             steps += [.consumers(ranks.dropFirst(), group: group), .index(index), .length(index.count)]
         case .index(let ranks) where !ranks.isEmpty:
-            buffer.append(map.id(at: ranks.lowerBound).bytes)
+            buffer.appendRaw(map.id(at: ranks.lowerBound))
             steps.append(.index(ranks.dropFirst()))
         case .nodes, .groups, .pending, .consumers, .index: break
         }
@@ -102,8 +102,9 @@ struct StreamEncoder {
     /// The entries that go into the next listpack.
     private static func firstNode(of ranks: Range<Int>, in map: CollectionView) -> Range<Int> {
         var (count, bytes) = (0, 0)
+        let shared = map.sharedNames
         map.forEach(in: ranks.prefix(nodeEntriesMax)) { element in
-            bytes += element.value.byteCount
+            bytes += StreamFields.byteCount(of: element.value, sharing: shared)
             if count == 0 || bytes <= nodeBytesMax { count += 1 }
             return bytes <= nodeBytesMax
         }
@@ -112,37 +113,46 @@ struct StreamEncoder {
 
     private static func write(node: Range<Int>, of map: CollectionView, to buffer: inout ByteBuffer) {
         let first = map[node.lowerBound]
-        let firstID = StreamID(first.key, at: 1)
-        let firstWords = StreamFields.ranges(in: first.value)
-        let names = stride(from: 0, to: firstWords.count, by: 2)
+        let shared = map.sharedNames
+        let firstID = first.streamID
+        var names: [[UInt8]] = []
+        StreamFields.forEach(in: first.value, sharing: shared) { name, _ in names.append(name.copied()) }
         var pack = Listpack()
-        for number in [node.count, 0, firstWords.count / 2] { pack.append(Int64(number)) }
-        for index in names { pack.append(first.value.extracting(firstWords[index])) }
+        for number in [node.count, 0, names.count] { pack.append(Int64(number)) }
+        for name in names { pack.append(name.span.raw) }
         pack.append(0)
-        for rank in node {
-            let entry = map[rank]
-            let (id, words) = (StreamID(entry.key, at: 1), StreamFields.ranges(in: entry.value))
-            var isSame = words.count == firstWords.count
-            for index in names where isSame {
-                isSame = entry.value.extracting(words[index]).isEqual(
-                    to: first.value.extracting(firstWords[index]))
+        map.forEach(in: node) { entry in
+            let (id, count) = (entry.streamID, StreamFields.count(in: entry.value, sharing: shared))
+            var (isSame, position) = (count == names.count, 0)
+            StreamFields.forEach(in: entry.value, sharing: shared) { name, _ in
+                guard isSame else { return }
+                let other = names[position]
+                (isSame, position) = (name.isEqual(to: other.span.raw), position + 1)
             }
             pack.append(isSame ? hasSameFields : 0)
             pack.append(Int64(bitPattern: id.millis &- firstID.millis))
             pack.append(Int64(bitPattern: id.sequence &- firstID.sequence))
-            if !isSame { pack.append(Int64(words.count / 2)) }
-            for index in words.indices where !isSame || index % 2 == 1 {
-                pack.append(entry.value.extracting(words[index]))
+            if !isSame { pack.append(Int64(count)) }
+            StreamFields.forEach(in: entry.value, sharing: shared) { name, value in
+                if !isSame { pack.append(name) }
+                pack.append(value)
             }
-            pack.append(Int64(isSame ? 3 + words.count / 2 : 4 + words.count))
+            pack.append(Int64(isSame ? 3 + count : 4 + 2 * count))
+            return true
         }
         buffer.appendRDB(length: 16)
-        buffer.append(firstID.bytes)
+        buffer.appendRaw(firstID)
         pack.write(to: &buffer)
     }
 }
 
 extension ByteBuffer {
+    /// Sixteen bytes, the highest first.
+    fileprivate mutating func appendRaw(_ id: StreamID) {
+        append(word: id.millis.byteSwapped, length: 8)
+        append(word: id.sequence.byteSwapped, length: 8)
+    }
+
     fileprivate mutating func appendRDB(_ id: StreamID) {
         appendRDB(length: id.millis)
         appendRDB(length: id.sequence)

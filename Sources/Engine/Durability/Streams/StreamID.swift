@@ -18,8 +18,25 @@ package struct StreamID: Comparable, Hashable, Sendable, CustomStringConvertible
         self.init(bytes.bigEndian(at: offset), bytes.bigEndian(at: offset + 8))
     }
 
-    /// Sixteen bytes that sort as the IDs do.
-    package var bytes: [UInt8] { millis.bigEndianBytes + sequence.bigEndianBytes }
+    /// From the key of an entry. After the tag, each of the two numbers is one byte if it is below 0xF0, and otherwise 0xF0 plus
+    /// its length, and its bytes, the highest first. That sorts as the IDs do, and a usual key has nine bytes.
+    package init(entryKey key: RawSpan) {
+        var offset = 1
+        let millis = key.shortenedNumber(at: &offset)
+        self.init(millis, key.shortenedNumber(at: &offset))
+    }
+
+    func appendShortened(to bytes: inout ShortBytes) {
+        Self.append(shortened: millis, to: &bytes)
+        Self.append(shortened: sequence, to: &bytes)
+    }
+
+    @inline(__always) private static func append(shortened number: UInt64, to bytes: inout ShortBytes) {
+        guard number >= 0xF0 else { return bytes.append(UInt8(number)) }
+        let length = 8 - number.leadingZeroBitCount / 8
+        bytes.append(0xF0 + UInt8(length))
+        for place in (0..<length).reversed() { bytes.append(UInt8(truncatingIfNeeded: number &>> (8 * place))) }
+    }
 
     package var description: String { "\(millis)-\(sequence)" }
 
@@ -38,12 +55,18 @@ package struct StreamID: Comparable, Hashable, Sendable, CustomStringConvertible
     }
 }
 
-extension UInt64 {
-    var bigEndianBytes: [UInt8] {
-        (0..<8).map { (index: Int) in UInt8(truncatingIfNeeded: self >> UInt64(56 - 8 * index)) }
-    }
-}
-
 extension RawSpan {
     func bigEndian(at offset: Int) -> UInt64 { word(at: offset).byteSwapped }
+
+    @inline(__always) fileprivate func shortenedNumber(at offset: inout Int) -> UInt64 {
+        let first = byte(at: offset)
+        offset += 1
+        guard first >= 0xF0 else { return UInt64(first) }
+        var number: UInt64 = 0
+        for _ in 0..<first - 0xF0 {
+            number = number << 8 | UInt64(byte(at: offset))
+            offset += 1
+        }
+        return number
+    }
 }

@@ -4,6 +4,7 @@ import Wire
 ///
 ///     key                          value
 ///     0                            StreamHeader
+///     0 0                          the field names that entries share
 ///     1 id                         StreamFields
 ///     2 group                      StreamGroup
 ///     3 group id                   PendingEntry
@@ -11,36 +12,54 @@ import Wire
 ///     5 group consumer id          nothing: the consumer's index of its pending entries
 ///
 /// A name ends with `00 00` and has `00 FF` for each zero byte, so names keep their order and none is a prefix of another.
+/// An entry's ID is shortened, as `StreamID.init(entryKey:)` describes; the others have 16 bytes.
 /// Counts are differences of ranks. This layout exists only in memory.
 package struct StreamKey: Sendable {
-    package private(set) var bytes: [UInt8]
+    private(set) var bytes = ShortBytes()
 
-    package static let header = StreamKey(bytes: [0])
-    package static let entries = StreamKey(bytes: [1])
-    package static let groups = StreamKey(bytes: [2])
+    private init(tag: UInt8) { bytes.append(tag) }
 
-    package static func pending(of group: [UInt8]) -> StreamKey { StreamKey(bytes: [3]).adding(group) }
-    package static func consumers(of group: [UInt8]) -> StreamKey { StreamKey(bytes: [4]).adding(group) }
+    package static var header: StreamKey { StreamKey(tag: 0) }
+    package static var entries: StreamKey { StreamKey(tag: 1) }
+    package static var groups: StreamKey { StreamKey(tag: 2) }
+
+    package static var sharedNames: StreamKey {
+        var key = header
+        key.bytes.append(0)
+        return key
+    }
+
+    package static func pending(of group: [UInt8]) -> StreamKey { StreamKey(tag: 3).adding(group) }
+    package static func consumers(of group: [UInt8]) -> StreamKey { StreamKey(tag: 4).adding(group) }
 
     /// The prefix of the indexes of all the group's consumers.
-    package static func indexes(of group: [UInt8]) -> StreamKey { StreamKey(bytes: [5]).adding(group) }
+    package static func indexes(of group: [UInt8]) -> StreamKey { StreamKey(tag: 5).adding(group) }
 
-    package func adding(_ id: StreamID) -> StreamKey { StreamKey(bytes: bytes + id.bytes) }
+    package static func isEntry(_ key: RawSpan) -> Bool { key.byte(at: 0) == 1 }
+
+    package func adding(_ id: StreamID) -> StreamKey {
+        var key = self
+        // Of the prefixes that an ID follows, only `entries` has no name.
+        if bytes.count == 1 { id.appendShortened(to: &key.bytes) } else { key.bytes.append(id) }
+        return key
+    }
 
     package func adding(_ name: [UInt8]) -> StreamKey {
-        var bytes = bytes
+        var key = self
         for byte in name {
-            bytes.append(byte)
-            if byte == 0 { bytes.append(0xFF) }
+            key.bytes.append(byte)
+            if byte == 0 { key.bytes.append(0xFF) }
         }
-        return StreamKey(bytes: bytes + [0, 0])
+        key.bytes.append(0)
+        key.bytes.append(0)
+        return key
     }
 
     /// The first key after all that begin with this prefix, which ends in a tag or a name.
     var end: StreamKey {
-        var bytes = bytes
-        bytes[bytes.count - 1] += 1
-        return StreamKey(bytes: bytes)
+        var key = self
+        key.bytes.incrementLast()
+        return key
     }
 
     /// The name that follows this prefix in a key.
@@ -68,7 +87,13 @@ package struct StreamHeader: Sendable {
         entriesAdded = Int64(bitPattern: bytes.bigEndian(at: 32))
     }
 
-    package var bytes: [UInt8] { lastID.bytes + maxDeletedID.bytes + entriesAdded.bigEndianBytes }
+    package var bytes: ShortBytes {
+        var bytes = ShortBytes()
+        bytes.append(lastID)
+        bytes.append(maxDeletedID)
+        bytes.append(word: UInt64(bitPattern: entriesAdded))
+        return bytes
+    }
 }
 
 package struct StreamGroup: Sendable {
@@ -87,7 +112,12 @@ package struct StreamGroup: Sendable {
         self.init(lastID: StreamID(bytes, at: 0), entriesRead: Int64(bitPattern: bytes.bigEndian(at: 16)))
     }
 
-    package var bytes: [UInt8] { lastID.bytes + (entriesRead ?? -1).bigEndianBytes }
+    package var bytes: ShortBytes {
+        var bytes = ShortBytes()
+        bytes.append(lastID)
+        bytes.append(word: UInt64(bitPattern: entriesRead ?? -1))
+        return bytes
+    }
 }
 
 /// An entry that was delivered to a consumer and is not acknowledged.
@@ -102,44 +132,16 @@ package struct PendingEntry: Sendable {
         self.deliveries = deliveries
     }
 
-    init(_ bytes: RawSpan) {
+    package init(_ bytes: RawSpan) {
         deliveredMillis = Int64(bitPattern: bytes.bigEndian(at: 0))
         deliveries = Int64(bitPattern: bytes.bigEndian(at: 8))
         consumer = bytes.from(16).copied()
     }
 
-    package var bytes: [UInt8] { deliveredMillis.bigEndianBytes + deliveries.bigEndianBytes + consumer }
-}
-
-/// An entry's fields and values in turn, each after its length in groups of seven bits.
-package enum StreamFields {
-    package static func append(_ word: RawSpan, to fields: inout ByteBuffer) {
-        var length = word.byteCount
-        while length >= 0x80 {
-            fields.append(UInt8(length & 0x7F) | 0x80)
-            length >>= 7
-        }
-        fields.append(UInt8(length))
-        fields.append(word)
+    package var bytes: ShortBytes {
+        var bytes = ShortBytes(deliveredMillis)
+        bytes.append(word: UInt64(bitPattern: deliveries))
+        for byte in consumer { bytes.append(byte) }
+        return bytes
     }
-
-    /// Where the fields and values lie.
-    package static func ranges(in fields: RawSpan) -> [Range<Int>] {
-        var ranges: [Range<Int>] = []
-        var offset = 0
-        while offset < fields.byteCount {
-            var (length, shift) = (0, 0)
-            repeat {
-                length |= Int(fields.byte(at: offset) & 0x7F) << shift
-                (offset, shift) = (offset + 1, shift + 7)
-            } while fields.byte(at: offset - 1) >= 0x80
-            ranges.append(offset..<offset + length)
-            offset += length
-        }
-        return ranges
-    }
-}
-
-extension Int64 {
-    package var bigEndianBytes: [UInt8] { UInt64(bitPattern: self).bigEndianBytes }
 }

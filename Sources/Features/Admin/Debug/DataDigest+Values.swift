@@ -12,7 +12,7 @@ extension DataDigest {
         view.forEach { element in
             switch kind {
             case .list, .string: mix(element.key.copied())
-            case .stream: mixStreamEntry(element)
+            case .stream: mixStreamEntry(element, of: view)
             case .set: add(element.key.copied())
             case .sortedSet, .hash:
                 var value = ByteBuffer()
@@ -32,11 +32,14 @@ extension DataDigest {
     }
 
     /// Consumer groups are left out: they hold times that differ between a primary and its replicas.
-    private mutating func mixStreamEntry(_ element: Element) {
-        guard element.key.byte(at: 0) == StreamKey.entries.bytes[0] else { return }
-        let id = StreamID(element.key, at: 1)
+    private mutating func mixStreamEntry(_ element: Element, of stream: CollectionView) {
+        guard StreamKey.isEntry(element.key) else { return }
+        let id = element.streamID
         mix(Array("\(id.millis).\(id.sequence)".utf8))
-        for range in StreamFields.ranges(in: element.value) { mix(element.value.extracting(range).copied()) }
+        StreamFields.forEach(in: element.value, sharing: stream.sharedNames) { name, value in
+            mix(name.copied())
+            mix(value.copied())
+        }
     }
 
     mutating func addKey(_ id: EntryID, in shard: borrowing Shard) {

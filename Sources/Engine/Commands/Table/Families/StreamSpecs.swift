@@ -94,7 +94,7 @@ extension CommandTable {
             )
             .keys(.streams(from: 1, [.readOnly, .access]))
             .arguments(entryCount, .integer("milliseconds").after("BLOCK").optional, streamsAndIDs)
-            .spans(StreamRead.self).blocks(when: StreamRead.blocks)
+            .runs(StreamRead.run).spans(StreamRead.self).blocks(when: StreamRead.blocks)
 
         CommandSpec(
             .xreadgroup, "xreadgroup", -7, [.write, .blocking, .movableKeys], .stream, since: "5.0.0",
@@ -109,7 +109,7 @@ extension CommandTable {
             .block("group_consumer", .string("group"), .string("consumer")).after("GROUP"), entryCount,
             .integer("milliseconds").after("BLOCK").optional, .word("NOACK").optional, streamsAndIDs
         )
-        .spans(StreamRead.self).blocks(when: StreamRead.blocks)
+        .runs(StreamRead.run).spans(StreamRead.self).blocks(when: StreamRead.blocks)
 
         CommandSpec(.xrevrange, "xrevrange", -4, [.readonly], .stream, since: "5.0.0")
             .summary("Returns the entries between two IDs, newest first.", "O(log N) for each entry")
