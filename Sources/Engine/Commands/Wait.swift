@@ -1,10 +1,11 @@
+import Durability
 import Keyspace
 import Wire
 
 /// What a blocking command waits for. It takes the place of the command's reply, so it returns to the client's core by
 /// whichever way that reply would have, and never reaches the client.
 ///
-///     | 0 | kind | needsAllKeys | endsWithKey | first key | end of keys | timeout | index, length, bytes ...
+///     | 0 | kind | needsAllKeys | first key | end of keys | timeout | group | index, length, bytes ...
 package struct Wait: Sendable {
     /// The command is retried when one of the keys has been written and is of this kind.
     package let kind: ValueKind
@@ -16,31 +17,52 @@ package struct Wait: Sendable {
     package let replacements: [Int: [UInt8]]
     /// A retry needs the keys of all cores, not only those beside the one that was written.
     package let needsAllKeys: Bool
+    /// The argument index of XREADGROUP's group.
+    let groupIndex: Int?
+
     /// It is also retried when a key is gone or of another kind.
-    package let endsWithKey: Bool
+    package var endsWithKey: Bool { groupIndex != nil }
 
     init(
         for kind: ValueKind, keys: Range<Int>, timeoutMillis: Int64, replacing: [Int: [UInt8]] = [:],
-        needsAllKeys: Bool = false, endsWithKey: Bool = false
+        needsAllKeys: Bool = false, groupIndex: Int? = nil
     ) {
         (self.kind, self.keys, self.timeoutMillis, replacements) = (kind, keys, timeoutMillis, replacing)
-        (self.needsAllKeys, self.endsWithKey) = (needsAllKeys, endsWithKey)
+        (self.needsAllKeys, self.groupIndex) = (needsAllKeys, groupIndex)
     }
 
     /// Nil for an ordinary reply: none begins with a zero byte.
     package init?(reply: RawSpan) {
-        guard reply.byteCount >= 28, reply.byte(at: 0) == 0, let kind = ValueKind(rawValue: reply.byte(at: 1))
+        guard reply.byteCount >= 35, reply.byte(at: 0) == 0, let kind = ValueKind(rawValue: reply.byte(at: 1))
         else { return nil }
-        var (replacements, offset) = ([Int: [UInt8]](), 28)
+        var (replacements, offset) = ([Int: [UInt8]](), 35)
         while offset < reply.byteCount {
             let end = offset + 16 + Int(reply.word(at: offset + 8))
             replacements[Int(reply.word(at: offset))] = reply.extracting(offset + 16..<end).copied()
             offset = end
         }
         self.init(
-            for: kind, keys: Int(reply.word(at: 4))..<Int(reply.word(at: 12)),
-            timeoutMillis: Int64(reply.word(at: 20)), replacing: replacements,
-            needsAllKeys: reply.byte(at: 2) != 0, endsWithKey: reply.byte(at: 3) != 0)
+            for: kind, keys: Int(reply.word(at: 3))..<Int(reply.word(at: 11)),
+            timeoutMillis: Int64(reply.word(at: 19)), replacing: replacements,
+            needsAllKeys: reply.byte(at: 2) != 0, groupIndex: reply.word(at: 27) == 0 ? nil : Int(reply.word(at: 27)))
+    }
+
+    /// Whether one of the keys gives a reason to retry the command. Much cheaper than the retry.
+    /// - Parameters:
+    ///   - entry: what the key holds.
+    ///   - arguments: with the replacements.
+    package func isMet(by entry: EntryID?, key: Int, of arguments: Arguments, on shard: borrowing Shard) -> Bool {
+        guard let entry, shard.kind(of: entry) == kind else { return endsWithKey }
+        guard kind == .stream else { return true }
+        let stream = shard.view(of: entry)
+        let last =
+            if let groupIndex { stream.group(arguments[groupIndex].copied())?.lastID } else {
+                StreamID(parsing: arguments[key + keys.count])
+            }
+        // Without its group, the retry ends the wait with an error.
+        guard let last else { return true }
+        guard last < stream.header.lastID, let first = last.next else { return false }
+        return !stream.ranks(under: .entries, from: first).isEmpty
     }
 }
 
@@ -48,8 +70,8 @@ extension ReplyWriter {
     /// In place of a reply; only if the call `mayBlock`.
     mutating func block(_ wait: Wait) {
         buffer.append(
-            [0, wait.kind.rawValue, wait.needsAllKeys ? 1 : 0, wait.endsWithKey ? 1 : 0] as [UInt8])
-        for number in [wait.keys.lowerBound, wait.keys.upperBound, Int(wait.timeoutMillis)] {
+            [0, wait.kind.rawValue, wait.needsAllKeys ? 1 : 0] as [UInt8])
+        for number in [wait.keys.lowerBound, wait.keys.upperBound, Int(wait.timeoutMillis), wait.groupIndex ?? 0] {
             buffer.append(word: UInt64(number), length: 8)
         }
         for (index, bytes) in wait.replacements {
@@ -91,6 +113,17 @@ extension CommandID {
         guard let body = CommandBody.all[Int(rawValue)] else { return false }
         return body.blocks?(arguments) ?? true
     }
+
+    /// False for frequent writes that give no waiter anything to take: they neither add elements, nor move a group back, nor
+    /// remove a stream or a group.
+    fileprivate var mayEndWaits: Bool {
+        switch self {
+        case .blpop, .brpop, .blmpop, .lmpop, .lpop, .rpop, .bzpopmin, .bzpopmax, .bzmpop, .zmpop, .zpopmin, .zpopmax,
+            .xreadgroup, .xack, .xackdel, .xnack, .xclaim, .xautoclaim, .xdel, .xdelex, .xtrim:
+            false
+        default: true
+        }
+    }
 }
 
 extension Shard {
@@ -102,6 +135,7 @@ extension Shard {
 
     @inline(never)
     private mutating func noteWrites(of call: borrowing Call) {
+        guard call.command.mayEndWaits else { return }
         let keys = call.keyIndices
         if keys.isEmpty { awaited.noteWriteToAll() }
         for index in keys { awaited.noteWrite(hash(call.arguments[index])) }

@@ -32,6 +32,7 @@ struct StreamRead: SpanningCommand {
     private var count = Int.max
     private var timeoutMillis: Int64?
     private var group: (name: [UInt8], consumer: [UInt8])?
+    private var groupIndex: Int?
     private var needsAcknowledgement = true
     private var keys = 0..<0
     private var starts: [Start] = []
@@ -189,7 +190,7 @@ struct StreamRead: SpanningCommand {
         reply.block(
             Wait(
                 for: .stream, keys: keys, timeoutMillis: timeoutMillis, replacing: fixedStarts,
-                needsAllKeys: group != nil && keys.count > 1, endsWithKey: group != nil))
+                needsAllKeys: group != nil && keys.count > 1, groupIndex: groupIndex))
     }
 
     // MARK: Selecting entries
@@ -288,6 +289,7 @@ struct StreamRead: SpanningCommand {
                         "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead.")
                 }
                 group = (call.arguments[index + 1].copied(), call.arguments[index + 2].copied())
+                groupIndex = index + 1
                 index += 3
             } else {
                 guard word.spells("noack") else { throw .syntax }

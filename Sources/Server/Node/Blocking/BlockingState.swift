@@ -22,19 +22,6 @@ struct BlockingState {
         let wantsReply: Bool
     }
 
-    /// The waiters for one key of this shard, oldest first.
-    struct Queue {
-        var waiters: [(waiter: Waiter, keyIndex: Int)] = []
-        /// How many of them are retried when the key is gone.
-        var endingWithKey = 0
-        /// The retry of one is under way on several cores; the others keep their places behind it.
-        var isBusy = false
-        /// The waiters up to this number have been tried since the last write.
-        var resumesAfter: UInt64 = 0
-        /// The key has been written since the current pass over the waiters began.
-        var needsPass = false
-    }
-
     // MARK: As the client's core
 
     var attempts: [SocketID: Attempt] = [:]
@@ -49,13 +36,14 @@ struct BlockingState {
 
     // MARK: As the keys' core
 
-    var queues: [KeyHash: Queue] = [:]
+    /// The waiters in the queues of `Shard.awaited`, by their numbers.
+    var queued: [UInt64: Waiter] = [:]
     /// Written keys whose waiters could not be served yet: a lock, a pause or a slot migration is in the way.
     var deferred: Set<KeyHash> = []
     /// When all waiters are tried again, for keys that expired or were evicted or loaded.
     var nextSweep = Instant(nanoseconds: 0)
 
-    var isInUse: Bool { !waiters.isEmpty || !queues.isEmpty }
+    var isInUse: Bool { !waiters.isEmpty || !queued.isEmpty }
 }
 
 extension Connection.Flags {

@@ -72,7 +72,7 @@ extension CoreState {
     private mutating func park(_ index: Int, _ attempt: BlockingState.Attempt, _ wait: Wait) {
         guard !connections[index].isLeaving else { return }
         var cores: [CoreID] = []
-        for key in wait.keys {
+        for key in wait.keys where cores.count < coreCount {
             let core = owner(of: attempt.request.arguments[key])
             if !cores.contains(core) { cores.append(core) }
         }
@@ -195,6 +195,7 @@ extension CoreState {
     var waitersDeadline: Instant? {
         if shard.awaited.hasWritten { return .past }
         let retry = blocking.deferred.isEmpty ? nil : instant.advanced(byMillis: 5)
-        return [blocking.timed.last?.deadline, retry].compactMap { $0 }.min()
+        guard let deadline = blocking.timed.last?.deadline else { return retry }
+        return min(deadline, retry ?? deadline)
     }
 }

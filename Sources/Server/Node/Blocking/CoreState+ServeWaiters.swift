@@ -10,41 +10,21 @@ extension CoreState {
     /// Queues a waiter for those of its keys that are here. They may have been written since its first attempt.
     mutating func enqueue(_ waiter: Waiter) {
         active.insert(.blocking)
-        for (index, hash) in awaitedKeys(of: waiter) {
-            var queue = blocking.queues.removeValue(forKey: hash) ?? BlockingState.Queue()
-            let place = queue.waiters.lastIndex { $0.waiter.number <= waiter.number }.map { $0 + 1 } ?? 0
-            queue.waiters.insert((waiter, index), at: place)
-            if waiter.wait.endsWithKey { queue.endingWithKey += 1 }
-            blocking.queues[hash] = queue
-            shard.awaited.insert(hash)
-            shard.awaited.noteWrite(hash)
-        }
-    }
-
-    mutating func dequeue(_ waiter: Waiter) {
-        for (_, hash) in awaitedKeys(of: waiter) {
-            guard let place = blocking.queues[hash]?.waiters.firstIndex(where: { $0.waiter === waiter })
-            else {
-                continue
-            }
-            blocking.queues[hash]?.waiters.remove(at: place)
-            if waiter.wait.endsWithKey { blocking.queues[hash]?.endingWithKey -= 1 }
-            guard blocking.queues[hash]?.waiters.isEmpty == true else { continue }
-            blocking.queues[hash] = nil
-            shard.awaited.remove(hash)
-        }
-        blocking.queues.shrinkIfSparse()
-    }
-
-    /// The keys that a waiter waits for here, each once.
-    private func awaitedKeys(of waiter: Waiter) -> [(index: Int, hash: KeyHash)] {
-        var (keys, seen) = ([(index: Int, hash: KeyHash)](), Set<KeyHash>())
+        var keys: [(index: Int, hash: KeyHash, isDue: Bool)] = []
         let request = waiter.request
         for index in waiter.wait.keys where owner(of: request.arguments[index]) == id {
             let hash = shard.hash(request.arguments[index])
-            if seen.insert(hash).inserted { keys.append((index, hash)) }
+            let exists = shard.locate(request.arguments[index], hash, in: waiter.database) != nil
+            keys.append((index, hash, exists || waiter.wait.endsWithKey))
         }
-        return keys
+        blocking.queued[waiter.number] = waiter
+        shard.awaited.insert(waiter.number, keys: keys, endsWithKey: waiter.wait.endsWithKey)
+    }
+
+    mutating func dequeue(_ waiter: Waiter) {
+        shard.awaited.remove(waiter.number)
+        blocking.queued[waiter.number] = nil
+        blocking.queued.shrinkIfSparse()
     }
 
     // MARK: Serving
@@ -55,7 +35,7 @@ extension CoreState {
     mutating func serveWaiters(after holder: MultiCall? = nil) {
         guard isBetweenCommands else { return }
         while shard.awaited.hasWritten {
-            for hash in shard.awaited.takeWritten() { serveOrDefer(hash, isWritten: true, after: holder) }
+            for hash in shard.awaited.takeWritten() { serveOrDefer(hash, after: holder) }
         }
     }
 
@@ -64,7 +44,7 @@ extension CoreState {
         guard isBetweenCommands, !blocking.deferred.isEmpty else { return serveWaiters(after: holder) }
         let deferred = blocking.deferred.sorted { $0.rawValue < $1.rawValue }
         blocking.deferred = []
-        for hash in deferred { serveOrDefer(hash, isWritten: false, after: holder) }
+        for hash in deferred { serveOrDefer(hash, after: holder) }
         serveWaiters(after: holder)
     }
 
@@ -72,36 +52,33 @@ extension CoreState {
         !timeStands && !journaling.isCollecting && !effects.isInTransaction
     }
 
-    private mutating func serveOrDefer(_ hash: KeyHash, isWritten: Bool, after holder: MultiCall?) {
-        if isWritten { blocking.queues[hash]?.needsPass = true }
+    private mutating func serveOrDefer(_ hash: KeyHash, after holder: MultiCall?) {
         if !isBetweenCommands || !serveQueue(hash, after: holder) { blocking.deferred.insert(hash) }
     }
 
     /// Tries the waiters for one key, oldest first. False if that has to be repeated later.
     private mutating func serveQueue(_ hash: KeyHash, after holder: MultiCall?) -> Bool {
-        guard blocking.queues[hash]?.isBusy == false else { return true }
+        guard shard.awaited.resumePass(hash) else { return true }
         guard !conditions.contains(.loading), isFree(.init(hash: hash.rawValue), after: holder) else {
             return false
         }
         chooseExpiryView(for: [])
-        if blocking.queues[hash]?.needsPass == true { blocking.queues[hash]?.resumesAfter = 0 }
-        blocking.queues[hash]?.needsPass = false
-        var served = blocking.queues[hash]?.resumesAfter ?? 0
-        while let (waiter, keyIndex) = nextWaiter(for: hash, after: served) {
-            served = waiter.number
+        while let next = shard.awaited.nextWaiter(hash), let waiter = blocking.queued[next.number] {
             let request = waiter.request
-            let entry = shard.find(request.arguments[keyIndex], hash, in: waiter.database, at: now, .peek)
-            guard entry.map({ shard.kind(of: $0) }) == waiter.wait.kind || waiter.wait.endsWithKey else {
+            let entry = shard.find(request.arguments[next.keyIndex], hash, in: waiter.database, at: now, .peek)
+            guard waiter.wait.isMet(by: entry, key: next.keyIndex, of: request.arguments, on: shard) else {
                 // Unless the key is there in another database, nobody behind it can be served either.
-                if entry == nil, blocking.queues[hash]?.endingWithKey == 0, !hasEntry(waiter, keyIndex, hash)
-                {
-                    break
+                if entry == nil, !next.anyEndsWithKey, !hasEntry(waiter, next.keyIndex, hash) {
+                    shard.awaited.endPass(hash)
                 }
                 continue
             }
-            guard mayServe(waiter, after: holder) else { return false }
+            guard mayServe(waiter, after: holder) else {
+                shard.awaited.repeatPass(hash)
+                return false
+            }
             guard waiter.claim() else { continue }
-            if Self.hasHungUp(waiter.descriptor) {
+            if waiter.isWrite, Self.hasHungUp(waiter.descriptor) {
                 _ = waiter.end()
                 release(waiter)
             } else {
@@ -109,17 +86,6 @@ extension CoreState {
             }
         }
         return true
-    }
-
-    /// The oldest waiter for a key that is younger than waiter `number`.
-    private func nextWaiter(for hash: KeyHash, after number: UInt64) -> (waiter: Waiter, keyIndex: Int)? {
-        guard let queue = blocking.queues[hash], !queue.isBusy else { return nil }
-        var (low, high) = (0, queue.waiters.count)
-        while low < high {
-            let middle = (low + high) / 2
-            if queue.waiters[middle].waiter.number <= number { low = middle + 1 } else { high = middle }
-        }
-        return low < queue.waiters.count ? queue.waiters[low] : nil
     }
 
     /// Whether any database has a key of this name.
@@ -185,7 +151,7 @@ extension CoreState {
             shared.plan = Plan(call, version: waiter.version)
             shared.retried = (waiter, hash)
             for part in shared.parts { part.charge(to: waiter.account) }
-            blocking.queues[hash]?.isBusy = true
+            shard.awaited.setBusy(true, hash)
             return launch(shared)
         }
         var reply = ReplyWriter(version: waiter.version)
@@ -201,11 +167,10 @@ extension CoreState {
 
     /// A retry on several cores is over.
     mutating func concludeRetry(_ waiter: Waiter, for hash: KeyHash, reply: RawSpan) {
-        blocking.queues[hash]?.isBusy = false
+        shard.awaited.setBusy(false, hash)
         // If it would still block, the pass goes on behind it; else two such waiters would take turns for ever.
-        if Wait(reply: reply) != nil { blocking.queues[hash]?.resumesAfter = waiter.number }
         conclude(waiter, reply: reply)
-        serveOrDefer(hash, isWritten: false, after: nil)
+        serveOrDefer(hash, after: nil)
     }
 
     private mutating func conclude(_ waiter: Waiter, reply: RawSpan) {
@@ -226,9 +191,7 @@ extension CoreState {
             }
         }
         for core in waiter.cores where outcome == .wasMissed {
-            tell(core) { state in
-                for (_, hash) in state.awaitedKeys(of: waiter) { state.shard.awaited.noteWrite(hash) }
-            }
+            tell(core) { $0.shard.awaited.noteWrite(toKeysOf: waiter.number) }
         }
     }
 }

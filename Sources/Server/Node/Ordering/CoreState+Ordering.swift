@@ -232,7 +232,7 @@ extension CoreState {
                 if effects.isOn { expireBetweenCalls() }
                 evictBetweenCalls()
             }
-            if !blocking.queues.isEmpty { serveDeferredWaiters(after: call) }
+            if !blocking.queued.isEmpty { serveDeferredWaiters(after: call) }
             for grant in ordering.locks.finish(place) {
                 switch grant {
                 case .call(let next):
