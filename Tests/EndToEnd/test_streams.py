@@ -164,3 +164,62 @@ def test_a_damaged_payload_is_refused_or_usable(node1):
             connection.ask("XINFO", "STREAM", "copy", "FULL")
             connection.ask("DUMP", "copy")
     assert 0 < refused < 400
+
+
+# Around each change in the length of a stored ID.
+NUMBERS = sorted({0, 1, 9, 10, 239, 240, 10**12 - 1, 10**12, 10**13, 10**19 - 1, 10**19, 2**64 - 1,
+                  *[256**length + step for length in range(1, 8) for step in (-1, 0)]})
+
+
+def test_ids_of_every_length_keep_their_order(node1, redis):
+    ids = [f"{millis}-{sequence}" for millis in NUMBERS for sequence in NUMBERS][1:]
+    lines = [["XADD", "s", name, "f", "v"] for name in ids]
+    lines += [[command, "s", name, end, "COUNT", 2] for name in ids[::7] for command, end in (("XRANGE", "+"), ("XREVRANGE", "-"))]
+    lines += [["XRANGE", "s", "0009-010", "010"], ["XGROUP", "CREATE", "s", "g", 0]]
+    lines += [["XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">"], ["XACK", "s", "g", *ids[::3]], ["XDEL", "s", *ids[::5]]]
+    lines += [["XAUTOCLAIM", "s", "g", "d", 0, 0, "COUNT", 1000], ["XPENDING", "s", "g"]]
+    with node1.connect() as ours, redis.connect() as theirs:
+        assert ours.pipeline(lines) == theirs.pipeline(lines)
+
+
+def test_groups_and_consumers_with_names_of_every_length(node1, redis):
+    lines = [["XADD", "s", number, "f", "v"] for number in range(1, 4)]
+    for length in range(0, 120):
+        group, consumer = "g" * length, "c\0" * (length % 50)
+        lines += [["XGROUP", "CREATE", "s", group, 0], ["XREADGROUP", "GROUP", group, consumer, "STREAMS", "s", ">"]]
+        lines += [["XACK", "s", group, 1], ["XCLAIM", "s", group, "d" * length, 0, 2], ["XPENDING", "s", group]]
+    with node1.connect() as ours, redis.connect() as theirs:
+        assert ours.pipeline(lines) == theirs.pipeline(lines)
+    assert state(node1) == state(redis)
+
+
+@pytest.mark.parametrize("name_length", [1, 150])
+def test_entries_keep_their_names_whether_shared_or_not(node1, redis, name_length):
+    """With more lists of names, or longer ones, than a stream shares."""
+    chance = random.Random(name_length)
+    names = ["", "a", "ab", "\0", "n" * name_length]
+    lists = [chance.choices(names, k=chance.choice([1, 2, 3, 4, 140])) for _ in range(80)]
+    lines = [
+        ["XADD", "s", "MAXLEN", 300, number, *[word for name in chance.choice(lists) for word in (name, f"v{number}")]]
+        for number in range(1, 500)
+    ]
+    with node1.connect() as ours, redis.connect() as theirs:
+        assert ours.pipeline(lines) == theirs.pipeline(lines)
+        payload = ours.ask("DUMP", "s")
+        for connection in (ours, theirs):
+            assert connection.ask("RESTORE", "restored", 0, payload) == b"OK"
+            assert connection.ask("COPY", "s", "copied") == 1
+        # The restored stream shares other lists, since it has not seen the trimmed entries.
+        assert ours.ask("DUMP", "restored") == payload
+        for key in ("s", "restored", "copied"):
+            more = [["XADD", key, 1000 + number, *line[5:]] for number, line in enumerate(lines[:40])]
+            more += [["XRANGE", key, "-", "+"]]
+            assert ours.pipeline(more) == theirs.pipeline(more)
+
+
+def test_repeated_field_names_take_no_memory(node1):
+    with node1.connect() as connection:
+        for key, name in (("a", "f"), ("b", "f" * 100)):
+            connection.pipeline([["XADD", key, number, name, "v"] for number in range(1, 2001)])
+        short, long = (connection.ask("MEMORY", "USAGE", key) for key in "ab")
+        assert long < short + 2000
