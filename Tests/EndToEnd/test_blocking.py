@@ -2,6 +2,7 @@
 
 import collections
 import contextlib
+import random
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -228,3 +229,48 @@ def test_a_move_into_a_full_shard_leaves_the_element(start):
         assert any(isinstance(client.ask("SET", f"{{b}}{number}", element), str) for number in range(100))
         assert client.ask("BLMOVE", "a", "b", "LEFT", "LEFT", 0).startswith("OOM")
         assert [client.ask("LLEN", "a"), client.ask("EXISTS", "b")] == [1, 0]
+
+
+def test_a_stream_reader_is_retried_only_for_its_entries(node, block):
+    """Each try of XREAD and XREADGROUP counts as a hit."""
+    with node.connect() as control:
+        control.ask("XGROUP", "CREATE", "a", "g", "$", "MKSTREAM")
+        readers = [block(node, "XREAD BLOCK 0 STREAMS a 100") for _ in range(10)]
+        workers = [block(node, f"XREADGROUP GROUP g {number} BLOCK 0 STREAMS a >") for number in range(10)]
+        for number, worker in enumerate(workers, 1):
+            control.ask("XADD", "a", number, "f", "v")
+            assert reply(worker) == [[b"a", [[b"%d-0" % number, [b"f", b"v"]]]]]
+            assert control.ask("XACK", "a", "g", number) == 1
+        assert int(node.info("stats")["keyspace_hits"]) == len(readers) + 2 * len(workers)
+        control.ask("XADD", "a", 101, "f", "v")
+        assert [reply(reader) for reader in readers] == [[[b"a", [[b"101-0", [b"f", b"v"]]]]]] * len(readers)
+
+
+def test_a_stream_named_twice_and_a_group_moved_back_end_waits(node, block):
+    with node.connect() as control:
+        control.ask("XGROUP", "CREATE", "a", "g", 9, "MKSTREAM")
+        reader, worker = block(node, "XREAD BLOCK 0 STREAMS a a 9 1"), block(node, "XREADGROUP GROUP g c BLOCK 0 STREAMS a >")
+        control.ask("XADD", "a", 5, "f", "v")
+        assert reply(reader) == [[b"a", [[b"5-0", [b"f", b"v"]]]]]
+        control.ask("XGROUP", "SETID", "a", "g", 0)
+        assert reply(worker) == [[b"a", [[b"5-0", [b"f", b"v"]]]]]
+
+
+def test_waiters_on_many_queues_are_served_oldest_first(node, block):
+    """Some name a key twice, and some leave from the middle of their queues."""
+    chance, keys, waiting = random.Random(1), [f"queue:{number}" for number in range(300)], []
+    with node.connect() as control:
+        for step in range(90):
+            if step < 30 or step < 50 and step % 2:
+                own = chance.choices(keys, k=400)
+                waiting.append((own, block(node, f"BRPOP {' '.join(own)} 0")))
+            elif waiting and step % 5 == 0:
+                _, connection = waiting.pop(chance.randrange(len(waiting)))
+                assert control.ask("CLIENT", "UNBLOCK", connection.id) == 1
+                assert reply(connection) is None
+            elif waiting:
+                key = chance.choice(chance.choice(waiting)[0])
+                control.ask("LPUSH", key, step)
+                _, connection = waiting.pop(next(place for place, (own, _) in enumerate(waiting) if key in own))
+                assert reply(connection) == [key.encode(), b"%d" % step]
+        assert (waiting, control.ask("DBSIZE")) == ([], 0)

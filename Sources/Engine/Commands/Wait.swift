@@ -44,14 +44,17 @@ package struct Wait: Sendable {
         self.init(
             for: kind, keys: Int(reply.word(at: 3))..<Int(reply.word(at: 11)),
             timeoutMillis: Int64(reply.word(at: 19)), replacing: replacements,
-            needsAllKeys: reply.byte(at: 2) != 0, groupIndex: reply.word(at: 27) == 0 ? nil : Int(reply.word(at: 27)))
+            needsAllKeys: reply.byte(at: 2) != 0,
+            groupIndex: reply.word(at: 27) == 0 ? nil : Int(reply.word(at: 27)))
     }
 
     /// Whether one of the keys gives a reason to retry the command. Much cheaper than the retry.
     /// - Parameters:
     ///   - entry: what the key holds.
     ///   - arguments: with the replacements.
-    package func isMet(by entry: EntryID?, key: Int, of arguments: Arguments, on shard: borrowing Shard) -> Bool {
+    package func isMet(by entry: EntryID?, key: Int, of arguments: Arguments, on shard: borrowing Shard)
+        -> Bool
+    {
         guard let entry, shard.kind(of: entry) == kind else { return endsWithKey }
         guard kind == .stream else { return true }
         let stream = shard.view(of: entry)
@@ -71,7 +74,9 @@ extension ReplyWriter {
     mutating func block(_ wait: Wait) {
         buffer.append(
             [0, wait.kind.rawValue, wait.needsAllKeys ? 1 : 0] as [UInt8])
-        for number in [wait.keys.lowerBound, wait.keys.upperBound, Int(wait.timeoutMillis), wait.groupIndex ?? 0] {
+        for number in [
+            wait.keys.lowerBound, wait.keys.upperBound, Int(wait.timeoutMillis), wait.groupIndex ?? 0,
+        ] {
             buffer.append(word: UInt64(number), length: 8)
         }
         for (index, bytes) in wait.replacements {
@@ -118,7 +123,8 @@ extension CommandID {
     /// remove a stream or a group.
     fileprivate var mayEndWaits: Bool {
         switch self {
-        case .blpop, .brpop, .blmpop, .lmpop, .lpop, .rpop, .bzpopmin, .bzpopmax, .bzmpop, .zmpop, .zpopmin, .zpopmax,
+        case .blpop, .brpop, .blmpop, .lmpop, .lpop, .rpop, .bzpopmin, .bzpopmax, .bzmpop, .zmpop, .zpopmin,
+            .zpopmax,
             .xreadgroup, .xack, .xackdel, .xnack, .xclaim, .xautoclaim, .xdel, .xdelex, .xtrim:
             false
         default: true

@@ -81,9 +81,13 @@ struct StreamRead: SpanningCommand {
             if request.group != nil, writer == nil {
                 return try request.refuse(call, key: key, exists: stream.exists, reply: &reply)
             }
-            guard let selection = try request.select(in: &stream, by: &writer, call, key: key, on: &shard, journal: &journal)
+            guard
+                let selection = try request.select(
+                    in: &stream, by: &writer, call, key: key, on: &shard, journal: &journal)
             else {
-                if request.group == nil, call.mayBlock { lastIDs.append(shard.view(of: stream).header.lastID) }
+                if request.group == nil, call.mayBlock {
+                    lastIDs.append(shard.view(of: stream).header.lastID)
+                }
                 continue
             }
             if isSingle { request.beginReply(streamCount: 1, &reply) }
@@ -93,7 +97,11 @@ struct StreamRead: SpanningCommand {
         }
         guard found > 0 else { return request.replyEmpty(call, lastIDs: lastIDs, reply: &reply) }
         guard !isSingle else { return }
-        if reply.version == .v2 { reply.makeArray(of: found, from: place) } else { reply.makeMap(of: found, from: place) }
+        if reply.version == .v2 {
+            reply.makeArray(of: found, from: place)
+        } else {
+            reply.makeMap(of: found, from: place)
+        }
     }
 
     func read(_ call: borrowing Call, key index: Int, on shard: inout Shard, journal: inout Records)
@@ -105,7 +113,8 @@ struct StreamRead: SpanningCommand {
         var piece = Piece(
             lastID: shard.view(of: stream).header.lastID, exists: stream.exists, hasGroup: writer != nil)
         guard delivers, group == nil || piece.hasGroup,
-            let selection = try select(in: &stream, by: &writer, call, key: index, on: &shard, journal: &journal)
+            let selection = try select(
+                in: &stream, by: &writer, call, key: index, on: &shard, journal: &journal)
         else { return piece }
         var part = ReplyWriter(version: version, room: replyRoom)
         Self.write(selection, of: shard.view(of: stream), reply: &part)
@@ -167,7 +176,9 @@ struct StreamRead: SpanningCommand {
     }
 
     /// A stream lacks the group.
-    private func refuse(_ call: borrowing Call, key: Int, exists: Bool, reply: inout ReplyWriter) throws(CommandError) {
+    private func refuse(_ call: borrowing Call, key: Int, exists: Bool, reply: inout ReplyWriter)
+        throws(CommandError)
+    {
         if call.isRetry {
             throw .message(
                 exists
@@ -176,7 +187,8 @@ struct StreamRead: SpanningCommand {
         }
         reply.error(
             Streams.noGroup(
-                key: call.arguments[key], group: group?.name ?? [], suffix: " in XREADGROUP with GROUP option"))
+                key: call.arguments[key], group: group?.name ?? [], suffix: " in XREADGROUP with GROUP option"
+            ))
     }
 
     /// - Parameter lastIDs: of each stream, for an XREAD that may block: what `$` stands for from now on.
@@ -213,14 +225,19 @@ struct StreamRead: SpanningCommand {
             return ranks.isEmpty ? nil : .entries(ranks: ranks)
         }
         defer { stream = writer.stream }
-        guard case .after(let id) = start else { return try deliverNew(by: &writer, call, on: &shard, journal: &journal) }
+        guard case .after(let id) = start else {
+            return try deliverNew(by: &writer, call, on: &shard, journal: &journal)
+        }
         let index = StreamKey.indexes(of: writer.name).adding(writer.consumer)
-        let ids = ranks(under: index, after: id, in: shard.view(of: stream)).map { shard.view(of: writer.stream).id(at: $0) }
+        let ids = ranks(under: index, after: id, in: shard.view(of: stream)).map {
+            shard.view(of: writer.stream).id(at: $0)
+        }
         try writer.touchConsumer(call, on: &shard, journal: &journal)
         for id in ids where shard.view(of: writer.stream).contains(.entries.adding(id)) {
             let old = shard.view(of: writer.stream).pendingEntry(id, of: writer.name)
             try writer.assign(
-                id, replacing: old, deliveredMillis: call.now.rawValue, deliveries: old?.nextDelivery ?? 1, call,
+                id, replacing: old, deliveredMillis: call.now.rawValue, deliveries: old?.nextDelivery ?? 1,
+                call,
                 on: &shard, journal: &journal)
         }
         return .pending(ids)

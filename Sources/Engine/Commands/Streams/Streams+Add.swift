@@ -24,7 +24,9 @@ extension Streams {
         fields.begin(fieldCount: count / 2, reserving: 256)
         for index in stride(from: first, to: first + count, by: 2) { fields.append(call.arguments[index]) }
         fields.endNames(sharing: shard.view(of: stream).sharedNames)
-        for index in stride(from: first + 1, to: first + count, by: 2) { fields.append(call.arguments[index]) }
+        for index in stride(from: first + 1, to: first + count, by: 2) {
+            fields.append(call.arguments[index])
+        }
         // An RDB file holds an entry in one string.
         guard fields.buffer.count + 8 * count < 500 << 20 else {
             throw .message("ERR Elements are too large to be stored")
@@ -34,7 +36,9 @@ extension Streams {
         if header.entriesAdded < .max { header.entriesAdded += 1 }
         try shard.put(.header, header.bytes, in: &stream)
         // A stream of one entry would gain nothing.
-        if !isNew, let list = fields.newList { share(fields.buffer.bytes.extracting(list), in: &stream, on: &shard) }
+        if !isNew, let list = fields.newList {
+            share(fields.buffer.bytes.extracting(list), in: &stream, on: &shard)
+        }
         shard.notify("xadd", .stream, call)
         journal.record(3 + count) {
             $0.bulk("XADD" as StaticString)
@@ -151,7 +155,8 @@ extension Streams {
             } else {
                 // Entries that stay do not count, so MAXLEN looks beyond the excess.
                 let candidates = if case .length = threshold { entries } else { entries.prefix(excess) }
-                let (leading, others) = removable(count, among: candidates, of: shard.view(of: stream), removal)
+                let (leading, others) = removable(
+                    count, among: candidates, of: shard.view(of: stream), removal)
                 for id in others { _ = removal.remove(id, from: &stream, on: &shard) }
                 count = leading
             }
@@ -196,7 +201,9 @@ enum RequestedID {
         if text.spells("*") {
             self = .any
         } else if count > 2, text.from(count - 2).spells("-*") {
-            guard let millis = StreamID.number(text.extracting(0..<count - 2)) else { throw Streams.invalidID }
+            guard let millis = StreamID.number(text.extracting(0..<count - 2)) else {
+                throw Streams.invalidID
+            }
             self = .at(millis: millis)
         } else {
             guard let id = StreamID(parsing: text) else { throw Streams.invalidID }

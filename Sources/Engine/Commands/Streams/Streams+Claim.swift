@@ -43,7 +43,8 @@ extension Streams {
             let counted = options.wantsIDs ? old?.deliveries ?? 1 : old?.nextDelivery ?? 2
             try writer.touchConsumer(call, on: &shard, journal: &journal)
             try writer.assign(
-                id, replacing: old, deliveredMillis: options.deliveredMillis, deliveries: options.deliveries ?? counted, call,
+                id, replacing: old, deliveredMillis: options.deliveredMillis,
+                deliveries: options.deliveries ?? counted, call,
                 on: &shard, journal: &journal)
             claimed.append(id)
         }

@@ -30,7 +30,8 @@ extension Streams {
         guard count > 0 else { return reply.nullArray() }
         let stream = shard.view(of: found)
         let ranks = stream.ranks(under: .entries, from: first, through: last)
-        reply.streamEntries(at: isReversed ? ranks.suffix(count) : ranks.prefix(count), reversed: isReversed, of: stream)
+        reply.streamEntries(
+            at: isReversed ? ranks.suffix(count) : ranks.prefix(count), reversed: isReversed, of: stream)
     }
 
     /// XPENDING key group [[IDLE min-idle-time] start end count [consumer]]
@@ -50,7 +51,8 @@ extension Streams {
         stream.forEach(in: stream.ranks(under: prefix, from: filter.first, through: filter.last)) { element in
             guard count < filter.count, !reply.isOverLimit else { return false }
             let id = element.streamID
-            let entry = filter.consumer == nil ? PendingEntry(element.value) : stream.pendingEntry(id, of: group)
+            let entry =
+                filter.consumer == nil ? PendingEntry(element.value) : stream.pendingEntry(id, of: group)
             guard let entry, entry.idleMillis(at: call.now) >= filter.idleMillisMin else { return true }
             reply.array(4)
             reply.bulk(id)

@@ -63,7 +63,8 @@ extension Streams {
             guard old != nil || options.forces else { continue }
             try shard.put(.consumers(of: group).adding([]), ShortBytes(0), in: &writer.stream)
             try writer.assign(
-                id, replacing: old, deliveredMillis: 0, deliveries: options.deliveries(after: old?.deliveries ?? 0), call,
+                id, replacing: old, deliveredMillis: 0,
+                deliveries: options.deliveries(after: old?.deliveries ?? 0), call,
                 on: &shard, journal: &journal)
             count += 1
         }

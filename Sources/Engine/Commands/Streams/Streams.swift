@@ -135,7 +135,9 @@ extension ReplyWriter {
 }
 
 extension Shard {
-    mutating func put(_ key: StreamKey, _ value: ShortBytes, in stream: inout CollectionRef) throws(CommandError) {
+    mutating func put(_ key: StreamKey, _ value: ShortBytes, in stream: inout CollectionRef)
+        throws(CommandError)
+    {
         try put(key, bytes: value, in: &stream).checked()
     }
 

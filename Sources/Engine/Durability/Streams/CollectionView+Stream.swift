@@ -89,11 +89,14 @@ extension Element {
 
 // Writing a stream's map.
 extension Shard {
-    package mutating func put(_ key: StreamKey, value: RawSpan, in stream: inout CollectionRef) -> PutOutcome {
+    package mutating func put(_ key: StreamKey, value: RawSpan, in stream: inout CollectionRef) -> PutOutcome
+    {
         key.bytes.withBytes { put($0, value: value, in: &stream) }
     }
 
-    package mutating func put(_ key: StreamKey, bytes: ShortBytes, in stream: inout CollectionRef) -> PutOutcome {
+    package mutating func put(_ key: StreamKey, bytes: ShortBytes, in stream: inout CollectionRef)
+        -> PutOutcome
+    {
         bytes.withBytes { put(key, value: $0, in: &stream) }
     }
 

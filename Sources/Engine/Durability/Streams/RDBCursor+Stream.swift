@@ -25,7 +25,8 @@ struct StreamDecoder {
             let (first, pack) = (try cursor.unpacked(), try cursor.unpacked())
             guard first.count == 16 else { throw .value("a stream node's key is no entry ID") }
             var node = StreamNode(items: try PackedItems(.listpack, pack.span.raw))
-            try node.read(from: StreamID(first.span.raw, at: 0), after: &top, &summary, &sharedNames, into: &image)
+            try node.read(
+                from: StreamID(first.span.raw, at: 0), after: &top, &summary, &sharedNames, into: &image)
         case .streamSummary: try readSummary(&cursor, into: &image)
         case .group:
             try finishGroup()
@@ -43,7 +44,9 @@ struct StreamDecoder {
             }
         case .consumer:
             consumer = try cursor.unpacked()
-            image.append(.consumers(of: group).adding(consumer), ShortBytes(Int64(bitPattern: try cursor.littleEndian(8))))
+            image.append(
+                .consumers(of: group).adding(consumer),
+                ShortBytes(Int64(bitPattern: try cursor.littleEndian(8))))
         case .heldID: try readIndexEntry(&cursor, into: &image)
         case .returnedID:
             // Entries that no consumer holds go to one with an empty name, from which any can claim them.
@@ -150,7 +153,9 @@ private struct StreamNode: ~Copyable {
                 fields.append(items[index])
             }
             fields.endNames(sharing: sharedNames.span.raw)
-            if top != nil, let list = fields.newList { sharedNames += fields.buffer.bytes.extracting(list).copied() }
+            if top != nil, let list = fields.newList {
+                sharedNames += fields.buffer.bytes.extracting(list).copied()
+            }
             for index in stride(from: words.lowerBound + step - 1, to: words.upperBound, by: step) {
                 fields.append(items[index])
             }

@@ -18,7 +18,9 @@ package enum StreamFields {
 
     /// Visits each name with its value.
     @inline(__always)
-    package static func forEach(in entry: RawSpan, sharing shared: RawSpan, _ body: (RawSpan, RawSpan) -> Void) {
+    package static func forEach(
+        in entry: RawSpan, sharing shared: RawSpan, _ body: (RawSpan, RawSpan) -> Void
+    ) {
         var valueOffset = 0
         let list = number(in: entry, at: &valueOffset) - 1
         let names = list < 0 ? entry : shared

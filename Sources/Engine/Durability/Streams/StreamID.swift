@@ -35,7 +35,9 @@ package struct StreamID: Comparable, Hashable, Sendable, CustomStringConvertible
         guard number >= 0xF0 else { return bytes.append(UInt8(number)) }
         let length = 8 - number.leadingZeroBitCount / 8
         bytes.append(0xF0 + UInt8(length))
-        for place in (0..<length).reversed() { bytes.append(UInt8(truncatingIfNeeded: number &>> (8 * place))) }
+        for place in (0..<length).reversed() {
+            bytes.append(UInt8(truncatingIfNeeded: number &>> (8 * place)))
+        }
     }
 
     package var description: String { "\(millis)-\(sequence)" }

@@ -56,10 +56,14 @@ package struct AwaitedKeys {
         for key in keys {
             let queue = queue(for: key.hash)
             sibling = link(
-                Place(waiter: waiter, keyIndex: Int32(key.index), endsWithKey: endsWithKey, queue: queue, sibling: sibling))
+                Place(
+                    waiter: waiter, keyIndex: Int32(key.index), endsWithKey: endsWithKey, queue: queue,
+                    sibling: sibling))
             guard key.isDue else { continue }
             let untried = queues[Int(queue)].untried
-            if untried == Self.none || places[Int(untried)].waiter > waiter { queues[Int(queue)].untried = sibling }
+            if untried == Self.none || places[Int(untried)].waiter > waiter {
+                queues[Int(queue)].untried = sibling
+            }
             list(Int(queue))
         }
         placeOfWaiter[waiter] = sibling
@@ -86,7 +90,11 @@ package struct AwaitedKeys {
     private mutating func queue(for hash: KeyHash) -> Link {
         if let known = queueOfKey[hash] { return known }
         let link = freeQueues.popLast() ?? Link(queues.count)
-        if link == queues.count { queues.append(Queue(hash: hash)) } else { queues[Int(link)] = Queue(hash: hash) }
+        if link == queues.count {
+            queues.append(Queue(hash: hash))
+        } else {
+            queues[Int(link)] = Queue(hash: hash)
+        }
         queueOfKey[hash] = link
         return link
     }
@@ -117,13 +125,15 @@ package struct AwaitedKeys {
         (new.written, new.hasWritten) = (written, hasWritten)
         for old in queues where old.first != Self.none {
             let queue = new.queue(for: old.hash)
-            new.queues[Int(queue)] = Queue(hash: old.hash, needsPass: old.needsPass, isBusy: old.isBusy, isListed: old.isListed)
+            new.queues[Int(queue)] = Queue(
+                hash: old.hash, needsPass: old.needsPass, isBusy: old.isBusy, isListed: old.isListed)
             var link = old.first
             while link != Self.none {
                 let place = places[Int(link)]
                 let copy = new.link(
                     Place(
-                        waiter: place.waiter, keyIndex: place.keyIndex, endsWithKey: place.endsWithKey, queue: queue,
+                        waiter: place.waiter, keyIndex: place.keyIndex, endsWithKey: place.endsWithKey,
+                        queue: queue,
                         sibling: new.placeOfWaiter[place.waiter] ?? Self.none))
                 new.placeOfWaiter[place.waiter] = copy
                 if old.untried == link { new.queues[Int(queue)].untried = copy }
@@ -183,8 +193,11 @@ package struct AwaitedKeys {
 
     /// Takes the next waiter of the pass; nil at its end, and while the queue is busy.
     /// - Returns: also whether any waiter of the queue is retried when the key is gone.
-    package mutating func nextWaiter(_ hash: KeyHash) -> (number: UInt64, keyIndex: Int, anyEndsWithKey: Bool)? {
-        guard let queue = queueOfKey[hash].map(Int.init), !queues[queue].isBusy, queues[queue].untried != Self.none
+    package mutating func nextWaiter(_ hash: KeyHash) -> (
+        number: UInt64, keyIndex: Int, anyEndsWithKey: Bool
+    )? {
+        guard let queue = queueOfKey[hash].map(Int.init), !queues[queue].isBusy,
+            queues[queue].untried != Self.none
         else { return nil }
         let place = places[Int(queues[queue].untried)]
         queues[queue].untried = place.next

@@ -65,7 +65,8 @@ extension CoreState {
         chooseExpiryView(for: [])
         while let next = shard.awaited.nextWaiter(hash), let waiter = blocking.queued[next.number] {
             let request = waiter.request
-            let entry = shard.find(request.arguments[next.keyIndex], hash, in: waiter.database, at: now, .peek)
+            let entry = shard.find(
+                request.arguments[next.keyIndex], hash, in: waiter.database, at: now, .peek)
             guard waiter.wait.isMet(by: entry, key: next.keyIndex, of: request.arguments, on: shard) else {
                 // Unless the key is there in another database, nobody behind it can be served either.
                 if entry == nil, !next.anyEndsWithKey, !hasEntry(waiter, next.keyIndex, hash) {
