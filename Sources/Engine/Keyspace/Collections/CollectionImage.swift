@@ -17,6 +17,11 @@ package struct CollectionImage: Sendable {
     /// The memory that the elements take here.
     package var byteCount: Int { bytes.count }
 
+    /// Makes room for so many elements without values.
+    mutating func reserve(_ count: Int, keyBytes: Int) {
+        bytes.reserveCapacity(bytes.count + keyBytes + count * (kind == .sortedSet ? 16 : 8))
+    }
+
     package mutating func append(_ key: RawSpan) {
         append(Record(prefix: ScorePrefix.of(0), key: ByteRun(key)))
     }
@@ -42,7 +47,7 @@ package struct CollectionImage: Sendable {
         unsafe bytes.append(contentsOf: record.key.buffer)
         if isScored {
             append(word: record.prefix)
-        } else {
+        } else if record.value.count > 0 {
             unsafe bytes.append(contentsOf: record.value.buffer)
         }
         count += 1
@@ -61,18 +66,31 @@ package struct CollectionImage: Sendable {
 
     /// Stops when `body` answers false, and returns whether it never did.
     @discardableResult func forEachRecord(_ body: (Record) -> Bool) -> Bool {
+        forEachStored {
+            body(
+                kind == .sortedSet
+                    ? Record(prefix: $0.value.start.load(UInt64.self), key: $0.key)
+                    : Record(key: $0.key, value: $0.value))
+        }
+    }
+
+    /// Where an element lies in an image. Valid while the image lives unchanged.
+    struct Stored {
+        let start: Address
+
+        @inline(__always) private var lengths: UInt64 { start.load(UInt64.self) }
+        @inline(__always) var key: ByteRun { ByteRun(start + 8, Int(lengths & 0xFFFF_FFFF)) }
+        @inline(__always) var value: ByteRun { ByteRun(key.start + key.count, Int(lengths >> 32)) }
+    }
+
+    @discardableResult @inline(__always) func forEachStored(_ body: (Stored) -> Bool) -> Bool {
         // Unsafe: the lengths are those that `append` wrote.
         unsafe bytes.withUnsafeBytes { buffer in
             var rest = unsafe ByteRun(buffer)
             while rest.count > 0 {
-                let lengths = rest.start.load(UInt64.self)
-                let key = ByteRun(rest.start + 8, Int(lengths & 0xFFFF_FFFF))
-                let value = ByteRun(key.start + key.count, Int(lengths >> 32))
-                let record =
-                    kind == .sortedSet
-                    ? Record(prefix: value.start.load(UInt64.self), key: key) : Record(key: key, value: value)
-                guard body(record) else { return false }
-                rest = rest.dropping(8 + key.count + value.count)
+                let element = Stored(start: rest.start)
+                guard body(element) else { return false }
+                rest = rest.dropping(8 + element.key.count + element.value.count)
             }
             return true
         }

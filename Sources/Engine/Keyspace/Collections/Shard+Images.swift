@@ -104,9 +104,13 @@ extension Shard {
 
     private mutating func build(_ image: CollectionImage, in trees: inout Trees) -> LoadOutcome {
         var outcome = PutOutcome.added
-        image.forEachRecord { record in
-            outcome = append(record, image.kind, to: &trees)
-            return outcome == .added
+        if image.kind != .stream, image.count <= Self.sortedBuildCountMax {
+            outcome = buildSorted(image, in: &trees)
+        } else {
+            image.forEachRecord { record in
+                outcome = append(record, image.kind, to: &trees)
+                return outcome == .added
+            }
         }
         for (field, time) in image.deadlines where outcome == .added {
             // Unsafe: the field is used within the closure.

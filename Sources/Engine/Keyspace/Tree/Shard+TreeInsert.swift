@@ -56,11 +56,7 @@ extension Shard {
     private mutating func makeRoom(
         _ bytes: Int, at path: inout Tree.Path, in tree: inout Tree, isEdge: Bool
     ) -> Bool {
-        if tree.root == .none {
-            guard let leaf = makeNode(level: 0, payload: bytes, in: &tree) else { return false }
-            (tree.root, path.nodes[0]) = (leaf.handle, leaf.handle)
-            return true
-        }
+        if tree.root == .none { return addLeaf(payload: bytes, at: &path, in: &tree) }
         unshare(&path, in: &tree)
         while node(path, 0).count >= tree.leafCountMax
             || node(path, 0).payloadBytes + bytes > tree.leafBytesMax
@@ -71,8 +67,13 @@ extension Shard {
         return reserve(bytes, at: 0, &path, in: &tree)
     }
 
-    /// An empty leaf beside the path's, on the side of its position. The caller fills it.
-    private mutating func addLeaf(payload: Int, at path: inout Tree.Path, in tree: inout Tree) -> Bool {
+    /// An empty leaf beside the path's, on the side of its position, or the first one. The caller fills it.
+    mutating func addLeaf(payload: Int, at path: inout Tree.Path, in tree: inout Tree) -> Bool {
+        if tree.root == .none {
+            guard let leaf = makeNode(level: 0, payload: payload, in: &tree) else { return false }
+            (tree.root, path.nodes[0]) = (leaf.handle, leaf.handle)
+            return true
+        }
         guard makeSlot(above: 0, &path, in: &tree), let leaf = makeNode(level: 0, payload: payload, in: &tree)
         else { return false }
         if path[index: 0] > 0 { path[index: 1] += 1 }
