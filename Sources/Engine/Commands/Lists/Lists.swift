@@ -132,10 +132,16 @@ enum Lists {
     {
         let count = try call.integer(at: 2)
         var list = try shard.writeCollection(.list, call)
-        let found = shard.view(of: list).ranks(
+        var found = shard.view(of: list).ranks(
             of: call.arguments[3], from: count < 0 ? .back : .front,
             atMost: count == 0 ? .max : Int(clamping: count.magnitude))
-        for rank in count < 0 ? found : found.reversed() { shard.remove(ranks: rank..<rank + 1, from: &list) }
+        // From the back, so that the ranks stay valid, and neighbours in one step.
+        if count >= 0 { found.reverse() }
+        var first = 0
+        for index in found.indices where index + 1 == found.count || found[index + 1] != found[index] - 1 {
+            shard.remove(ranks: found[index]..<found[first] + 1, from: &list)
+            first = index + 1
+        }
         if !found.isEmpty { shard.notifyRemoval("lrem", .list, from: list, call) }
         reply.integer(found.count)
     }
@@ -177,12 +183,9 @@ extension CollectionView {
     fileprivate func ranks(
         of element: RawSpan, from end: End, skipping: Int = 0, atMost limit: Int, within length: Int = .max
     ) -> [Int] {
-        var (found, toSkip, rank) = ([Int](), skipping, end == .front ? 0 : count - 1)
-        forEach(in: end.ranks(length, of: count), reversed: end == .back) { candidate in
-            if candidate.key.isEqual(to: element) {
-                if toSkip > 0 { toSkip -= 1 } else { found.append(rank) }
-            }
-            rank += end == .front ? 1 : -1
+        var (found, toSkip) = ([Int](), skipping)
+        forEachRank(of: element, in: end.ranks(length, of: count), reversed: end == .back) { rank in
+            if toSkip > 0 { toSkip -= 1 } else { found.append(rank) }
             return found.count < limit
         }
         return found

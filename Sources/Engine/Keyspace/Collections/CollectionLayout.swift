@@ -128,6 +128,13 @@ extension Pack {
 
     func writeCount() { base.store(UInt16(count), at: byteCount) }
 
+    /// In a set of whole numbers.
+    func find(number key: ByteRun) -> Position? {
+        guard key.isWholeNumber else { return nil }
+        let (position, isFound) = seek(number: key)
+        return isFound ? position : nil
+    }
+
     /// In a small set, sorted set or hash: the record with this key, and where the new one belongs while that is still there.
     func place(_ record: Record, _ kind: ValueKind, _ encoding: Encoding) -> (old: Position?, new: Position) {
         if encoding == .intset, record.key.isWholeNumber {

@@ -33,7 +33,7 @@ package struct CollectionView: ~Escapable {
     private let entry: Entry?
     private let hasTrees: Bool
     private let addresses: AddressMap
-    private let hasher: KeyHasher
+    let hasher: KeyHasher
     /// Hash fields with an earlier deadline have expired, but may not be removed yet; 0 where there are none.
     private let horizon: UInt64
 
@@ -52,6 +52,8 @@ package struct CollectionView: ~Escapable {
 
     @inline(__always) private var trees: Trees? { hasTrees ? entry?.trees : nil }
     @inline(__always) private var pack: Pack? { hasTrees ? nil : entry?.pack(addresses) }
+
+    var isPacked: Bool { !hasTrees }
 
     /// The memory that the elements take.
     package var byteCount: Int { trees?.bytes ?? pack?.byteCount ?? 0 }
@@ -87,15 +89,37 @@ package struct CollectionView: ~Escapable {
         _ = pack?.forEach(in: ranks, reversed: reversed) { body(format.read($0)) }
     }
 
+    /// Visits those of some ranks of a list that hold `element`, until `body` answers false.
+    package func forEachRank(of element: RawSpan, in ranks: Range<Int>, reversed: Bool, _ body: (Int) -> Bool)
+    {
+        precondition(
+            kind == .list && ranks.lowerBound >= 0 && ranks.upperBound <= count, "a rank beyond the list")
+        let element = ByteRun(element)
+        var left = ranks
+        while !left.isEmpty {
+            // The pack at the near end of what is left, and the rank of its first element.
+            let rank = reversed ? left.upperBound - 1 : left.lowerBound
+            let path = trees?.main.path(toRank: rank, addresses)
+            guard let pack = path.map({ TreeNode($0.nodes[0], addresses).pack }) ?? pack else { return }
+            let first = path.map { rank - $0[index: 0] } ?? 0
+            let here = max(0, left.lowerBound - first)..<min(pack.count, left.upperBound - first)
+            guard pack.forEachIndex(of: element, in: here, reversed: reversed, { body(first + $0) }) else {
+                return
+            }
+            left = reversed ? left.dropLast(here.count) : left.dropFirst(here.count)
+        }
+    }
+
     // MARK: By key
 
     /// In a sorted set its prefix is the score.
-    private func find(_ key: ByteRun) -> Record? {
+    func find(_ key: ByteRun) -> Record? {
         if let pack {
             let position =
                 switch kind {
                 case .hash: pack.find(key, .pair)
                 case .sortedSet: pack.find(key, .shortScored)
+                case .set where count > 32 && entry?.header.encoding == .intset: pack.find(number: key)
                 default: pack.find(key, .plain)
                 }
             return position.map { kind.packFormat.read(pack.bytes(at: $0)) }
@@ -147,6 +171,10 @@ package struct CollectionView: ~Escapable {
         let key = ByteRun(key)
         if kind == .stream {
             let (rank, isFound) = seek(Record(prefix: key.leadingWord, key: key))
+            return isFound && after ? rank + 1 : rank
+        }
+        if count > 0, case let prefix = self[0].record.prefix, prefix == self[count - 1].record.prefix {
+            let (rank, isFound) = seek(Record(prefix: prefix, key: key))
             return isFound && after ? rank + 1 : rank
         }
         var (low, high) = (0, count)

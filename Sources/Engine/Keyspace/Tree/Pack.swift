@@ -126,19 +126,38 @@ struct Pack {
     func seek(number: ByteRun) -> (Position, isFound: Bool) {
         let minus = UInt8(ascii: "-")
         let isNegative = number.start[0] == minus
-        var at = Position()
-        while at.index < count {
-            let other = bytes(at: at)
+        var (low, high) = (Position(), count)
+        while low.index < high {
+            let index = (low.index &+ high) >> 1
+            let middle = Position(index: index, offset: low.offset &+ size(from: low.index, to: index))
+            let other = bytes(at: middle)
+            // Of the magnitudes. A number of the other sign counts as the smaller one.
+            var order = -1
             if (other.start[0] == minus) == isNegative {
-                let order =
-                    other.count == number.count ? other.compare(to: number) : other.count &- number.count
-                if isNegative ? order <= 0 : order >= 0 { return (at, order == 0) }
-            } else if isNegative {
-                break
+                order = other.count == number.count ? other.compare(to: number) : other.count &- number.count
             }
-            at = next(at)
+            if order == 0 { return (middle, true) }
+            if (order < 0) != isNegative { low = next(middle) } else { high = index }
         }
-        return (at, false)
+        return (low, false)
+    }
+
+    /// Visits the indices of the plain records in a range, which is not empty, that equal `element`, until `body` answers false.
+    /// Returns whether it never did.
+    @inline(__always)
+    func forEachIndex(of element: ByteRun, in range: Range<Int>, reversed: Bool, _ body: (Int) -> Bool)
+        -> Bool
+    {
+        // Elements of one list tend to differ at their end.
+        let last = element.count &- 1
+        var index = reversed ? range.upperBound : range.lowerBound &- 1
+        return forEach(in: range, reversed: reversed) { record in
+            index &+= reversed ? -1 : 1
+            guard record.count == element.count, last < 0 || record.start[last] == element.start[last],
+                record.isEqual(to: element)
+            else { return true }
+            return body(index)
+        }
     }
 
     /// The record with this key, whatever the order. Only in a small collection, which has no records outside.
