@@ -19,7 +19,7 @@ public struct KeyImage: Sendable {
     /// In place of `bytes`, where the value is no string.
     var collection: CollectionImage?
     /// What a `SpanningCommand` has read, or why it could not.
-    var piece: (any Sendable)?
+    var piece: (any AnyObject & Sendable)?
     var error: CommandError?
 
     static let missing = KeyImage(kind: nil)

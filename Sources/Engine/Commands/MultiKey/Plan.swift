@@ -29,6 +29,19 @@ protocol SpanningCommand: Sendable {
 
     /// May move what a piece holds into the first piece of its shard, so that memory does not grow with the number of keys.
     func fold(_ piece: inout Piece, into first: inout Piece)
+
+    /// With all keys on one shard: writes the reply, and returns the writes that are left to do. By default it runs the rounds.
+    /// - Parameter effects: is on only if the journal gets the single changes instead of the call.
+    static func runOnOneShard(
+        _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, effects: inout EffectLog
+    ) throws(CommandError) -> [KeyWrite]
+
+    // No command implements these two. As requirements, they are compiled for each command's own types.
+    func images(
+        _ call: borrowing Call, keys: [Int], room: Int, on shard: inout Shard, effects: inout EffectLog
+    ) -> [(index: Int, image: KeyImage)]
+    mutating func decide(_ call: borrowing Call, images: [KeyImage], reply: inout ReplyWriter)
+        throws(CommandError) -> Decision
 }
 
 extension SpanningCommand {
@@ -49,6 +62,13 @@ enum Decision {
     case write([KeyWrite])
 }
 
+/// A piece inside a `KeyImage`, which does not know its type.
+private final class PieceBox<Piece: Sendable>: Sendable {
+    let piece: Piece
+
+    init(_ piece: Piece) { self.piece = piece }
+}
+
 /// What a round has read: a piece for each key in order, then those of whole shards.
 struct Pieces<Piece: Sendable> {
     fileprivate let images: [KeyImage]
@@ -59,16 +79,17 @@ struct Pieces<Piece: Sendable> {
     subscript(position: Int) -> Piece {
         get throws(CommandError) {
             if let error = images[position].error { throw error }
-            guard let piece = images[position].piece as? Piece else {
+            guard let box = images[position].piece as? PieceBox<Piece> else {
                 preconditionFailure("a command decides on the pieces that it has read itself")
             }
-            return piece
+            return box.piece
         }
     }
 
     /// All of them, or the first error.
     func all() throws(CommandError) -> [Piece] {
         var pieces: [Piece] = []
+        pieces.reserveCapacity(count)
         for position in 0..<count { pieces.append(try self[position]) }
         return pieces
     }
@@ -107,12 +128,7 @@ package struct Plan: Sendable {
         case .simple: return keys.isEmpty ? [] : MultiKey.gather(call, keys: keys, on: &shard)
         case .failed: return []
         case .spanning(let command):
-            var records = effects.isOn ? effects.beginRecords() : Records()
-            let changes = shard.changes
-            let images = command.images(call, keys: keys, room: replyRoom, on: &shard, journal: &records)
-            if records.isOn { effects.endRecords(&records, of: call, on: &shard) }
-            if shard.changes != changes { shard.wakeWaiters(of: call) }
-            return images
+            return command.images(call, keys: keys, room: replyRoom, on: &shard, effects: &effects)
         }
     }
 
@@ -151,27 +167,59 @@ package struct Plan: Sendable {
     static func run(
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, effects: inout EffectLog
     ) throws(CommandError) {
-        var plan = Plan(call, version: reply.version)
-        let keys = Array(call.keyIndices)
-        while true {
-            let images = plan.read(call, keys: keys, replyRoom: reply.room, on: &shard, effects: &effects)
-                .map(\.image)
-            guard let writes = plan.decide(call, images, reply: &reply) else { continue }
-            for write in writes.filter({ !$0.frees }) + writes.filter(\.frees) {
+        guard let type = CommandBody.all[Int(call.command.rawValue)]?.spanning else {
+            preconditionFailure("a command without a function spans its keys")
+        }
+        let place = reply.place()
+        let writes: [KeyWrite]
+        do throws(CommandError) {
+            writes = try type.runOnOneShard(call, on: &shard, reply: &reply, effects: &effects)
+        } catch {
+            reply.discard(from: place)
+            return error.write(for: call, reply: &reply)
+        }
+        for pass in 0..<2 {
+            for write in writes where write.frees == (pass == 1) {
                 guard MultiKey.apply(write, of: call, on: &shard, effects: &effects) else {
                     throw .outOfMemory
                 }
             }
-            return
         }
     }
 }
 
 extension SpanningCommand {
-    fileprivate func images(
-        _ call: borrowing Call, keys: [Int], room: Int, on shard: inout Shard, journal: inout Records
+    static func runOnOneShard(
+        _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, effects: inout EffectLog
+    ) throws(CommandError) -> [KeyWrite] {
+        try runRounds(call, on: &shard, reply: &reply, effects: &effects)
+    }
+
+    /// All rounds on one shard.
+    static func runRounds(
+        _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, effects: inout EffectLog
+    )
+        throws(CommandError) -> [KeyWrite]
+    {
+        var command = try Self(call, version: reply.version)
+        let keys = Array(call.keyIndices)
+        while true {
+            let images = command.images(call, keys: keys, room: reply.room, on: &shard, effects: &effects)
+            switch try command.decide(call, images: images.map(\.image), reply: &reply) {
+            case .done: return []
+            case .write(let writes): return writes
+            case .readAgain: continue
+            }
+        }
+    }
+
+    func images(
+        _ call: borrowing Call, keys: [Int], room: Int, on shard: inout Shard, effects: inout EffectLog
     ) -> [(index: Int, image: KeyImage)] {
+        var journal = effects.isOn ? effects.beginRecords() : Records()
+        let changes = shard.changes
         var images: [(index: Int, image: KeyImage)] = []
+        images.reserveCapacity(keys.count + 1)
         var (command, room) = (self, room)
         var first: (position: Int, piece: Piece)?
         for index in call.command.readsUndeclaredKeys(call.arguments) ? keys + [Plan.wholeShard] : keys {
@@ -182,7 +230,7 @@ extension SpanningCommand {
                 room = max(0, room - command.replyBytes(in: piece))
                 if var earlier = first.take() {
                     fold(&piece, into: &earlier.piece)
-                    (first, image.piece) = (earlier, piece)
+                    (first, image.piece) = (earlier, PieceBox(piece))
                 } else {
                     first = (images.count, piece)
                 }
@@ -191,11 +239,13 @@ extension SpanningCommand {
             }
             images.append((index, image))
         }
-        if let first { images[first.position].image.piece = first.piece }
+        if let first { images[first.position].image.piece = PieceBox(first.piece) }
+        if journal.isOn { effects.endRecords(&journal, of: call, on: &shard) }
+        if shard.changes != changes { shard.wakeWaiters(of: call) }
         return images
     }
 
-    fileprivate mutating func decide(_ call: borrowing Call, images: [KeyImage], reply: inout ReplyWriter)
+    mutating func decide(_ call: borrowing Call, images: [KeyImage], reply: inout ReplyWriter)
         throws(CommandError) -> Decision
     {
         try decide(call, Pieces(images: images), reply: &reply)

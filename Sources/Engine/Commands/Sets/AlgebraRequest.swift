@@ -30,7 +30,8 @@ struct AlgebraRequest: Sendable {
     let hasScores: Bool
     /// Argument indices.
     private(set) var sources: Range<Int>
-    private(set) var weights: [Double] = []
+    /// By source; empty if all are 1.
+    private var weights: [Double] = []
     private(set) var aggregate = Aggregate.sum
     private(set) var repliesScores = false
     private(set) var limit = Int.max
@@ -53,7 +54,6 @@ struct AlgebraRequest: Sendable {
             }
             sources = 2..<2 + count
         }
-        weights = Array(repeating: 1, count: sources.count)
         do {
             try parseOptions(call)
         } catch {
@@ -64,7 +64,39 @@ struct AlgebraRequest: Sendable {
 
     /// What a member's score in one source contributes.
     func weighted(_ score: Double, in source: Int) -> Double {
-        aggregate == .count ? weights[source] : score * weights[source]
+        let weight = weights.isEmpty ? 1 : weights[source]
+        return aggregate == .count ? weight : score * weight
+    }
+
+    /// A member's score in a union after one more source. `total` is nil for the first source that has it.
+    func united(_ total: Double?, _ score: Double, in source: Int) -> Double {
+        let weighted = weighted(score, in: source)
+        let number = weighted.isNaN ? 0 : weighted
+        return total.map { aggregate.combine($0, number) } ?? number
+    }
+
+    /// Gives the candidates of an intersection the scores that their own source contributes.
+    func weigh(_ candidates: inout MemberList, of source: Int) {
+        guard hasScores, operation == .intersection else { return }
+        candidates.changeScores { united(nil, $0, in: source) }
+    }
+
+    /// Counts the candidates that another source has. In an intersection it also adds that source's scores.
+    func count(_ matches: [MemberList.Match], of source: Int, in candidates: inout MemberList) {
+        candidates.count(matches) { aggregate.combine($0, weighted($1, in: source)) }
+    }
+
+    /// The source at an argument index, which is empty if the key is missing.
+    func open(_ call: borrowing Call, key index: Int, on shard: inout Shard, _ mode: LookupMode)
+        throws(CommandError) -> CollectionRef
+    {
+        let key = call.arguments[index]
+        let hash = shard.hash(key)
+        let found =
+            shard.collection(hasScores ? .sortedSet : .set, key, hash, in: call.database, at: call.now, mode)
+            ?? shard.collection(.set, key, hash, in: call.database, at: call.now, .peek)
+        guard let found else { throw .wrongKind }
+        return found
     }
 
     private static func meaning(of command: CommandID) -> (Operation, Result, hasScores: Bool) {
@@ -95,8 +127,9 @@ struct AlgebraRequest: Sendable {
             let word = call.arguments[index]
             let rest = call.arguments.count - index - 1
             if combines, word.spells("weights"), rest >= sources.count {
+                weights = Array(repeating: 1, count: sources.count)
                 for source in weights.indices {
-                    guard let weight = FloatText.parse(call.arguments[index + 1 + source]) else {
+                    guard let weight = Score.parse(call.arguments[index + 1 + source]) else {
                         throw .message("ERR weight value is not a float")
                     }
                     weights[source] = weight

@@ -5,74 +5,60 @@ import Wire
 struct AlgebraResult: Sendable {
     private let request: AlgebraRequest
     /// Empty if the command only counts.
-    private var members: [SetAlgebra.Member] = []
-    /// Of a union: where each name is in `members`.
-    private var places: [[UInt8]: Int] = [:]
-    private var count = 0
-    /// A lower bound on the length of a reply that lists them.
-    private var replyBytes = 0
+    private var members = MemberList()
+    /// Members that were only counted.
+    private var counted = 0
 
     init(for request: AlgebraRequest) { self.request = request }
 
     /// Whether the LIMIT of SINTERCARD or ZINTERCARD is reached.
-    var isComplete: Bool { count >= request.limit }
+    var isComplete: Bool { counted >= request.limit }
 
     /// Whether the reply will be longer than `room` bytes.
     func exceeds(_ room: Int) -> Bool {
-        if case .members = request.result { replyBytes > room } else { false }
+        if case .members = request.result { members.nameBytes + 6 * members.count > room } else { false }
     }
 
-    /// Adds a member that is not there yet.
-    mutating func append(_ name: [UInt8], score: Double) {
-        count += 1
-        if case .count = request.result { return }
-        members.append(SetAlgebra.Member(name: name, score: score))
-        replyBytes += name.count + 6
+    /// Adds members that are not there yet.
+    mutating func append(_ found: MemberList) {
+        if case .count = request.result { counted += found.count } else { members.append(contentsOf: found) }
     }
 
-    /// Adds a member, or aggregates its score if it is there.
-    mutating func merge(_ name: [UInt8], score: Double) {
-        if let place = places[name] {
-            members[place].score = request.aggregate.combine(members[place].score, score)
-        } else {
-            places[name] = members.count
-            append(name, score: score)
-        }
+    /// Adds members of a source to a union, and aggregates the scores of those that are there.
+    mutating func merge(_ more: MemberList, of source: Int) {
+        members.merge(more) { [request] in request.united($0, $1, in: source) }
+    }
+
+    mutating func merge(_ view: CollectionView, ranks: Range<Int>, of source: Int) {
+        members.merge(view, ranks: ranks) { [request] in request.united($0, $1, in: source) }
     }
 
     /// Writes the reply, and returns the write of a STORE form.
-    mutating func finish(_ call: borrowing Call, _ reply: inout ReplyWriter) -> Decision {
-        places = [:]
-        defer { members = [] }
+    mutating func finish(_ call: borrowing Call, _ reply: inout ReplyWriter) -> [KeyWrite] {
+        members.dropIndex()
+        defer { members = MemberList() }
         switch request.result {
-        case .count: reply.integer(min(count, request.limit))
-        case .members where request.hasScores:
-            reply.members(count, withScores: request.repliesScores)
-            members.sort {
-                $0.score == $1.score ? $0.name.lexicographicallyPrecedes($1.name) : $0.score < $1.score
-            }
-            for member in members where !reply.isOverLimit {
-                let name = member.name
-                reply.member(name.span.raw, score: request.repliesScores ? member.score : nil)
-            }
+        case .count: reply.integer(min(counted, request.limit))
         case .members:
-            reply.set(count)
-            for name in members.lazy.map(\.name) { reply.bulk(name.span.raw) }
-        case .stored(let event):
-            var image = CollectionImage(kind: request.hasScores ? .sortedSet : .set)
-            for member in members {
-                let name = member.name
-                if request.hasScores {
-                    image.append(name.span.raw, score: member.score)
-                } else {
-                    image.append(name.span.raw)
-                }
+            if request.hasScores {
+                reply.members(members.count, withScores: request.repliesScores)
+                members.sort()
+            } else {
+                reply.set(members.count)
             }
-            reply.integer(count)
-            return .write([
-                .storing(image, at: 1, of: call, event: event, request.hasScores ? .sortedSet : .set)
-            ])
+            write(members, to: &reply)
+        case .stored(let event):
+            reply.integer(members.count)
+            let image = members.image(request.hasScores ? .sortedSet : .set)
+            return [.storing(image, at: 1, of: call, event: event, request.hasScores ? .sortedSet : .set)]
         }
-        return .done
+        return []
+    }
+
+    private func write(_ members: MemberList, to reply: inout ReplyWriter) {
+        for place in 0..<members.count where !reply.isOverLimit {
+            reply.member(
+                members.name(at: place), score: request.repliesScores ? members.score(at: place) : nil)
+        }
     }
 }

@@ -18,16 +18,21 @@ struct RandomRanks: RandomNumberGenerator {
 
     mutating func one(of total: Int) -> Int { Int.random(in: 0..<total, using: &self) }
 
-    /// Up to `count` different ranks, by Floyd's algorithm.
+    /// `count` different ranks, fewer than `total`, by Floyd's algorithm.
     mutating func distinct(_ count: Int, of total: Int) -> [Int] {
-        guard count < total else { return Array(0..<total) }
-        var (ranks, taken) = ([Int](), Set<Int>(minimumCapacity: count))
-        for limit in total - count..<total {
-            let drawn = one(of: limit + 1)
-            let rank = taken.contains(drawn) ? limit : drawn
-            taken.insert(rank)
+        var ranks: [Int] = []
+        ranks.reserveCapacity(count)
+        // A hash table of the ranks taken, at most half full. They are random, so they are their own hashes.
+        var taken = [Int](repeating: -1, count: 2 << (Int.bitWidth - count.leadingZeroBitCount))
+        func take(_ rank: Int) -> Bool {
+            var slot = rank & (taken.count - 1)
+            while taken[slot] >= 0, taken[slot] != rank { slot = (slot + 1) & (taken.count - 1) }
+            guard taken[slot] < 0 else { return false }
+            taken[slot] = rank
             ranks.append(rank)
+            return true
         }
+        for limit in total - count..<total where !take(one(of: limit + 1)) { _ = take(limit) }
         ranks.shuffle(using: &self)
         return ranks
     }
@@ -42,6 +47,13 @@ struct RandomRanks: RandomNumberGenerator {
         let tooLong = CommandError.message(
             "ERR value is out of range: the reply would exceed proto-max-bulk-len")
         guard count >= -call.stringLengthMax / 6 else { throw tooLong }
+        guard count < view.count else {
+            reply.members(view.count, withScores: withScores)
+            return view.forEach(in: 0..<view.count) { element in
+                reply.member(element.key, score: withScores ? element.score : nil)
+                return !reply.isOverLimit
+            }
+        }
         let ranks = count < 0 ? [] : distinct(count, of: view.count)
         let (length, start) = (count < 0 ? -count : ranks.count, reply.buffer.count)
         reply.members(length, withScores: withScores)

@@ -3,19 +3,23 @@ import Wire
 
 /// Union, intersection and difference of sets and of sorted sets, with their STORE and CARD forms.
 ///
-/// The first round learns the sizes of the sources. Each further round copies one batch of members, so the working memory is the
-/// result and one batch, however many keys are named. A union goes through all sources. The others go through one, the smallest or
-/// the first, and look its members up in the other sources in the next round.
+/// With keys on several shards, the first round learns the sizes of the sources and copies the small ones. Each further round copies
+/// one batch of members, so the working memory is the result and one batch, however many keys are named. A union goes through all
+/// sources. The others go through one, the smallest or the first, and look its members up in the other sources in the next round.
 struct SetAlgebra: SpanningCommand {
-    struct Member: Sendable {
-        var name: [UInt8]
-        var score: Double
-    }
-
     struct Size: Sendable {
-        var count = 0
+        let count: Int
         /// Memory that a copy of all members takes, about.
-        var bytes = 0
+        let bytes: Int
+        /// See `CollectionView.lookupsPerScan`.
+        let lookupsPerScan: Int
+
+        init() { (count, bytes, lookupsPerScan) = (0, 0, 0) }
+
+        init(of view: CollectionView) {
+            (count, lookupsPerScan) = (view.count, view.lookupsPerScan)
+            bytes = view.byteCount + view.count * SetAlgebra.memberBytes
+        }
 
         /// About how many members fit into `room` bytes; at least one.
         func count(within room: Int) -> Int { bytes <= room ? count : max(1, room / (bytes / count)) }
@@ -23,13 +27,15 @@ struct SetAlgebra: SpanningCommand {
 
     struct Piece: Sendable {
         var size = Size()
-        var members: [Member] = []
+        var members = MemberList()
         /// The `candidates` that the key has.
-        var hits: [(place: Int, score: Double)] = []
+        var hits: [MemberList.Match] = []
     }
 
-    /// What a `Member` takes besides its name.
-    private static var memberBytes: Int { 64 }
+    /// What a member of a `MemberList` takes besides its name.
+    private static var memberBytes: Int { 48 }
+    /// Copying a source of up to so many members costs less than another round.
+    private static var smallCountMax: Int { 128 }
     /// Hits in one round, unless there are so many sources that `candidatesMin` makes more.
     private static var hitsMax: Int { 1 << 16 }
     private static var candidatesMin: Int { 16 }
@@ -41,12 +47,10 @@ struct SetAlgebra: SpanningCommand {
     private var order: [Int]
     /// Where the next batch begins: a position in `order`, and a rank in that source.
     private var next = (step: 0, rank: 0)
-    /// By source: the ranks that this round copies.
-    private var batch: [Int: Range<Int>] = [:]
+    /// By source: the ranks that this round copies. Empty if it copies none.
+    private var batch: [Range<Int>] = []
     /// The members that this round looks up.
-    private var candidates: [Member] = []
-    /// Their places by name, where it is cheaper to go through the small sources than to ask them for each candidate.
-    private var candidatePlaces: [[UInt8]: Int] = [:]
+    private var candidates = MemberList()
     private var result: AlgebraResult
 
     init(_ call: borrowing Call, version: RESPVersion) throws(CommandError) {
@@ -60,7 +64,8 @@ struct SetAlgebra: SpanningCommand {
     }
 
     /// Every round visits every key, so the batch grows with their number.
-    private var batchBytes: Int { max(1 << 20, 256 * order.count) }
+    static func batchBytes(sources: Int) -> Int { max(1 << 20, 256 * sources) }
+    private var batchBytes: Int { Self.batchBytes(sources: order.count) }
 
     // MARK: On the shards
 
@@ -68,57 +73,35 @@ struct SetAlgebra: SpanningCommand {
         _ call: borrowing Call, key index: Int, on shard: inout Shard, journal: inout Records
     ) throws(CommandError) -> Piece {
         let source = index - request.sources.lowerBound
-        guard request.sources.contains(index), sizes.isEmpty || isRead(source),
-            let id = shard.find(call, key: index, sizes.isEmpty ? call.reading : .peek)
-        else { return Piece() }
-        let (kind, key) = (shard.kind(of: id), call.arguments[index])
-        guard kind == .set || kind == .sortedSet && request.hasScores,
-            let set = shard.collection(kind, key, shard.hash(key), in: call.database, at: call.now, .peek)
-        else { throw .wrongKind }
+        guard request.sources.contains(index), sizes.isEmpty || isRead(source) else { return Piece() }
+        let set = try request.open(call, key: index, on: &shard, sizes.isEmpty ? call.reading : .peek)
         let view = shard.view(of: set)
-        let size = Size(count: set.count, bytes: view.byteCount + set.count * Self.memberBytes)
-        var piece = Piece(size: size)
-        let ranks = sizes.isEmpty ? firstRanks(of: source, size) : batch[source] ?? 0..<0
-        view.forEach(in: ranks.clamped(to: 0..<set.count)) { element in
-            piece.members.append(Member(name: element.key.copied(), score: kind == .set ? 1 : element.score))
-            return true
-        }
-        if !candidates.isEmpty, source != order[0] { piece.hits = hits(in: view) }
+        var piece = Piece(size: Size(of: view))
+        let ranks = sizes.isEmpty ? firstRanks(of: source, piece.size) : batchRanks(of: source)
+        piece.members.append(view, ranks: ranks.clamped(to: 0..<set.count))
+        if candidates.count > 0, source != order[0] { piece.hits = candidates.matches(in: view) }
         return piece
     }
 
+    private func batchRanks(of source: Int) -> Range<Int> { batch.isEmpty ? 0..<0 : batch[source] }
+
     /// Whether a round after the first needs this source.
     private func isRead(_ source: Int) -> Bool {
-        sizes[source].count > 0 && (!candidates.isEmpty || batch[source] != nil)
+        sizes[source].count > 0 && (candidates.count > 0 || !batchRanks(of: source).isEmpty)
     }
 
-    /// What is copied before the sizes are known, which saves small commands a round.
+    /// What is copied before the sizes are known, which saves small commands one round or two.
     private func firstRanks(of source: Int, _ size: Size) -> Range<Int> {
-        switch request.operation {
-        case .union: return 0..<(size.bytes <= batchBytes / order.count ? size.count : 0)
-        case .difference where source == 0:
-            let most = max(Self.candidatesMin, Self.hitsMax / order.count)
+        let most = max(Self.candidatesMin, Self.hitsMax / order.count)
+        if request.operation == .difference, source == 0 {
             return 0..<min(size.count(within: batchBytes), most)
-        default: return 0..<0
         }
-    }
-
-    private func hits(in view: CollectionView) -> [(place: Int, score: Double)] {
-        var hits: [(place: Int, score: Double)] = []
-        let isSet = view.kind == .set
-        if view.count < candidatePlaces.count {
-            view.forEach { element in
-                guard let place = candidatePlaces[element.key.copied()] else { return }
-                hits.append((place, isSet ? 1 : element.score))
-            }
-            return hits
-        }
-        for (place, candidate) in candidates.enumerated() {
-            let name = candidate.name
-            let score = isSet ? (view.contains(name.span.raw) ? 1 : nil) : view.score(of: name.span.raw)
-            if let score { hits.append((place, score)) }
-        }
-        return hits
+        let isSmall =
+            request.operation == .union
+            ? size.bytes <= batchBytes / order.count
+            : size.count <= min(Self.smallCountMax, most)
+                && size.bytes <= min(32 << 10, batchBytes / order.count)
+        return 0..<(isSmall ? size.count : 0)
     }
 
     // MARK: Between the rounds
@@ -126,7 +109,8 @@ struct SetAlgebra: SpanningCommand {
     mutating func decide(
         _ call: borrowing Call, _ pieces: Pieces<Piece>, reply: inout ReplyWriter
     ) throws(CommandError) -> Decision {
-        let sources = Array(try pieces.all().suffix(order.count))
+        var sources = try pieces.all()
+        sources.removeFirst(sources.count - order.count)
         if let error = request.optionError { throw error }
         if sizes.isEmpty {
             begin(with: sources)
@@ -138,7 +122,7 @@ struct SetAlgebra: SpanningCommand {
         } else if request.operation == .union {
             unite(sources)
         } else {
-            keepCandidates(by: sources)
+            keepCandidates { source, _ in sources[source].hits }
             takeCandidates(from: sources)
         }
         if result.exceeds(reply.room) {
@@ -146,32 +130,37 @@ struct SetAlgebra: SpanningCommand {
             return .done
         }
         planBatch()
-        return result.isComplete || batch.isEmpty && candidates.isEmpty
-            ? result.finish(call, &reply) : .readAgain
+        guard result.isComplete || batch.isEmpty && candidates.count == 0 else { return .readAgain }
+        return .write(result.finish(call, &reply))
     }
 
     private mutating func begin(with sources: [Piece]) {
         sizes = sources.map(\.size)
         // Sums of floating-point numbers depend on their order: the smallest source comes first, as in Redis.
         if request.operation != .difference { order.sort { sources[$0].size.count < sources[$1].size.count } }
-        if request.operation == .difference {
-            takeCandidates(from: sources)
-            next.rank = candidates.count
-        } else if request.operation == .union, sources.allSatisfy({ $0.members.count == $0.size.count }) {
+        let areCopied = sources.allSatisfy { $0.members.count == $0.size.count }
+        if request.operation == .union {
+            guard areCopied else { return }
             unite(sources)
-            next.step = order.count
+            return next.step = order.count
         }
+        takeCandidates(from: sources)
+        next.rank = candidates.count
+        guard areCopied else { return }
+        candidates.makeIndex()
+        keepCandidates { source, candidates in candidates.matches(in: sources[source].members) }
     }
 
     /// Chooses the members that the next round copies; none if all have been.
     private mutating func planBatch() {
-        batch = [:]
+        batch = []
         let isUnion = request.operation == .union
         var room = batchBytes
         while room > 0, next.step < (isUnion ? order.count : 1) {
             let (source, size) = (order[next.step], sizes[order[next.step]])
             let count = min(size.count - next.rank, size.count(within: room), isUnion ? .max : candidatesMax)
             if count > 0 {
+                if batch.isEmpty { batch = Array(repeating: 0..<0, count: order.count) }
                 batch[source] = next.rank..<next.rank + count
                 room -= count * (size.bytes / size.count)
             }
@@ -190,41 +179,25 @@ struct SetAlgebra: SpanningCommand {
         return most
     }
 
-    private func weighted(_ member: Member, of source: Int) -> Double {
-        let score = request.weighted(member.score, in: source)
-        return score.isNaN ? 0 : score
-    }
-
     private mutating func unite(_ sources: [Piece]) {
-        for source in order {
-            for member in sources[source].members {
-                let score = weighted(member, of: source)
-                result.merge(member.name, score: score)
-            }
-        }
+        for source in order { result.merge(sources[source].members, of: source) }
     }
 
     private mutating func takeCandidates(from sources: [Piece]) {
-        (candidates, candidatePlaces) = (sources[order[0]].members, [:])
+        candidates = sources[order[0]].members
         let count = candidates.count
-        let saved = sizes.reduce(0) { $0 + ($1.count > 0 ? max(0, count - $1.count) : 0) }
-        guard saved > 8 * count else { return }
-        for (place, candidate) in candidates.enumerated() { candidatePlaces[candidate.name] = place }
+        if order.dropFirst().contains(where: { sizes[$0].count > 0 && sizes[$0].lookupsPerScan <= count }) {
+            candidates.makeIndex()
+        }
     }
 
-    /// Adds to the result the candidates that all other sources have, or for a difference none.
-    private mutating func keepCandidates(by sources: [Piece]) {
-        let isDifference = request.operation == .difference
-        var scores = candidates.map { isDifference ? $0.score : weighted($0, of: order[0]) }
-        var holders = [Int](repeating: 0, count: candidates.count)
-        for source in order.dropFirst() {
-            for (place, score) in sources[source].hits {
-                holders[place] += 1
-                scores[place] = request.aggregate.combine(scores[place], request.weighted(score, in: source))
-            }
-        }
-        for place in candidates.indices where holders[place] == (isDifference ? 0 : order.count - 1) {
-            result.append(candidates[place].name, score: scores[place])
-        }
+    /// Moves to the result the candidates that all other sources have, or for a difference none.
+    private mutating func keepCandidates(hits: (_ source: Int, MemberList) -> [MemberList.Match]) {
+        var kept = MemberList()
+        swap(&kept, &candidates)
+        request.weigh(&kept, of: order[0])
+        for source in order.dropFirst() { request.count(hits(source, kept), of: source, in: &kept) }
+        kept.keep(withMatches: request.operation == .difference ? 0 : order.count - 1)
+        result.append(kept)
     }
 }

@@ -99,27 +99,25 @@ enum Sets {
         if count != nil { reply.set(taken) } else if taken == 0 { reply.null() }
         guard taken > 0 else { return }
         var random = RandomRanks(call, on: shard)
+        let takesAll = taken == set.count
         for first in stride(from: 0, to: taken, by: recordedMax) {
             let batch = min(recordedMax, taken - first)
-            var members: [[UInt8]] = []
-            for _ in 0..<batch {
-                let rank = random.one(of: set.count)
-                if journal.isOn { members.append(member(at: rank, of: set, on: shard)) }
-                shard.view(of: set).writeMembers(in: rank..<rank + 1, to: &reply)
-                shard.remove(ranks: rank..<rank + 1, from: &set)
+            var members = MemberList()
+            for _ in 0..<(takesAll ? 1 : batch) {
+                let rank = takesAll ? first : random.one(of: set.count)
+                let ranks = rank..<rank + (takesAll ? batch : 1)
+                if journal.isOn { members.append(shard.view(of: set), ranks: ranks) }
+                shard.view(of: set).writeMembers(in: ranks, to: &reply)
+                if !takesAll { shard.remove(ranks: ranks, from: &set) }
             }
             journal.record(2 + batch) { words in
                 words.bulk("SREM" as StaticString)
                 words.bulk(call.key)
-                for member in members { words.bulk(member.span.raw) }
+                for place in 0..<members.count { words.bulk(members.name(at: place)) }
             }
         }
+        if takesAll { shard.remove(ranks: 0..<taken, from: &set) }
         shard.notifyRemoval("spop", .set, from: set, call)
-    }
-
-    private static func member(at rank: Int, of set: CollectionRef, on shard: borrowing Shard) -> [UInt8] {
-        let view = shard.view(of: set)
-        return view[rank].key.copied()
     }
 }
 
@@ -129,6 +127,29 @@ struct SetMove: SpanningCommand {
     typealias Piece = Bool?
 
     init(_ call: borrowing Call, version: RESPVersion) {}
+
+    static func runOnOneShard(
+        _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, effects: inout EffectLog
+    ) throws(CommandError) -> [KeyWrite] {
+        guard !effects.isOn else { return try runRounds(call, on: &shard, reply: &reply, effects: &effects) }
+        var source = try shard.writeCollection(.set, call)
+        guard source.exists else {
+            reply.integer(0)
+            return []
+        }
+        var target = try shard.writeCollection(.set, call, key: 2)
+        let member = call.arguments[3]
+        let isMember = shard.view(of: source).contains(member)
+        reply.integer(isMember ? 1 : 0)
+        guard isMember, !call.key.isEqual(to: call.arguments[2]) else { return [] }
+        // First the step that can fail.
+        guard shard.admit(bytes: call.arguments[2].byteCount + member.byteCount, elements: 3, to: &target)
+        else { throw .outOfMemory }
+        if try shard.add(member, to: &target).checked() == .added { shard.notify("sadd", .set, call, key: 2) }
+        _ = shard.remove(member, from: &source)
+        shard.notifyRemoval("srem", .set, from: source, call)
+        return []
+    }
 
     func read(
         _ call: borrowing Call, key index: Int, on shard: inout Shard, journal: inout Records

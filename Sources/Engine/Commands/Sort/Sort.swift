@@ -7,13 +7,33 @@ import Wire
 struct Sort: SpanningCommand {
     struct Piece: Sendable {
         var kind: ValueKind?
-        var elements: [[UInt8]] = []
-        /// By element and pattern: `place * patterns.count + pattern`.
-        var values: [Int: [UInt8]] = [:]
+        /// The elements, or in a later round the values that the patterns name.
+        var strings = MemberList()
+        /// Which of `strings` belongs to a position: `place * patterns.count + pattern`.
+        var values: [(position: Int, string: Int)] = []
+        /// Weights that are sorted as numbers, in place of `values`.
+        var scores: [(place: Int, score: Double)] = []
         /// The values exceed the client's output limit, or what can be stored.
         var isCut = false
         /// What the shard that was read may hold.
         var shardBytes = Int.max
+    }
+
+    /// What all shards have found in one round.
+    private struct Values {
+        var strings = MemberList()
+        /// By position: which of `strings`, or -1. Empty if nothing was found.
+        private var places: [Int] = []
+
+        init(_ pieces: [Piece], count: Int) {
+            for piece in pieces where !piece.values.isEmpty {
+                if places.isEmpty { places = Array(repeating: -1, count: count) }
+                for (position, string) in piece.values { places[position] = strings.count + string }
+                strings.append(contentsOf: piece.strings)
+            }
+        }
+
+        subscript(position: Int) -> Int? { places.isEmpty || places[position] < 0 ? nil : places[position] }
     }
 
     private enum Round { case elements, weights, results }
@@ -25,7 +45,7 @@ struct Sort: SpanningCommand {
     private var destination: Int?
     private var isList = false
     private var round = Round.elements
-    private var elements: [[UInt8]] = []
+    private var elements = MemberList()
     /// The largest result that STORE builds, counting `elementOverhead` for each element.
     private var storedBytesMax = Int.max
     private static let elementOverhead = 8
@@ -72,28 +92,56 @@ struct Sort: SpanningCommand {
             else { throw .wrongKind }
             piece.kind = kind
             if !call.flags.contains(.replays) { piece.shardBytes = shard.limitBytes }
-            shard.view(of: source).forEach { piece.elements.append($0.key.copied()) }
+            var ranks = 0..<source.count
+            let isWindow = keepsOrder && kind != .set
+            if isWindow {
+                ranks = window(of: source.count)
+                if isDescending { ranks = source.count - ranks.upperBound..<source.count - ranks.lowerBound }
+            }
+            piece.strings.append(shard.view(of: source), ranks: ranks, reversed: isWindow && isDescending)
         } else if round != .elements, index == Plan.wholeShard {
-            return lookUp(round == .weights ? [by].compactMap { $0 } : gets, call, on: &shard)
+            return try lookUp(round == .weights ? [by].compactMap { $0 } : gets, call, on: &shard)
         }
         return piece
     }
 
-    private func lookUp(_ patterns: [SortPattern], _ call: borrowing Call, on shard: inout Shard) -> Piece {
+    /// The places in the sorted order that LIMIT selects.
+    private func window(of count: Int) -> Range<Int> {
+        let first = min(max(offset, 0), count)
+        return first..<first + min(limit < 0 ? .max : limit, count - first)
+    }
+
+    private func lookUp(_ patterns: [SortPattern], _ call: borrowing Call, on shard: inout Shard)
+        throws(CommandError) -> Piece
+    {
         var piece = Piece()
         var room = round != .results ? .max : destination == nil ? replyRoom : storedBytesMax
         let overhead = destination == nil ? 6 : Self.elementOverhead
-        for (number, pattern) in patterns.enumerated() {
+        let (elements, wantsScores) = (elements, round == .weights && !isAlphabetic)
+        var key = ByteBuffer()
+        var areNumbers = true
+        for (number, pattern) in patterns.enumerated() where pattern.namesKeys {
             // An element that a list holds many times shares one copy of a large value.
-            var large: [[UInt8]: [UInt8]] = [:]
-            for (place, element) in elements.enumerated() {
-                guard let value = large[element] ?? pattern.value(for: element, call, on: &shard) else {
-                    continue
+            var large: [[UInt8]: Int] = [:]
+            for place in 0..<elements.count {
+                pattern.writeKey(for: elements.name(at: place), to: &key)
+                pattern.withValue(of: key.bytes, call, on: &shard) { value in
+                    if wantsScores {
+                        guard let score = Self.score(value) else { return areNumbers = false }
+                        return piece.scores.append((place, score))
+                    }
+                    room -= value.byteCount + overhead
+                    guard room >= 0 else { return }
+                    var string = piece.strings.count
+                    if value.byteCount > 256 {
+                        let name = elements.name(at: place).copied()
+                        if let shared = large[name] { string = shared } else { large[name] = string }
+                    }
+                    if string == piece.strings.count { piece.strings.append(value) }
+                    piece.values.append((place * patterns.count + number, string))
                 }
-                if value.count > 256 { large[element] = value }
-                room -= value.count + overhead
+                guard areNumbers else { throw Self.notNumber }
                 guard room >= 0 else { return Piece(isCut: true) }
-                piece.values[place * patterns.count + number] = value
             }
         }
         return piece
@@ -108,9 +156,8 @@ struct Sort: SpanningCommand {
             reply.exceedLimit()
             return .done
         }
-        let values = all.reduce(into: [Int: [UInt8]]()) { $0.merge($1.values) { first, _ in first } }
         if round == .elements {
-            elements = all[0].elements
+            elements = all[0].strings
             storedBytesMax = min(call.storedBytesMax, all[0].shardBytes)
             isList = all[0].kind == .list
             // A set has no order of its own to keep.
@@ -120,69 +167,135 @@ struct Sort: SpanningCommand {
                 return .readAgain
             }
         }
-        if round != .results {
-            if !keepsOrder { try sort(by: by == nil ? elements : elements.indices.map { values[$0] }) }
-            if isDescending { elements.reverse() }
-            elements = Array(elements.dropFirst(max(offset, 0)).prefix(limit < 0 ? .max : limit))
-            round = .results
-            if gets.contains(where: \.namesKeys) { return .readAgain }
+        guard round != .results else {
+            return try finish(Values(all, count: elements.count * gets.count), call, &reply)
         }
-        return try finish(values, call, &reply)
+        if !keepsOrder {
+            let order = isAlphabetic ? alphabeticOrder(all) : try numericOrder(all)
+            elements.select(order)
+        }
+        round = .results
+        return gets.contains(where: \.namesKeys) ? .readAgain : try finish(Values([], count: 0), call, &reply)
     }
 
     private func tooLarge(_ call: borrowing Call) -> CommandError {
         storedBytesMax < call.storedBytesMax ? .outOfMemory : .exceedsMemory
     }
 
-    /// In ascending order of the weights; equal weights by the elements' bytes.
-    private mutating func sort(by weights: [[UInt8]?]) throws(CommandError) {
-        var scores: [Double] = []
-        for weight in isAlphabetic ? [] : weights {
-            let text = weight ?? []
-            guard let score = text.isEmpty ? 0 : Score.parse(text.span.raw) else {
-                throw .message("ERR One or more scores can't be converted into double")
-            }
-            scores.append(score)
-        }
-        let order = elements.indices.sorted { a, b in
-            if isAlphabetic, weights[a] != weights[b] {
-                guard let left = weights[a], let right = weights[b] else { return weights[a] == nil }
-                return left.lexicographicallyPrecedes(right)
-            }
-            if !isAlphabetic, scores[a] != scores[b] { return scores[a] < scores[b] }
-            // Redis leaves these in the list's order, also with DESC, and a replica must store what its primary does.
-            if isAlphabetic, isList { return isDescending ? a > b : a < b }
-            return elements[a].lexicographicallyPrecedes(elements[b])
-        }
-        elements = order.map { elements[$0] }
+    // MARK: Ordering
+
+    private static var notNumber: CommandError {
+        .message("ERR One or more scores can't be converted into double")
     }
 
-    private func finish(_ values: [Int: [UInt8]], _ call: borrowing Call, _ reply: inout ReplyWriter)
+    private static func score(_ text: RawSpan) -> Double? { text.isEmpty ? 0 : Score.parse(text) }
+
+    /// Equal weights are ordered by the elements' bytes.
+    private func numericOrder(_ pieces: [Piece]) throws(CommandError) -> [Int] {
+        let elements = elements
+        var scores = [Double](repeating: 0, count: elements.count)
+        for piece in pieces {
+            for (place, score) in piece.scores { scores[place] = score }
+        }
+        for place in 0..<(by == nil ? elements.count : 0) {
+            guard let score = Self.score(elements.name(at: place)) else { throw Self.notNumber }
+            scores[place] = score
+        }
+        return order(by: scores) { elements.compareNames($0, $1) }
+    }
+
+    /// An element without a weight comes first.
+    private func alphabeticOrder(_ pieces: [Piece]) -> [Int] {
+        let elements = elements
+        guard by != nil else {
+            return order(by: (0..<elements.count).map { elements.leadingWord(at: $0) }) {
+                elements.compareNames($0, $1)
+            }
+        }
+        let weights = Values(pieces, count: elements.count)
+        let words = (0..<elements.count).map { weights[$0].map { weights.strings.leadingWord(at: $0) } ?? 0 }
+        return order(by: words) { a, b in
+            if weights[a] != weights[b] {
+                guard let left = weights[a], let right = weights[b] else { return weights[a] == nil ? -1 : 1 }
+                let order = weights.strings.compareNames(left, right)
+                if order != 0 { return order }
+            }
+            // Redis leaves these in the list's order, also with DESC, and a replica must store what its primary does.
+            if isList { return isDescending ? b - a : a - b }
+            return elements.compareNames(a, b)
+        }
+    }
+
+    /// The places of the elements that LIMIT selects, in the order of the reply.
+    /// - Parameter compare: orders two places whose keys are equal, ascending.
+    private func order<Key: Comparable>(by keys: [Key], compare: (Int, Int) -> Int) -> [Int] {
+        let (window, isDescending) = (window(of: keys.count), isDescending)
+        guard !window.isEmpty else { return [] }
+        func precedes(_ a: (key: Key, place: Int), _ b: (key: Key, place: Int)) -> Bool {
+            if a.key != b.key { return (a.key < b.key) != isDescending }
+            return isDescending ? compare(a.place, b.place) > 0 : compare(a.place, b.place) < 0
+        }
+        // Only the first `window.upperBound` are needed. Whenever twice as many have gathered, the later half is dropped.
+        let most = max(2 * window.upperBound, 32)
+        var best: [(key: Key, place: Int)] = []
+        best.reserveCapacity(min(most, keys.count))
+        var last: (key: Key, place: Int)?
+        for place in keys.indices {
+            if let last, !precedes((keys[place], place), last) { continue }
+            best.append((keys[place], place))
+            guard best.count == most else { continue }
+            best.sort(by: precedes)
+            best.removeLast(most - window.upperBound)
+            last = best.last
+        }
+        best.sort(by: precedes)
+        return best[window].map(\.place)
+    }
+
+    // MARK: The result
+
+    private func finish(_ values: Values, _ call: borrowing Call, _ reply: inout ReplyWriter)
         throws(CommandError) -> Decision
     {
-        let width = max(1, gets.count)
-        let results = (0..<elements.count * width).lazy.map { [elements, gets] position -> [UInt8]? in
-            gets.isEmpty || gets[position % width].isElement ? elements[position / width] : values[position]
-        }
+        let count = elements.count * max(1, gets.count)
         guard let destination else {
-            reply.array(results.count)
-            for result in results {
-                if let result { reply.bulk(result.span.raw) } else { reply.null() }
-                guard reply.buffer.count > reply.limit else { continue }
-                reply.exceedLimit()
-                break
+            reply.array(count)
+            forEachResult(values) { result in
+                if let result { reply.bulk(result) } else { reply.null() }
+                if reply.buffer.count > reply.limit { reply.exceedLimit() }
+                return !reply.isOverLimit
             }
             return .done
         }
         var room = storedBytesMax
-        for result in results {
-            room -= (result?.count ?? 0) + Self.elementOverhead
-            guard room >= 0 else { throw tooLarge(call) }
+        forEachResult(values) { result in
+            room -= (result?.byteCount ?? 0) + Self.elementOverhead
+            return room >= 0
         }
+        guard room >= 0 else { throw tooLarge(call) }
         var image = CollectionImage(kind: .list)
-        for result in results.lazy.map({ $0 ?? [] }) { image.append(result.span.raw) }
-        reply.integer(results.count)
+        forEachResult(values) { result in
+            if let result { image.append(result) } else { image.append(RawSpan()) }
+            return true
+        }
+        reply.integer(count)
         return .write([.storing(image, at: destination, of: call, event: "sortstore", .list)])
+    }
+
+    /// Visits the strings of the result until `body` answers false.
+    private func forEachResult(_ values: Values, _ body: (RawSpan?) -> Bool) {
+        let (elements, strings, width) = (elements, values.strings, max(1, gets.count))
+        for place in 0..<elements.count {
+            for number in 0..<width {
+                if gets.isEmpty || gets[number].isElement {
+                    guard body(elements.name(at: place)) else { return }
+                } else if let string = values[place * width + number] {
+                    guard body(strings.name(at: string)) else { return }
+                } else {
+                    guard body(nil) else { return }
+                }
+            }
+        }
     }
 }
 
@@ -205,20 +318,26 @@ private struct SortPattern: Sendable {
         field = arrow.map { Array(text[($0 + 2)...]) }
     }
 
-    /// Nil also where the key belongs to another shard.
-    func value(for element: [UInt8], _ call: borrowing Call, on shard: inout Shard) -> [UInt8]? {
-        guard namesKeys else { return nil }
-        let name = prefix + element + suffix
-        let key = name.span.raw
+    /// Replaces the buffer's bytes by the key that the pattern names for an element.
+    func writeKey(for element: RawSpan, to key: inout ByteBuffer) {
+        key.removeAll()
+        key.append(prefix)
+        key.append(element)
+        if !suffix.isEmpty { key.append(suffix) }
+    }
+
+    /// Lends the key's string or field, if this shard has it.
+    func withValue(of key: RawSpan, _ call: borrowing Call, on shard: inout Shard, _ body: (RawSpan) -> Void)
+    {
         guard let field else {
             guard let id = shard.find(key, shard.hash(key), in: call.database, at: call.now, .peek),
                 shard.kind(of: id) == .string
-            else { return nil }
-            return shard.value(of: id).copied()
+            else { return }
+            return body(shard.value(of: id))
         }
         guard let hash = shard.collection(.hash, key, shard.hash(key), in: call.database, at: call.now, .peek)
-        else { return nil }
+        else { return }
         let view = shard.view(of: hash)
-        return view.value(of: field.span.raw)?.copied()
+        if let value = view.value(of: field.span.raw) { body(value) }
     }
 }
