@@ -58,13 +58,38 @@ extension Streams {
             guard shard.remove(.consumers(of: name).adding(consumer), from: &stream) else {
                 return reply.integer(0)
             }
-            let ranks = shard.view(of: stream).ranks(under: .indexes(of: name).adding(consumer))
-            for id in ranks.map({ shard.view(of: stream).id(at: $0) }) {
-                _ = shard.acknowledge(id, group: name, in: &stream)
-            }
+            let count = removePending(of: consumer, group: name, from: &stream, on: &shard)
             shard.notify("xgroup-delconsumer", .stream, call, key: 2)
-            reply.integer(ranks.count)
+            reply.integer(count)
         }
+    }
+
+    /// Returns how many entries were pending for the consumer. Neighbours in the group's list are removed together.
+    private static func removePending(
+        of consumer: [UInt8], group: [UInt8], from stream: inout CollectionRef, on shard: inout Shard
+    ) -> Int {
+        let index = shard.view(of: stream).ranks(under: .indexes(of: group).adding(consumer))
+        var ids: [StreamID] = []
+        ids.reserveCapacity(index.count)
+        shard.view(of: stream).forEach(in: index) { element in
+            ids.append(element.streamID)
+            return true
+        }
+        shard.remove(ranks: index, from: &stream)
+        var done = 0
+        while done < ids.count {
+            let start = shard.view(of: stream).rank(of: .pending(of: group).adding(ids[done]))
+            var length = 1
+            // All of the remaining IDs are pending behind the first, so these ranks lie within the group's list.
+            shard.view(of: stream).forEach(in: start + 1..<start + ids.count - done) { element in
+                guard element.streamID == ids[done + length] else { return false }
+                length += 1
+                return true
+            }
+            shard.remove(ranks: start..<start + length, from: &stream)
+            done += length
+        }
+        return ids.count
     }
 
     /// Throws unless the arguments are those of an XGROUP that writes.
