@@ -16,7 +16,7 @@ from . import stats
 from .results import Result
 
 # What CPU time is set against, in this order of liking.
-REFERENCES = ("floor", "redis", "memcached")
+REFERENCES = ("floor", "redis", "memcached", "valkey")
 RELATIVE = ("cpuMicrosPerOperation",)
 # Fewer repetitions than this on either side allow no verdict on what scatters. What kinds of scenario count does not.
 REPETITIONS_MIN = 3
@@ -49,12 +49,11 @@ def compare(before: Result, after: Result, server: str = "coronet") -> list:
     here, there = before.environment["machine"], after.environment["machine"]
     if here != there:
         raise Incomparable(f"they come from different machines ({here}, {there}): measure both on one")
-    lines = []
-    for name, scenario in after.scenarios.items():
-        for cell in scenario["cells"]:
-            for metric, budget in scenario["budget"].items():
-                line = _line(before, after, name, cell["name"], metric, float(budget), server)
-                lines += [line] if line else []
+    lines, old = [], before.by_cell()
+    for (name, cell), new in after.by_cell().items():
+        for metric, budget in after.scenarios[name]["budget"].items():
+            line = (name, cell) in old and _line(old[name, cell], new, name, cell, metric, float(budget), server)
+            lines += [line] if line else []
     if not lines:
         raise Incomparable("they have no budgeted scenario in common")
     return lines

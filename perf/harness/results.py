@@ -6,7 +6,7 @@
 """
 
 import json
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 
 VERSION = 1
@@ -35,6 +35,14 @@ class Result:
     programs: dict
     scenarios: dict
     measurements: list
+
+    def by_cell(self) -> dict:
+        """(scenario, cell) -> a result with only that cell's measurements, which is quick to search."""
+        found = {(name, cell["name"]): replace(self, measurements=[]) for name, each in self.scenarios.items() for cell in each["cells"]}
+        for each in self.measurements:
+            if part := found.get((each.scenario, each.cell)):
+                part.measurements.append(each)
+        return found
 
     def values(self, scenario: str, cell: str, server: str, metric: str) -> dict:
         """Repetition -> value."""

@@ -91,10 +91,9 @@ def noise(result: Result) -> str:
 
 
 def _costs(result: Result):
-    for name in result.measured_scenarios():
-        for cell in result.scenarios[name]["cells"]:
-            for server in result.servers(name):
-                yield result.values(name, cell["name"], server, "cpuMicrosPerOperation")
+    for (name, cell), part in result.by_cell().items():
+        for server in part.servers(name):
+            yield part.values(name, cell, server, "cpuMicrosPerOperation")
 
 
 def section(result: Result, name: str) -> str:

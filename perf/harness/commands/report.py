@@ -1,0 +1,166 @@
+"""The cells of perf/commands as a result file, as text, and as the manual's section and chart."""
+
+import re
+from collections.abc import Callable
+from pathlib import Path
+
+from .. import machine, servers, table
+from ..results import Measurement, Result
+from . import loads
+from .requests import SIZES
+from .session import CORES, CPU, PEERS, SAMPLES, Cell, Seat, geometric_mean
+from .workloads import FAMILY as WORKLOADS
+
+BAR = 2.0
+# A ratio that rises by this factor from the smallest size to the largest, and ends above 1, grows faster than the peer's cost.
+# The middle size says little: there the peers search their compact encodings linearly.
+GROWTH_MAX = 2.0
+# How much worse perf/compare lets one cell get, and a geometric mean. A cell's samples are short, so they scatter.
+CELL_BUDGET, MEAN_BUDGET = 0.75, 0.15
+CORE_NAMES = {1: "one core", 2: "two cores"}
+BEGIN, END = "<!-- commands: written by perf/commands -->", "<!-- end of commands -->"
+PAGE, CHART = "docs/performance.md", "perf/charts/commands.svg"
+
+
+def result(cells: list[Cell], programs: dict[str, str], seconds: float) -> Result:
+    """The scenario `commands`, and `command-means` with each family's geometric means. The peers' samples serve both core counts."""
+    identities = {name: servers.identity(name, binary) for name, binary in programs.items()}
+    made = Result(machine.environment() | {"seconds": round(seconds)}, {"short": False}, identities, {}, [])
+    for name, members, budget in (("commands", cells, CELL_BUDGET), ("command-means", _means(cells), MEAN_BUDGET)):
+        described = []
+        for cell, cores in ((cell, cores) for cell in members for cores in CORES):
+            title = f"{cell.title}, {CORE_NAMES[cores]}"
+            options = {"name": cell.name, "size": cell.size, "family": cell.family}
+            described.append({"name": title, "against": "", "load": {}, "setup": {"cores": cores}, "options": options})
+            for (server, its_cores), samples in cell.samples.items():
+                if server in PEERS or its_cores == cores:
+                    made.measurements += [Measurement(name, title, server, turn, sample) for turn, sample in enumerate(samples)]
+        made.scenarios[name] = {
+            **{"title": "Every command", "kind": "commands", "unit": "operation", "servers": ["coronet", *PEERS], "leftOut": {}},
+            **{"budget": {CPU: budget}, "cells": described},
+        }
+    return made
+
+
+def _means(cells: list[Cell]) -> list[Cell]:
+    """Named with their number of cells, so that a filtered run is not compared with a whole one."""
+    seats: list[Seat] = [("redis", 1), *(("coronet", cores) for cores in CORES)]
+    means = []
+    for family in loads.FAMILIES:
+        if members := [cell for cell in cells if cell.family == family and seats[0] in cell.samples]:
+            samples = {
+                seat: [{CPU: geometric_mean([cell.samples[seat][turn][CPU] for cell in members])} for turn in range(SAMPLES)]
+                for seat in seats
+            }
+            means.append(Cell(f"{family}: mean of {len(members)}", 0, family, samples))
+    return means
+
+
+def cells_of(saved: Result) -> list[Cell]:
+    cells: dict[str, Cell] = {}
+    places = {}
+    for described in saved.scenarios["commands"]["cells"]:
+        cell = Cell(**described["options"])
+        places[described["name"]] = cells.setdefault(cell.title, cell), described["setup"]["cores"]
+    for each in saved.measurements:
+        if each.scenario == "commands":
+            cell, cores = places[each.cell]
+            if cores == 1 or each.server not in PEERS:
+                cell.samples.setdefault((each.server, cores), []).append(each.metrics)
+    return list(cells.values())
+
+
+def growth(cells: list[Cell]) -> list[tuple[str, int, list[float]]]:
+    """The loads whose cost grows faster than the peer's: name, cores, and the ratio at each size."""
+    by_size = {(cell.name, cell.size): cell for cell in cells}
+    found = []
+    for name in dict.fromkeys(cell.name for cell in cells):
+        if all((name, size) in by_size for size in SIZES):
+            for cores in CORES:
+                ratios = [by_size[name, size].ratio(cores) for size in SIZES]
+                if ratios[-1] > max(1, GROWTH_MAX * ratios[0]):
+                    found.append((name, cores, ratios))
+    return sorted(found, key=lambda row: -row[2][-1])
+
+
+def _worst(cell: Cell) -> float:
+    return max(cell.ratio(cores) for cores in CORES)
+
+
+def _commands(cells: list[Cell]) -> list[Cell]:
+    return [cell for cell in cells if cell.family != WORKLOADS]
+
+
+def _summary(cells: list[Cell]) -> str:
+    groups = {family: [cell for cell in cells if cell.family == family] for family in loads.FAMILIES} | {"All": _commands(cells)}
+    rows = [
+        [name, len(members)]
+        + [f"{geometric_mean([cell.ratio(cores) for cell in members]):.2f}" for cores in CORES]
+        + [" / ".join(str(sum(cell.ratio(cores) > bar for cell in members)) for cores in CORES) for bar in (1, BAR)]
+        for name, members in groups.items()
+        if members
+    ]
+    return table.markdown(["Commands", "Cells", "Mean, one core", "Mean, two cores", "Above 1, one / two", f"Above {BAR:g}"], rows)
+
+
+def _listing(head: str, cells: list[Cell], name: Callable[[Cell], str] = lambda cell: cell.title) -> str:
+    rows = [[name(cell), *(f"{cell.ratio(cores):.2f}" for cores in CORES), f"{cell.peer_micros():.1f}"] for cell in cells]
+    return table.markdown([head, "One core", "Two cores", "Best peer, µs"], rows) if rows else ""
+
+
+def text(cells: list[Cell], above: float) -> str:
+    slow = sorted((cell for cell in _commands(cells) if _worst(cell) > above), key=_worst, reverse=True)
+    growing = [[name, cores, *(f"{ratio:.2f}" for ratio in ratios)] for name, cores, ratios in growth(cells)]
+    parts = [
+        "CPU time per operation over the best peer's. Means are geometric.",
+        _summary(cells) if _commands(cells) else "",
+        _listing("Workload", [cell for cell in cells if cell.family == WORKLOADS]),
+        _listing(f"Above {above:g}" if above else "Cell", slow),
+        table.markdown(["Grows faster than the peer", "Cores", *(f"n={size}" for size in SIZES)], growing) if growing else "",
+    ]
+    return "\n\n".join(filter(None, parts))
+
+
+def section(saved: Result) -> str:
+    cells, host = cells_of(saved), saved.environment
+    dearest = {cell.name: cell for cell in sorted(_commands(cells), key=_worst)}
+    parts = [
+        f"![CPU time of every command, relative to the best peer](../{CHART})",
+        _summary(cells),
+        _listing("Workload, per job or request", [cell for cell in cells if cell.family == WORKLOADS]),
+        _listing(
+            "The highest ratios", sorted(dearest.values(), key=_worst, reverse=True)[:8], lambda cell: f"`{cell.name}`, n={cell.size}"
+        ),
+        f"Measured by `perf/commands` on {host['cores']} CPUs ({host['cpu']}), beside Redis {saved.programs['redis']['version']} and "
+        f"Valkey {saved.programs['valkey']['version']}.\nFor {len({name for name, _, _ in growth(cells)})} of {len(dearest)} loads, the "
+        "ratio at least doubles with the size and ends above 1.",
+    ]
+    if host.get("othersShare", 0) > 0.15:
+        parts[-1] += f" Other programs used {host['othersShare'] * 100:.0f} % of the machine."
+    return "\n\n".join(filter(None, parts))
+
+
+def chart(cells: list[Cell]) -> str:
+    from .. import style
+
+    figure, (axis,) = style.figure(height=4.2)
+    for cores, colour in zip(CORES, ("coronet", "memcached"), strict=True):
+        ratios = sorted(cell.ratio(cores) for cell in _commands(cells))
+        label = f"{CORE_NAMES[cores].capitalize()}: geometric mean {geometric_mean(ratios):.2f}"
+        axis.plot(range(1, len(ratios) + 1), ratios, color=style.colour(colour), linewidth=2, label=label)
+    axis.axhline(1, color=style.colour("quiet"), linewidth=1)
+    axis.set_yscale("log", base=2)
+    axis.yaxis.set_major_formatter(lambda value, _: f"{value:g}" if value >= 0.25 else f"1/{1 / value:g}")
+    axis.set(xlabel="Commands at each size, sorted by their ratio", xlim=(0, len(ratios) * 1.01))
+    axis.legend(frameon=False, loc="upper left")
+    subtitle = "Relative to the better of Redis and Valkey, at pipeline 16. Below 1, Coronet needs less."
+    return style.svg(style.finish(figure, "CPU time of every command", subtitle), "commands")
+
+
+def publish(saved: Result, root: Path) -> None:
+    written = f"{BEGIN}\n\n{section(saved)}\n\n{END}"
+    page, found = re.subn(f"(?s){BEGIN}.*{END}", lambda _: written, (root / PAGE).read_text())
+    if not found:
+        raise RuntimeError(f"{PAGE} lacks the lines {BEGIN} and {END}")
+    (root / CHART).write_text(chart(cells_of(saved)))
+    (root / PAGE).write_text(page)

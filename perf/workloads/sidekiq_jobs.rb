@@ -1,0 +1,27 @@
+# Sidekiq: one producer, and a worker with eight threads on three queues. Sidekiq reads REDIS_URL itself.
+require "sidekiq"
+
+Redis.silence_deprecations = true if Redis.respond_to?(:silence_deprecations=)
+Sidekiq.logger.level = Logger::ERROR
+QUEUES = %w[urgent default low].freeze
+
+class Welcome
+  include Sidekiq::Worker
+
+  def perform(_user, _address)
+    Sidekiq.redis { |redis| redis.incr("sent") }
+  end
+end
+
+if $PROGRAM_NAME == __FILE__
+  worker = spawn("sidekiq", "-r", "./sidekiq_jobs.rb", "-c", "8", *QUEUES.flat_map { |name| ["-q", name] }, in: File::NULL, out: File::NULL)
+  $stdout.sync = true
+  total = 0
+  $stdin.each_line do |line|
+    line.to_i.times { |user| Welcome.set(queue: QUEUES[user % 3]).perform_async(user, "user#{user}@example.com") }
+    total += line.to_i
+    sleep 0.05 until Sidekiq.redis { |redis| redis.get("sent").to_i } >= total
+    puts "done"
+  end
+  Process.kill("KILL", worker)
+end
