@@ -9,17 +9,19 @@ extension CommandTable {
     /// The subcommand of this name in any mix of cases, or nil.
     public static func findSubcommand(of container: CommandID, _ name: RawSpan) -> SubcommandID? {
         guard let packed = PackedName(name) else { return nil }
-        return SubcommandID.allCases.first { $0.container == container && subcommandNames[$0] == packed }
+        return subcommandNames[Int(container.rawValue)].first { $0.name == packed }?.id
     }
 
     /// The process's index, for whoever looks up a command now and then; a core has one of its own.
     static let index = CommandIndex()
 
-    private static let subcommandNames: [SubcommandID: PackedName] = {
-        var names: [SubcommandID: PackedName] = [:]
+    /// Indexed by the container's `CommandID.rawValue`.
+    private static let subcommandNames: [[(name: PackedName, id: SubcommandID)]] = {
+        var names = [[(name: PackedName, id: SubcommandID)]](repeating: [], count: specs.count)
         for spec in subcommandSpecs {
             guard let id = spec.subcommand else { continue }
-            names[id] = PackedName(folding: spec.name.utf8.drop { $0 != UInt8(ascii: "|") }.dropFirst())
+            let name = PackedName(folding: spec.name.utf8.drop { $0 != UInt8(ascii: "|") }.dropFirst())
+            names[Int(id.container.rawValue)].append((name, id))
         }
         return names
     }()
