@@ -1,6 +1,7 @@
 import Commands
 import Hooks
 import Service
+import Wire
 
 extension CoreState {
     /// A command with several keys, or for every shard. If all its keys belong to one core it goes there as if it had one;
@@ -78,6 +79,35 @@ extension CoreState {
         let sole = owner(of: call.arguments[indices[0]])
         for index in indices.dropFirst() where owner(of: call.arguments[index]) != sole { return nil }
         return sole
+    }
+
+    /// Fills `ordering.split`.
+    mutating func splitKeys(of call: borrowing Call, _ profile: CommandProfile) {
+        if profile.isForEveryShard || call.command.readsUndeclaredKeys(call.arguments) {
+            return ordering.split.assignShards(coreCount: coreCount)
+        }
+        let (count, width) = (coreCount, cluster.stripeWidth)
+        ordering.split.assign(call.keyIndices, coreCount: count) {
+            Slot.of(key: call.arguments[$0]).owner(amongCores: count, stripeWidth: width)
+        }
+    }
+
+    /// The shards' shares of a command, for a multi-shard call.
+    mutating func parts(of call: borrowing Call, _ profile: CommandProfile) -> [MultiPart] {
+        splitKeys(of: call, profile)
+        defer { ordering.split.trim() }
+        return splitParts()
+    }
+
+    /// The same for the command in `ordering.split`.
+    func splitParts() -> [MultiPart] {
+        var parts: [MultiPart] = []
+        parts.reserveCapacity(ordering.split.cores.count)
+        for part in ordering.split.cores.indices {
+            let keys = ordering.split.keyIndices(of: part).map { Array($0) }
+            parts.append(MultiPart(core: ordering.split.cores[part], keyIndices: keys))
+        }
+        return parts
     }
 }
 

@@ -1,37 +1,36 @@
 import Commands
-import Hooks
-import Wire
 
 /// Which cores a command involves, and with which keys. Linear in the keys, whatever the number of cores. Each core reuses one.
-struct KeySplit {
+package struct KeySplit {
     /// After a command with more keys than this the arrays do not keep their size.
     private static let keysKept = 4096
 
     /// One per part, in the order of their first keys.
-    private(set) var cores: [CoreID] = []
+    package private(set) var cores: [CoreID] = []
     /// For each key, in order: its part. Empty if the command is for whole shards.
-    private(set) var partOfKey: [UInt16] = []
+    package private(set) var partOfKey: [UInt16] = []
     /// The keys' positions among the arguments, part after part, and where each part's end.
     private var indices: [Int] = []
     private var ends: [Int] = []
     /// By core: its part plus one, or 0. All 0 between two commands.
     private var partOfCore: [UInt16] = []
 
+    package init() {}
+
     /// The positions of a part's keys among the arguments; nil for the whole shard.
-    func keyIndices(of part: Int) -> ArraySlice<Int>? {
+    package func keyIndices(of part: Int) -> ArraySlice<Int>? {
         partOfKey.isEmpty ? nil : indices[(part == 0 ? 0 : ends[part - 1])..<ends[part]]
     }
 
     /// The command is for all of every shard.
-    mutating func assignShards(coreCount: Int) {
+    package mutating func assignShards(coreCount: Int) {
         reset(keyCount: 0)
         for core in 0..<coreCount { cores.append(CoreID(core)) }
     }
 
     /// The command has these keys.
     /// - Parameter owner: the core of the key at a position among the arguments.
-    @inline(__always)
-    mutating func assign(_ keys: KeyIndices, coreCount: Int, owner: (Int) -> Int) {
+    package mutating func assign(_ keys: KeyIndices, coreCount: Int, owner: (Int) -> Int) {
         let count = keys.count
         reset(keyCount: count)
         if partOfCore.count < coreCount {
@@ -91,38 +90,7 @@ struct KeySplit {
     }
 
     /// Frees what a command with very many keys has taken.
-    mutating func trim() {
+    package mutating func trim() {
         if partOfKey.count > Self.keysKept { reset(keyCount: 0) }
-    }
-}
-
-extension CoreState {
-    /// Fills `ordering.split`.
-    mutating func splitKeys(of call: borrowing Call, _ profile: CommandProfile) {
-        if profile.isForEveryShard || call.command.readsUndeclaredKeys(call.arguments) {
-            return ordering.split.assignShards(coreCount: coreCount)
-        }
-        let (count, width) = (coreCount, cluster.stripeWidth)
-        ordering.split.assign(call.keyIndices, coreCount: count) {
-            Slot.of(key: call.arguments[$0]).owner(amongCores: count, stripeWidth: width)
-        }
-    }
-
-    /// The shards' shares of a command, for a multi-shard call.
-    mutating func parts(of call: borrowing Call, _ profile: CommandProfile) -> [MultiPart] {
-        splitKeys(of: call, profile)
-        defer { ordering.split.trim() }
-        return splitParts()
-    }
-
-    /// The same for the command in `ordering.split`.
-    func splitParts() -> [MultiPart] {
-        var parts: [MultiPart] = []
-        parts.reserveCapacity(ordering.split.cores.count)
-        for part in ordering.split.cores.indices {
-            let keys = ordering.split.keyIndices(of: part).map { Array($0) }
-            parts.append(MultiPart(core: ordering.split.cores[part], keyIndices: keys))
-        }
-        return parts
     }
 }
