@@ -71,6 +71,7 @@ extension Core where Ring: ~Copyable {
         state.followTime(to: began)
         let realTime = requests.first.flatMap { state.stopTimeIfExecuting(Int(batch.requests[$0].slot)) }
         defer { if let realTime { state.letTimePass(from: realTime) } }
+        defer { if !state.ordering.run.isEmpty { state.launchRun() } }
         let ahead = state.shard.lookahead
         var isPlain = state.isPlain
         for index in requests {

@@ -93,8 +93,13 @@ extension CoreState {
     /// the transaction's block.
     mutating func publishBlock(of call: MultiCall) {
         guard call.hasBlock else { return }
-        if call.phase != .undoing, call.parts.contains(where: \.needsVerbatimRecord) {
-            let request = call.request
+        for (number, request) in call.verbatimRecords.enumerated() {
+            if number > 0 {
+                // The members of a run are separate commands, not a transaction.
+                publishEffects()
+                call.block.publish(to: node.journal, for: call.audience)
+                call.block.reopen()
+            }
             journaling.spare.repeatCall(
                 Call(call.command, request.arguments, hash: .none, database: call.database, now: call.now))
             moveSpare(to: call)

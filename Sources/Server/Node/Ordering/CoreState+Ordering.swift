@@ -33,6 +33,42 @@ extension CoreState {
         return .goOn
     }
 
+    /// Adds a small DEL, UNLINK or MSET to the open `WriteRun`, or returns false. Its replies are too short to need an account.
+    mutating func joinRun(_ index: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Bool {
+        guard case .eachKey = profile.route, profile.flags.contains(.write), coreCount > 1,
+            call.arguments.bytes.byteCount <= OpenWriteRun.requestBytesMax, tuning.ordersMultiShardCalls,
+            call.flags.isDisjoint(with: [.holdsKeys, .replays]), !conditions.contains(.region)
+        else { return false }
+        let source = WriteRun.Source(
+            call, of: connections[index].socket, version: connections[index].reply.version)
+        let ticket = awaitPlace(slot: index, for: call)
+        if ordering.run.accepts(source, ticket: ticket) {
+            statistics.counters.multiShardCalls += 1
+        } else {
+            launchRun()
+        }
+        ordering.run.append(call.arguments, from: source, ticket: ticket)
+        connections[index].flags.insert(.ordering)
+        return true
+    }
+
+    /// Launches the open run, if there is one: before any other call, and when its connection's requests have been dispatched.
+    mutating func launchRun() {
+        guard let run = ordering.run.take() else { return }
+        let (source, request, profile) = (run.source, run.merged, commands.profile(of: run.source.command))
+        let merged = Call(source.command, request.arguments, hash: .none, database: source.database, now: now)
+        let call = MultiCall(
+            origin: id, asker: source.client, ticket: run.ticket, command: source.command,
+            route: profile.route,
+            step: Int(profile.keys.step), database: source.database, flags: source.flags,
+            version: source.version,
+            request: request, parts: parts(of: merged, profile), isWrite: true, now: now,
+            isReversible: source.command == .mset)
+        if run.members.count > 1 { call.run = run }
+        ordering.keepRecent(call)
+        launch(call)
+    }
+
     /// Does something to all shards as one step, like FLUSHALL: no write lies between what two shards see.
     /// - Parameter keepsShards: whether that goes on when it has been done, until the call that is returned is told `release`. Nil is
     ///   returned where nobody waits.
@@ -64,6 +100,7 @@ extension CoreState {
     /// Sends a call on its way.
     /// - Parameter isDirect: it involves one shard only, and need not stay behind calls that involve more.
     mutating func launch(_ call: MultiCall, isDirect: Bool = false) {
+        launchRun()
         statistics.counters.multiShardCalls += 1
         if call.isWrite { node.multiWrites.begin(on: id) }
         // Here it takes its place at once: before the connection's next request is looked at.

@@ -1,5 +1,8 @@
 import Commands
+import Hooks
 import Keyspace
+import Reactor
+import Service
 import Wire
 
 // What the steps of a multi-shard call do to this core's shard, and what becomes of the answers.
@@ -128,24 +131,54 @@ extension CoreState {
         let request = call.request
         var ranges = ordering.borrowRanges(of: part, in: call)
         defer { ordering.giveBack(&ranges) }
-        let arguments = Arguments(bytes: request.bytes.span.raw, ranges: ranges.span)
-        let hash = part.keyIndices == nil ? KeyHash.none : shard.hash(arguments[1])
-        var reply = ReplyWriter(version: call.version)
+        var reply = ordering.borrowWriter(version: call.version)
+        defer { ordering.giveBack(&reply) }
         part.charge?.begin(&reply)
-        let mine = self.call(of: call, arguments, hash: hash)
+        if let members = call.run?.members, let keys = part.keyIndices {
+            var (results, first, end) = ([WriteRun.Result](), 0, 0)
+            results.reserveCapacity(members.count)
+            for member in members {
+                first = end
+                while end < keys.count, keys[end] < member.argumentsEnd { end += 1 }
+                let (began, start) = (Cycles.now(), reply.buffer.count)
+                // The name takes the place of the previous member's last argument.
+                ranges[first * call.step] = request.ranges[0]
+                let own = ranges.span.extracting((first * call.step)..<(end * call.step + 1))
+                let arguments = Arguments(bytes: request.bytes.span.raw, ranges: own)
+                let needsRecord = first < end && execute(arguments, as: part, of: call, reply: &reply)
+                results.append(
+                    .init(
+                        reply: start..<reply.buffer.count, cycles: Cycles.now() &- began,
+                        needsRecord: needsRecord))
+            }
+            part.results = results
+        } else {
+            let arguments = Arguments(bytes: request.bytes.span.raw, ranges: ranges.span)
+            part.needsVerbatimRecord = execute(arguments, as: part, of: call, reply: &reply)
+        }
+        part.charge?.end(&reply, since: 0)
+        part.reply = reply.buffer.bytes.copied()
+    }
+
+    /// Returns whether the origin has to record the command.
+    private mutating func execute(
+        _ arguments: Arguments, as part: MultiPart, of call: MultiCall, reply: inout ReplyWriter
+    ) -> Bool {
+        let mine = self.call(
+            of: call, arguments, hash: part.keyIndices == nil ? .none : shard.hash(arguments[1]))
         let changes = shard.changes
+        var needsRecord = false
         if effects.isOn, part.audience.isEmpty {
             Executor.execute(mine, on: &shard, reply: &reply, effects: &effects)
         } else {
             Executor.execute(mine, on: &shard, reply: &reply)
             // The keys that TRIMSLOTS removes are journaled one by one.
-            part.needsVerbatimRecord = call.isWrite && shard.changes != changes && call.command != .trimslots
+            needsRecord = call.isWrite && shard.changes != changes && call.command != .trimslots
             regions.writer?.stampPart(mine, on: &shard, effects: &effects)
         }
         // One exchange, however many shards take part.
         if call.command == .swapdb, id != call.origin, shard.changes != changes { shard.joinChanges() }
-        part.charge?.end(&reply, since: 0)
-        part.reply = reply.buffer.bytes.copied()
+        return needsRecord
     }
 
     /// The body of an all-shard step. The journal has all of this core's writes before it, and after it.
@@ -158,6 +191,7 @@ extension CoreState {
     /// All parts are done: answers.
     mutating func replyToMultiCall(_ call: MultiCall) {
         if let step = call.wholeNodeStep { return step.finish(&self) }
+        if let run = call.run { return replyToMembers(of: run, call) }
         var reply = ordering.borrowWriter(version: call.version)
         defer { ordering.giveBack(&reply) }
         if let transaction = call.transaction {
@@ -179,6 +213,35 @@ extension CoreState {
         }
         noteMultiCall(call, reply: reply.buffer.bytes)
         fulfil(call.asker, ticket: call.ticket, with: reply.buffer.bytes)
+    }
+
+    private mutating func replyToMembers(of run: WriteRun, _ call: MultiCall) {
+        let (request, hasFailed) = (call.request, call.parts.contains(where: \.hasFailed))
+        let parts =
+            call.strategy == .reversible ? [] : call.parts.map { (bytes: $0.reply, results: $0.results) }
+        let share = parts.isEmpty ? call.parts.reduce(0) { $0 &+ $1.cycles } / UInt64(run.members.count) : 0
+        var reply = ordering.borrowWriter(version: call.version)
+        defer { ordering.giveBack(&reply) }
+        for index in run.members.indices {
+            var (cycles, count) = (share, 0)
+            for (bytes, results) in parts where !results[index].reply.isEmpty {
+                ordering.merge.begin(partCount: 1)
+                ordering.merge.add(bytes.span.raw.extracting(results[index].reply), of: count)
+                (cycles, count) = (cycles &+ results[index].cycles, count + 1)
+            }
+            reply.buffer.removeAll()
+            if hasFailed {
+                MultiKey.refuseForMemory(self.call(of: call, request.arguments), reply: &reply)
+            } else {
+                ordering.merge.write(call.route.merge, into: &reply)
+            }
+            noteShared(StatIndex(call.command), cycles: cycles, reply: reply.buffer.bytes)
+            if cycles >= tuning.noteworthyCycles {
+                let member = run.request(at: index)
+                noteIfSlow(cycles, call.command, member.arguments, of: call.asker)
+            }
+            fulfil(call.asker, ticket: call.ticket &+ UInt32(index), with: reply.buffer.bytes)
+        }
     }
 
     private mutating func mergeReplies(of call: MultiCall, into reply: inout ReplyWriter) {

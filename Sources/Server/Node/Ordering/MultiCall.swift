@@ -103,6 +103,8 @@ final class MultiCall: @unchecked Sendable {
     var parent: MultiCall?
     /// Of a command whose data flows between keys. Changed by the origin between rounds.
     var plan: Plan?
+    /// The commands that `request` was merged from, if there are several. Set before `lock`.
+    var run: WriteRun?
     /// The blocked client whose command this is, and the key that has woken it.
     var retried: (waiter: Waiter, key: KeyHash)?
     /// The reply of `combine`; written and read by the origin only.
@@ -151,6 +153,16 @@ final class MultiCall: @unchecked Sendable {
             isWrite: transaction.mayWrite, now: now, transaction: transaction)
     }
 
+    /// The commands that the origin has to record, when all parts are done.
+    var verbatimRecords: [RequestCopy] {
+        guard phase != .undoing else { return [] }
+        let isWhole = parts.contains(where: \.needsVerbatimRecord)
+        guard let run else { return isWhole ? [request] : [] }
+        return run.members.indices.filter { index in
+            isWhole || parts.contains { $0.results[index].needsRecord }
+        }.map(run.request)
+    }
+
     /// The part of core `core`.
     func part(of core: CoreID) -> MultiPart {
         for index in 0..<firstCores.scalarCount where firstCores[index] == core.rawValue {
@@ -196,6 +208,8 @@ final class MultiPart: @unchecked Sendable {
     var writes: [KeyWrite] = []
     /// This shard's reply.
     var reply: [UInt8] = []
+    /// Of a run that is not reversible: one for each member.
+    var results: [WriteRun.Result] = []
     /// What it counts against.
     private(set) var charge: ReplyCharge?
     /// Processor cycles that this core spent on it.

@@ -21,6 +21,9 @@ struct OrderingState: ~Copyable {
     /// The step of a DEBUG RELOAD, which keeps all shards until the file is loaded. On the first core.
     var reloadStep: MultiCall?
 
+    /// The writes that have been dispatched and not launched yet.
+    var run = OpenWriteRun()
+
     /// The latest small calls that this core began, in a ring. It keeps them until the other cores have let go, so that it is the
     /// one to free them: the allocator is much faster when a thread frees its own memory.
     private var recent: [MultiCall?] = []
