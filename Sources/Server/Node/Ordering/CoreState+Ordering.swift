@@ -3,6 +3,7 @@ import Hooks
 import Keyspace
 import MemoryBudget
 import Reactor
+import Synchronization
 import Wire
 
 extension CoreState {
@@ -151,7 +152,7 @@ extension CoreState {
         part.place = place
         guard holds else { return }
         arrive(call)
-        if call.endsOnArrival { release(call) }
+        if call.endsOnArrival || part.isLast { release(call) }
     }
 
     /// Lists the call's keys on this shard. Returns false when it takes the whole shard.
@@ -192,6 +193,10 @@ extension CoreState {
         }
         part.cycles &+= Cycles.now() &- began
         endCollecting(for: call)
+        if case .eachKey = call.route, isOrdered(call), part.audience.isEmpty, !part.hasFailed, mayLendShard {
+            part.isLast =
+                call.readyParts.add(1, ordering: .acquiringAndReleasing).newValue == call.parts.count
+        }
         outbox.post(.ordering(.arrived, call), to: call.origin)
     }
 
@@ -274,7 +279,7 @@ extension CoreState {
                 switch grant {
                 case .call(let next):
                     arrive(next)
-                    if next.endsOnArrival { ended.append(next) }
+                    if next.endsOnArrival || next.part(of: id).isLast { ended.append(next) }
                 case .request(let batch): serveWaiting(batch)
                 }
             }
@@ -318,7 +323,7 @@ extension CoreState {
     }
 
     mutating func tell(_ call: MultiCall, _ step: OrderingStep) {
-        for part in call.parts { outbox.post(.ordering(step, call), to: part.core) }
+        for part in call.parts where !part.isLast { outbox.post(.ordering(step, call), to: part.core) }
     }
 
     private mutating func done(_ call: MultiCall) {

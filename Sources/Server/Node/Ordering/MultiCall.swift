@@ -4,6 +4,7 @@ import Commands
 import Keyspace
 import MemoryBudget
 import Reactor
+import Synchronization
 import Wire
 
 /// A command that touches several shards and must look like one step to everybody.
@@ -32,6 +33,9 @@ import Wire
 ///       │ ◀─────────────────────────── arrived ────│  done, and still locked
 ///       ▼ reply
 ///       │ ── release ─────────────────────────────▶│
+///
+/// The last shard to arrive releases its keys at once and gets no `release`, unless a part has failed, has joined a journal block or has
+/// invalidations to send first (`readyParts`). All others hold their keys by then, so nobody can see half of the call.
 ///
 /// MSET does that too, but stores its pairs so that they can be taken back (`reversible`). If a shard is full,
 /// `apply` takes the place of `release`, and the reply waits for `done`.
@@ -94,6 +98,8 @@ final class MultiCall: @unchecked Sendable {
     var isHeldByConnection: Bool { transaction != nil && parts[0].commands == nil }
     /// Parts that have not reported the current step; touched by the origin only.
     var partsAwaited: Int
+    /// Parts that are done and need no other shard to keep its keys.
+    let readyParts = Atomic<Int>(0)
     /// What it has written, on its way to the journal.
     let block = JournalBlock()
     /// Who receives the block. Set by the origin when all parts have arrived.
@@ -224,6 +230,8 @@ final class MultiPart: @unchecked Sendable {
     var audience = Journal.Audience()
     /// It has changed its shard and left it to the origin to record the whole command, once.
     var needsVerbatimRecord = false
+    /// It was the last to arrive, and has released its keys without being told.
+    var isLast = false
     /// A write found no memory: what it should have stored is not there.
     var hasFailed = false
 
