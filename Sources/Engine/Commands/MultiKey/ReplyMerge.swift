@@ -14,6 +14,9 @@ package struct ReplyMerge: ~Copyable {
 
     package init() {}
 
+    /// Memory that it takes, about.
+    package var capacity: Int { bytes.capacity + 2 * partOfKey.capacity }
+
     package mutating func begin(partCount: Int) {
         places.append(contentsOf: repeatElement((start: 0, end: 0), count: partCount))
     }

@@ -35,8 +35,8 @@ final class Gathering {
 
 /// The gatherings of one core.
 struct GatheringState {
-    /// Kept for reuse, each with at most twice `ReplyMerge.bytesKept`.
-    fileprivate static let pooledMax = 64
+    /// Kept for reuse, each with at most twice `ReplyMerge.bytesKept`; and small ones, up to the second number.
+    fileprivate static let (pooledMax, smallPooledMax) = (64, 512)
 
     var underWay: [UInt32: Gathering] = [:]
     var begun: UInt32 = 0
@@ -141,7 +141,8 @@ extension CoreState {
     }
 
     private mutating func recycle(_ gathering: Gathering) {
-        guard gatherings.pool.count < GatheringState.pooledMax,
+        let isSmall = gathering.request.capacity + gathering.replies.capacity <= 1024
+        guard gatherings.pool.count < (isSmall ? GatheringState.smallPooledMax : GatheringState.pooledMax),
             gathering.request.capacity <= ReplyMerge.bytesKept
         else { return }
         gathering.request.reset()
