@@ -71,16 +71,17 @@ extension CoreState {
         for core in 0..<coreCount { tell(CoreID(core), body) }
     }
 
-    /// Runs `body` on every core, and then `finish` here with the answers in the order of the cores.
+    /// Runs `body` on every core, or on those named, and then `finish` here with the answers in the order of the cores.
     mutating func collect<Answer: Sendable>(
-        for client: UInt64 = 0, _ body: @escaping CoreTask<Answer>,
+        on cores: [CoreID]? = nil, for client: UInt64 = 0, _ body: @escaping CoreTask<Answer>,
         then finish: @escaping @Sendable (inout CoreState, [Answer]) -> Void
     ) {
-        let round = openRound(awaiting: coreCount, for: client) { state, answers in
+        let cores = cores ?? (0..<coreCount).map { CoreID($0) }
+        let round = openRound(awaiting: cores.count, for: client) { state, answers in
             finish(&state, answers.compactMap { $0.flatMap { $0 as? Answer } })
         }
-        for index in 0..<coreCount {
-            let call = ControlCall(origin: id, round: round, core: CoreID(index)) { body(&$0) }
+        for core in cores {
+            let call = ControlCall(origin: id, round: round, core: core) { body(&$0) }
             outbox.post(.control(call), to: call.core)
         }
     }
@@ -138,10 +139,11 @@ extension CoreState {
 
     // MARK: For a client, whose later commands wait, so that they see what this one has changed
 
-    /// Asks every core, and has `finish` write the reply from the answers.
+    /// Asks every core, or those named, and has `finish` write the reply from the answers.
     /// - Parameter settlesWrites: the client is answered only behind all writes that were under way between cores.
     mutating func askAllCores<Answer: Sendable>(
-        slot: Int, settlesWrites: Bool = false, _ body: @escaping CoreTask<Answer>,
+        slot: Int, only cores: [CoreID]? = nil, settlesWrites: Bool = false,
+        _ body: @escaping CoreTask<Answer>,
         finish: @escaping @Sendable (inout CoreState, [Answer], inout ReplyWriter) -> Void
     ) -> Progress {
         if coreCount == 1 {
@@ -149,7 +151,7 @@ extension CoreState {
             return answerAtOnce(slot) { finish(&$0, answers, &$1) }
         }
         let client = awaitCores(slot)
-        collect(for: client, body) { state, answers in
+        collect(on: cores, for: client, body) { state, answers in
             let reply: CoreTask<Void> = { $0.answer(client) { finish(&$0, answers, &$1) } }
             if settlesWrites { state.stepAfterMail({ _ in }, finish: reply) } else { reply(&state) }
         }

@@ -12,7 +12,12 @@ extension CoreState {
         }
         // What it has written before may still wait for its turn.
         guard connections[slot].order.isEmpty else { return stopUntilAnswered(slot) }
-        if (1..<call.arguments.count).allSatisfy({ owner(of: call.arguments[$0]) == id }) {
+        var owners: [CoreID] = []
+        for index in 1..<call.arguments.count {
+            let owner = owner(of: call.arguments[index])
+            if !owners.contains(owner) { owners.append(owner) }
+        }
+        if owners == [id] {
             let states = states(of: RequestCopy(call.arguments), in: connections[slot].database)
             watch(states, slot)
             connections[slot].reply.ok()
@@ -21,7 +26,7 @@ extension CoreState {
         let (request, database, socket) = (
             RequestCopy(call.arguments), connections[slot].database, connections[slot].socket
         )
-        return askAllCores(slot: slot) { state in
+        return askAllCores(slot: slot, only: owners) { state in
             state.states(of: request, in: database)
         } finish: { state, answers, reply in
             let states = Array(answers.joined())
