@@ -95,16 +95,17 @@ extension CoreState {
         beginStepOnAllShards(step, finish: finish)
     }
 
-    /// Mail between two cores keeps its order, so a message from each to each arrives behind all that was under way.
+    /// Begins a step when every core has handled the mail that any core had sent to it before this call. In two rounds:
+    ///
+    /// 1. Each core ends its turn with a fence, which has an envelope for every core that has had requests from it since its last fence
+    ///    (`PostOffice`, rule 1). Its answer is behind the same fence, so with the last answer all those fences are complete.
+    /// 2. Each core answers once more. It opens that question after the envelopes of complete fences (rule 4; a fenced question has a
+    ///    later time), and those after their senders' earlier mail. This core's own mail is ahead of the question anyway.
+    ///
+    /// A call that such mail has launched is posted no later than that answer, so it is ordered before the step too.
     private mutating func stepAfterMail(_ step: @escaping CoreTask<Void>, finish: @escaping CoreTask<Void>) {
-        let round = openRound(awaiting: coreCount * (coreCount - 1), for: 0) { state, _ in
-            state.beginStepOnAllShards(step, finish: finish)
-        }
-        tellAllCores { [origin = id] sender in
-            for index in 0..<sender.coreCount where index != sender.id.index {
-                let call = ControlCall(origin: origin, round: round, core: CoreID(index)) { _ in true }
-                sender.outbox.post(.control(call), to: call.core)
-            }
+        collect({ $0.office.needsFence = true }) { state, _ in
+            state.collect({ _ in }) { state, _ in state.beginStepOnAllShards(step, finish: finish) }
         }
     }
 
