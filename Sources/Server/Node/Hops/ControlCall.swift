@@ -63,7 +63,7 @@ extension CoreState {
 
     /// Has another core, or this one a little later, do something. Nobody waits for it.
     mutating func tell(_ core: CoreID, _ body: @escaping CoreTask<Void>) {
-        // Rounds are counted from 1: the answer to round 0 finds nobody.
+        // Rounds are counted from 1: round 0 is not answered.
         outbox.post(.control(ControlCall(origin: id, round: 0, core: core, body: { body(&$0) })), to: core)
     }
 
@@ -124,7 +124,7 @@ extension CoreState {
         let began = Cycles.now()
         call.answer = call.body(&self)
         call.cycles = Cycles.now() &- began
-        outbox.post(.controlDone(call), to: call.origin)
+        if call.round != 0 { outbox.post(.controlDone(call), to: call.origin) }
     }
 
     /// A core has answered.
