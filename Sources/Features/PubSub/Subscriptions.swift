@@ -26,6 +26,9 @@ package struct Subscriptions {
     /// By kind.
     private var lists: [[[UInt8]: [Client]]] = [[:], [:], [:]]
     private var subscribers: [Client: Subscriber] = [:]
+    /// The patterns by their literal prefix: a message is matched only against those that its channel begins with.
+    private var patternsByPrefix: [NameHash: Set<[UInt8]>] = [:]
+    private var prefixLengths = PrefixLengths()
 
     /// What a subscription takes besides its name, about.
     private static var overheadBytes: Int { 128 }
@@ -40,6 +43,11 @@ package struct Subscriptions {
         subscribers[client, default: Subscriber()].places[kind.rawValue][name] =
             lists[kind.rawValue][name]?.count ?? 0
         subscribers[client]?.bytes += name.count + Self.overheadBytes
+        if kind == .pattern, !has(name, kind) {
+            let prefix = NameHash.prefix(of: name)
+            patternsByPrefix[NameHash(prefix), default: []].insert(name)
+            prefixLengths.count(1, length: prefix.count)
+        }
         lists[kind.rawValue][name, default: []].append(client)
     }
 
@@ -53,10 +61,21 @@ package struct Subscriptions {
         } else if place == 0 {
             lists[kind.rawValue][name] = nil
             lists[kind.rawValue].shrinkIfSparse()
+            if kind == .pattern { removeFromIndex(name) }
         }
         subscribers[client]?.places[kind.rawValue].shrinkIfSparse()
         subscribers[client]?.bytes -= name.count + Self.overheadBytes
         if subscribers[client]?.bytes == 0 { subscribers[client] = nil }
+    }
+
+    private mutating func removeFromIndex(_ pattern: [UInt8]) {
+        let prefix = NameHash.prefix(of: pattern)
+        let hash = NameHash(prefix)
+        prefixLengths.count(-1, length: prefix.count)
+        guard var patterns = patternsByPrefix.removeValue(forKey: hash) else { return }
+        patterns.remove(pattern)
+        if patterns.capacity > 64, patterns.count < patterns.capacity / 8 { patterns = Set(Array(patterns)) }
+        if patterns.isEmpty { patternsByPrefix.shrinkIfSparse() } else { patternsByPrefix[hash] = patterns }
     }
 
     package func clients(of name: [UInt8], _ kind: SubscriptionKind) -> [Client] {
@@ -74,9 +93,14 @@ package struct Subscriptions {
     /// The patterns that match a channel, with their clients.
     package func patterns(matching channel: [UInt8]) -> [(pattern: [UInt8], clients: [Client])] {
         var found: [(pattern: [UInt8], clients: [Client])] = []
-        for (pattern, clients) in lists[SubscriptionKind.pattern.rawValue]
-        where Self.matches(pattern, channel) {
-            found.append((pattern, clients))
+        // A set is visited once, even if two prefixes of the channel have one hash.
+        var visited: [NameHash] = []
+        NameHash.forEachPrefix(of: channel, lengths: prefixLengths.bits) { hash in
+            guard let patterns = patternsByPrefix[hash], !visited.contains(hash) else { return }
+            visited.append(hash)
+            for pattern in patterns where Self.matches(pattern, channel) {
+                found.append((pattern, clients(of: pattern, .pattern)))
+            }
         }
         return found
     }
@@ -108,7 +132,9 @@ package struct Subscriptions {
 
     /// `bytes(of:)` with the hash tables that hold them.
     package func memoryBytes(of client: Client) -> Int {
-        subscribers[client].map { $0.places.reduce($0.bytes) { $0 + $1.capacity * 72 } } ?? 0
+        let indexBytes = count(.pattern, of: client) * Self.overheadBytes
+        return subscribers[client].map { $0.places.reduce($0.bytes + indexBytes) { $0 + $1.capacity * 72 } }
+            ?? 0
     }
 
     private static func matches(_ pattern: [UInt8], _ name: [UInt8]) -> Bool {

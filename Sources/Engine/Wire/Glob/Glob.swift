@@ -30,7 +30,45 @@ public struct Glob: Sendable {
 
     /// Whether the whole of `text` matches the whole of `pattern`. For more than one text read the pattern once.
     public static func matches(pattern: RawSpan, text: RawSpan, ignoringCase: Bool = false) -> Bool {
-        Glob(pattern, ignoringCase: ignoringCase).matches(text)
+        if !ignoringCase, let isMatch = matchesDirectly(pattern, text) { return isMatch }
+        return Glob(pattern, ignoringCase: ignoringCase).matches(text)
+    }
+
+    /// Matches without allocating, by going back to the last star. Nil if it meets a class, or takes too many steps.
+    private static func matchesDirectly(_ pattern: RawSpan, _ text: RawSpan) -> Bool? {
+        guard text.byteCount > 0 else { return pattern.byteCount == 0 }
+        var (next, place) = (0, 0)
+        // Behind the last star: where the pattern goes on, and where in the text that was tried last.
+        var retry: (next: Int, place: Int)?
+        var stepsLeft = 4 * text.byteCount + 256
+        while place < text.byteCount {
+            stepsLeft -= 1
+            guard stepsLeft > 0 else { return nil }
+            var (fits, length) = (false, 1)
+            if next < pattern.byteCount {
+                switch pattern.byte(at: next) {
+                case UInt8(ascii: "*"):
+                    next += 1
+                    if next == pattern.byteCount { return true }
+                    retry = (next, place)
+                    continue
+                case UInt8(ascii: "?"): fits = true
+                case UInt8(ascii: "["): return nil
+                case UInt8(ascii: "\\") where next + 1 < pattern.byteCount:
+                    (fits, length) = (pattern.byte(at: next + 1) == text.byte(at: place), 2)
+                case let byte: fits = byte == text.byte(at: place)
+                }
+            }
+            if fits {
+                (next, place) = (next + length, place + 1)
+            } else {
+                guard let last = retry else { return false }
+                (next, place) = (last.next, last.place + 1)
+                retry = (next, place)
+            }
+        }
+        while next < pattern.byteCount, pattern.byte(at: next) == UInt8(ascii: "*") { next += 1 }
+        return next == pattern.byteCount
     }
 
     /// Whether the whole of `text` matches.
