@@ -102,8 +102,10 @@ package struct CorePubSub: ~Copyable {
     package func unansweredCount(of client: ClientID) -> Int? { unanswered[client] }
 
     /// Whether this core's count of receivers is the reply to a client's PUBLISH. If not, `enqueue` follows.
-    package func canAnswerAtOnce(_ client: ClientID, awaitsBus: Bool) -> Bool {
-        !otherCoresListen && !awaitsBus && unanswered[client] == nil
+    /// - Parameter message: nil for any.
+    package func canAnswerAtOnce(_ client: ClientID, for message: Publication? = nil, awaitsBus: Bool) -> Bool
+    {
+        !otherCoresListen(to: message) && !awaitsBus && unanswered[client] == nil
     }
 
     /// Passes on a message that has reached so many of this core's subscribers. The publisher is answered with the node's count.
@@ -117,7 +119,7 @@ package struct CorePubSub: ~Copyable {
 
     /// Passes on a message whose receivers are not counted. Returns false when it begins to drop messages, which adds actions.
     package mutating func forward(_ message: Publication) -> Bool {
-        guard otherCoresListen else { return true }
+        guard otherCoresListen(to: message) else { return true }
         let wasDropping = exchange(&isDropping, with: sentBytes > sentBytesMax)
         if !isDropping { append(message, receivers: 0, publisher: nil) }
         guard isDropping, !wasDropping else { return true }
@@ -127,7 +129,10 @@ package struct CorePubSub: ~Copyable {
         return false
     }
 
-    private var otherCoresListen: Bool { directory.listeningCoreCount > (subscriptions.isEmpty ? 0 : 1) }
+    private func otherCoresListen(to message: Publication?) -> Bool {
+        guard directory.listeningCoreCount > (subscriptions.isEmpty ? 0 : 1) else { return false }
+        return directory.hasListener(among: message.map(directory.candidates) ?? .max, except: id.index)
+    }
 
     private mutating func append(_ message: Publication, receivers: Int, publisher: PendingReply?) {
         open.messages.append(message)
@@ -139,14 +144,15 @@ package struct CorePubSub: ~Copyable {
 
     // MARK: Other cores
 
-    /// Sends the turn's messages to the cores that have subscribers. At the end of a turn, before its replies are sent.
+    /// Sends the turn's messages to the cores that have subscribers for any of them. At the end of a turn, before its replies are sent.
     package mutating func sendBatch() {
         (hasWork, routesHaveChanged) = (false, false)
         guard !open.messages.isEmpty else { return }
         var batch = exchange(&open, with: Batch())
         batchCount += 1
         let (number, own) = (batchCount, id.index)
-        let cores = directory.listeningCores.filter { $0 != own }
+        let candidates = batch.messages.reduce(0) { $0 | directory.candidates(for: $1) }
+        let cores = directory.listeningCores(among: candidates, except: own)
         batch.coresAwaited = max(1, cores.count + (batch.awaitsBus ? 1 : 0))
         sent[number] = batch
         sentBytes += batch.bytes

@@ -7,24 +7,25 @@ package final class SubscriptionDirectory: Sendable {
         var names: [[[UInt8]: Int]] = [[:], [:], [:]]
         /// How many names each core has.
         var cores: [Int: Int] = [:]
+        /// How many names stand behind each bit of `filter`, by 64 times its word plus the bit.
+        var filterCounts: [Int: Int] = [:]
+        var prefixLengths = PrefixLengths()
     }
-
-    /// A bit for each of 64 cores.
-    private final class CoreBits: Sendable {
-        let word = Atomic<UInt64>(0)
-    }
-
-    private static var coresMax: Int { 1024 }
 
     private let entries = Mutex(Entries())
     private let coreCount = Atomic<Int>(0)
-    /// The keys of `Entries.cores`, for publishers, which take no lock. Written under the lock.
-    private let listening = (0..<SubscriptionDirectory.coresMax / 64).map { _ in CoreBits() }
+    /// The keys of `Entries.cores`, one bit each for up to 1,024 cores. Publishers take no lock. Written under the lock.
+    private let listening = InlineArray<16, Atomic<UInt64>> { _ in Atomic(0) }
+    /// By `NameHash`: bit `core % 64` is set if a core may have such a subscription. Written under the lock, like `prefixLengths`.
+    private let filter = InlineArray<4096, Atomic<UInt64>> { _ in Atomic(0) }
+    private let prefixLengths = Atomic<UInt64>(0)
 
     package init() {}
 
     /// A core has got (+1) or lost (-1) a name.
     package func count(_ change: Int, _ name: [UInt8], _ kind: SubscriptionKind, core: Int) {
+        let key = kind == .pattern ? NameHash.prefix(of: name) : name[...]
+        let (place, bit) = (Self.place(of: NameHash(key)), UInt64(1) << UInt64(core % 64))
         entries.withLock { entries in
             let (holders, names) = (
                 entries.names[kind.rawValue][name, default: 0] + change,
@@ -33,9 +34,17 @@ package final class SubscriptionDirectory: Sendable {
             entries.names[kind.rawValue][name] = holders > 0 ? holders : nil
             entries.names[kind.rawValue].shrinkIfSparse()
             entries.cores[core] = names > 0 ? names : nil
-            let (bits, bit) = (listening[core / 64], UInt64(1) << UInt64(core % 64))
-            let word = bits.word.load(ordering: .relaxed)
-            bits.word.store(names > 0 ? word | bit : word & ~bit, ordering: .releasing)
+            let word = listening[core / 64].load(ordering: .relaxed)
+            listening[core / 64].store(names > 0 ? word | bit : word & ~bit, ordering: .releasing)
+            let sharing = entries.filterCounts[place * 64 + core % 64, default: 0] + change
+            entries.filterCounts[place * 64 + core % 64] = sharing > 0 ? sharing : nil
+            entries.filterCounts.shrinkIfSparse()
+            let cores = filter[place].load(ordering: .relaxed)
+            filter[place].store(sharing > 0 ? cores | bit : cores & ~bit, ordering: .releasing)
+            if kind == .pattern {
+                entries.prefixLengths.count(change, length: key.count)
+                prefixLengths.store(entries.prefixLengths.bits, ordering: .releasing)
+            }
             coreCount.store(entries.cores.count, ordering: .releasing)
         }
     }
@@ -44,17 +53,43 @@ package final class SubscriptionDirectory: Sendable {
     package var listeningCoreCount: Int { coreCount.load(ordering: .acquiring) }
 
     /// The cores that have subscribers, in ascending order. Takes no lock.
-    package var listeningCores: [Int] {
+    package var listeningCores: [Int] { listeningCores(among: .max) }
+
+    /// Those of them that have their bit in a result of `candidates`.
+    func listeningCores(among candidates: UInt64, except own: Int? = nil) -> [Int] {
         var cores: [Int] = []
-        for index in listening.indices {
-            var word = listening[index].word.load(ordering: .acquiring)
+        for index in 0..<16 where candidates != 0 {
+            var word = listening[index].load(ordering: .acquiring) & candidates
             while word != 0 {
-                cores.append(index * 64 + word.trailingZeroBitCount)
+                let core = index * 64 + word.trailingZeroBitCount
+                if core != own { cores.append(core) }
                 word &= word - 1
             }
         }
         return cores
     }
+
+    /// Bit `core % 64` of every core that has a subscriber for a message, and perhaps of others. Takes no lock.
+    func candidates(for message: Publication) -> UInt64 {
+        var bits = filter[Self.place(of: NameHash(message.channel[...]))].load(ordering: .acquiring)
+        guard !message.isSharded else { return bits }
+        NameHash.forEachPrefix(of: message.channel, lengths: prefixLengths.load(ordering: .acquiring)) {
+            bits |= filter[Self.place(of: $0)].load(ordering: .acquiring)
+        }
+        return bits
+    }
+
+    /// Whether a core other than `own` has its bit in a result of `candidates`.
+    func hasListener(among candidates: UInt64, except own: Int) -> Bool {
+        for index in 0..<16 where candidates != 0 {
+            let others = index == own / 64 ? ~(UInt64(1) << UInt64(own % 64)) : UInt64.max
+            if listening[index].load(ordering: .acquiring) & candidates & others != 0 { return true }
+        }
+        return false
+    }
+
+    /// The top 12 bits, after the last byte has been mixed into them.
+    private static func place(of hash: NameHash) -> Int { Int((hash.value &* 0x9E37_79B9_7F4A_7C15) >> 52) }
 
     package func nameCount(_ kind: SubscriptionKind) -> Int {
         entries.withLock { $0.names[kind.rawValue].count }

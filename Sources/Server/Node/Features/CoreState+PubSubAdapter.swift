@@ -84,7 +84,7 @@ extension CoreState {
         connections[index].lastCommand = StatIndex(call.command)
         noteExecution(index, of: StatIndex(call.command), replySince: start, call)
         let awaitsBus = usesBus && !cluster.takesMessagesAtOnce
-        if pubsub.canAnswerAtOnce(socket, awaitsBus: awaitsBus) {
+        if pubsub.canAnswerAtOnce(socket, for: message, awaitsBus: awaitsBus) {
             connections[index].reply.integer(receivers)
             endReply(slot: index, since: start)
         } else {
