@@ -13,6 +13,8 @@ struct SlotKeyJobs {
         let pending: PendingClusterReply
         /// Nil until its scan has begun.
         var cursor: UInt64?
+        /// The scan caches all keys of the slots from `slot` to this one.
+        var lastSlot = 0
     }
 
     /// Deletes the keys of slots that the node has lost.
@@ -24,8 +26,10 @@ struct SlotKeyJobs {
 
     private static let bucketsPerSlice = 64
     /// A scan also remembers keys of the following slots, up to `cacheBytesMax`, since resharding asks for those next.
-    private static let slotsAhead = 256
+    /// It keeps fewer slots rather than a part of each, which would cost a scan per slot.
+    private static let slotsAhead = 2048
     private static let cacheBytesMax = 4 << 20
+    private static let keyOverheadBytes = 48
     private static let cacheMillis: UInt64 = 5000
     private static var database: DatabaseIndex { DatabaseIndex(rawValue: 0) }
 
@@ -82,19 +86,30 @@ struct SlotKeyJobs {
         }
         let wanted = min(listing.limit, shard.keyCount(inGroup: listing.slot))
         if var cursor = listing.cursor {
-            let slots = listing.slot...listing.slot + Self.slotsAhead
+            var last = listing.lastSlot
+            let slots = listing.slot...last
             for found in Self.scanSlice(of: shard, &cursor, where: { slots.contains($0) }) {
-                let isNeeded = found.slot == listing.slot && cache[found.slot]?.count ?? 0 < wanted
-                guard isNeeded || cacheBytes < Self.cacheBytesMax else { continue }
+                while cacheBytes >= Self.cacheBytesMax, last > listing.slot {
+                    for key in cache.removeValue(forKey: last) ?? [] { cacheBytes -= Self.bytes(of: key) }
+                    last -= 1
+                }
+                guard found.slot <= last else { continue }
+                guard cacheBytes < Self.cacheBytesMax || cache[found.slot]?.count ?? 0 < wanted else {
+                    // This slot alone fills the cache, so the rest of the scan would add nothing.
+                    cursor = 0
+                    break
+                }
                 cache[found.slot, default: []].append(found.key)
-                cacheBytes += found.key.count + 48
+                cacheBytes += Self.bytes(of: found.key)
             }
+            listings[0].lastSlot = last
             guard cursor == 0 else { return listings[0].cursor = cursor }
         }
         let keys = cachedKeys(in: listing.slot, atMost: wanted, on: shard)
         // An empty reply tells a resharding tool that the slot is done, so it is given only for an empty slot.
         guard keys.count == wanted || listing.cursor != nil && !keys.isEmpty else {
             (cache, cacheBytes) = ([:], 0)
+            listings[0].lastSlot = Self.lastSlot(toCacheFrom: listing.slot, on: shard)
             return listings[0].cursor = 0
         }
         listings.removeFirst()
@@ -103,6 +118,19 @@ struct SlotKeyJobs {
             reply.array(keys.count)
             for key in keys { reply.bulk(key.span.raw) }
         }
+    }
+
+    private static func bytes(of key: [UInt8]) -> Int { key.count + keyOverheadBytes }
+
+    /// The last slot whose keys could fit into the cache if their names were short.
+    private static func lastSlot(toCacheFrom first: Int, on shard: borrowing Shard) -> Int {
+        var (last, keys) = (first, shard.keyCount(inGroup: first))
+        while last < min(first + slotsAhead, Slot.count - 1) {
+            keys += shard.keyCount(inGroup: last + 1)
+            guard keys * keyOverheadBytes <= cacheBytesMax else { break }
+            last += 1
+        }
+        return last
     }
 
     /// Cached keys that still exist. The deleted ones that it passes are forgotten.
