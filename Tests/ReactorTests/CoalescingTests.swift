@@ -114,6 +114,19 @@ import Testing
         #expect(watch.pass(clients: 50, busy: 0.4) == .none)
     }
 
+    /// 50,000 receives a second, with so many commands each.
+    @Test(arguments: [(1, 0.6, true), (4, 0.6, false), (4, 0.9, true), (16, 0.6, true)])
+    func pipelinesWaitOnlyUnderHighLoad(depth: Int, busy: Double, waits: Bool) {
+        var watch = Watch()
+        for request in 0..<500 {
+            watch.pacing.noteReceived(from: SocketID(slot: UInt32(request % 50), generation: 1))
+        }
+        watch.pacing.choose(
+            at: watch.now.advanced(byMillis: 10), usedNanos: UInt64(busy * 10_000_000), wakeUps: 0,
+            commands: UInt64(500 * depth), microsMax: 50)
+        #expect((watch.pacing.chosen != .none) == waits)
+    }
+
     @Test func oneBusyClientAmongQuietOnesIsNotKeptWaiting() {
         var watch = Watch()
         #expect(watch.pass(clients: 12, times: 1, alone: 1000, busy: 0.9) == .none)

@@ -8,6 +8,11 @@ public struct TurnPacing: Sendable {
     /// The parts of its time that a core works when it begins to wait for company, and when it ceases to.
     private static let busyFrom = 0.5
     private static let busyUntil = 0.35
+    /// Clients that send so many commands at once have done the batching themselves. A core waits for them only while a wait
+    /// collects so many commands, or while it is nearly saturated.
+    private static let pipelinedFrom = 3.0
+    private static let commandsPerWait = (from: 20.0, until: 16.0)
+    private static let saturated = (from: 0.85, until: 0.7)
     /// Fewer would mostly wait for each other.
     private static let clientsMin = 12
     /// A turn waits for one in three of those who ask, and for no more than this.
@@ -18,6 +23,9 @@ public struct TurnPacing: Sendable {
     private var began = Instant.past
     private var usedNanos: UInt64 = 0
     private var wakeUps: UInt64 = 0
+    private var commands: UInt64 = 0
+    /// How often anything has been received in this epoch.
+    private var receives: UInt64 = 0
     private var wokenAt = Instant.past
     /// A bit for each client that has sent something in this epoch; of very many, some share one.
     private var clients: UInt64 = 0
@@ -35,6 +43,7 @@ public struct TurnPacing: Sendable {
     public mutating func noteReceived(from socket: SocketID) {
         clients |= 1 &<< UInt64(socket.slot & 63)
         if socket.slot != lastClient { arrivals &+= 1 }
+        receives &+= 1
         lastClient = socket.slot
     }
 
@@ -51,6 +60,13 @@ public struct TurnPacing: Sendable {
     public mutating func choose(
         at now: Instant, usedNanos: UInt64, wakeUps: UInt64 = 0, microsMax: UInt32
     ) {
+        choose(at: now, usedNanos: usedNanos, wakeUps: wakeUps, commands: commands, microsMax: microsMax)
+    }
+
+    /// The same, for a core that has executed so many commands so far.
+    package mutating func choose(
+        at now: Instant, usedNanos: UInt64, wakeUps: UInt64, commands: UInt64, microsMax: UInt32
+    ) {
         if wakeUps != self.wakeUps { wokenAt = now }
         let elapsed = max(now.nanoseconds(since: began), 1)
         let busy = Double(usedNanos &- self.usedNanos) / Double(elapsed)
@@ -59,11 +75,18 @@ public struct TurnPacing: Sendable {
         // Where nobody comes within that time, whoever is there would wait for nothing.
         let hasCompany = Double(arrivals) * Double(microsMax) * 1000 >= Double(elapsed)
         let count = clients.nonzeroBitCount
-        let isWorthIt = microsMax > 0 && isBusy && hasCompany && count >= Self.clientsMin
+        // The counter starts again at CONFIG RESETSTAT.
+        let executed = Double(commands >= self.commands ? commands - self.commands : commands)
+        let perWait = executed * Double(microsMax) * 1000 / Double(elapsed)
+        let isNeeded =
+            executed < Self.pipelinedFrom * Double(receives)
+            || perWait >= (chosen == .none ? Self.commandsPerWait.from : Self.commandsPerWait.until)
+            || busy >= (chosen == .none ? Self.saturated.from : Self.saturated.until)
+        let isWorthIt = microsMax > 0 && isBusy && hasCompany && isNeeded && count >= Self.clientsMin
         let completions = UInt32(min(count / 3, Self.completionsMax))
         let micros = isAlone ? microsMax : (microsMax + 1) / 2
         chosen = isWorthIt ? Coalescing(completions: completions, micros: micros) : .none
-        (began, clients, arrivals) = (now, 0, 0)
-        (self.usedNanos, self.wakeUps) = (usedNanos, wakeUps)
+        (began, clients, arrivals, receives) = (now, 0, 0, 0)
+        (self.usedNanos, self.wakeUps, self.commands) = (usedNanos, wakeUps, commands)
     }
 }

@@ -60,7 +60,7 @@ extension Core where Ring: ~Copyable {
         let waitsForDisk = state.holdsReadsForAOF
         state.pacing.choose(
             at: state.instant, usedNanos: usedNanos,
-            wakeUps: state.statistics.counters.wakeUps,
+            wakeUps: state.statistics.counters.wakeUps, commands: state.statistics.counters.commands,
             microsMax: waitsForDisk ? 0 : state.tuning.coalesceMicros)
         ring.coalescing = state.pacing.chosen
         state.choosePriority(usedNanos: usedNanos)
