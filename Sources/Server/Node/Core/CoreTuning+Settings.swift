@@ -1,3 +1,4 @@
+import Hooks
 import Cluster
 import Configuration
 import Keyspace

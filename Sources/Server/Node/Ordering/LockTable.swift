@@ -1,3 +1,5 @@
+import Hooks
+
 /// Decides in which order the multi-shard calls and the ordinary requests of one core may touch the keys of its
 /// shard. A pure machine: it is told what arrives and what has finished, and answers what may run now.
 ///
@@ -23,11 +25,7 @@
 /// Bound: each waiting request blocks its connection or belongs to a batch of another core's turn, so the queues
 /// hold at most what the connections of the node may have outstanding.
 struct LockTable<Call, Request> {
-    /// A key of this shard: its hash stands for it, whatever its database (COPY touches two). Keys with one hash
-    /// share a lock, which is safe.
-    struct Key: Hashable {
-        var hash: UInt64
-    }
+    typealias Key = LockKey
 
     /// What may run now, in this order.
     enum Grant {
