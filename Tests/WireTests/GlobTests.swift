@@ -36,6 +36,20 @@ import Wire
         }
     }
 
+    /// A single match takes a shorter way than a pattern that was read first.
+    @Test func bothWaysOfMatchingAgree() {
+        var seed: UInt64 = 11
+        func word(from letters: [UInt8]) -> [UInt8] {
+            seed = seed &* 6_364_136_223_846_793_005 &+ 1
+            return (0..<Int(seed >> 61)).map { letters[Int((seed >> (20 + 5 * $0)) & 31) % letters.count] }
+        }
+        for _ in 0..<5000 {
+            let (pattern, text) = (word(from: bytes("aab**?\\[]")), word(from: bytes("aab*\\")))
+            let expected = Glob(pattern.span.raw).matches(text.span.raw)
+            #expect(matches(pattern, text) == expected, "\(pattern) \(text)")
+        }
+    }
+
     @Test func foldsCase() {
         #expect(matches("MaX*", "maxmemory", ignoringCase: true))
         #expect(matches("[A-C]x", "bX", ignoringCase: true))
