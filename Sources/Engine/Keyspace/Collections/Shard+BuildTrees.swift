@@ -11,7 +11,7 @@ extension Shard {
         let element: CollectionImage.Stored
     }
 
-    /// Fills the empty trees of a list, set, sorted set or hash. After a failure they are valid, and hold a part of the image.
+    /// Fills the empty trees of a collection. After a failure they are valid, and hold a part of the image.
     /// - Returns: `unchanged` where a member comes twice.
     mutating func buildSorted(_ image: CollectionImage, in trees: inout Trees) -> PutOutcome {
         // The elements point into the image.
@@ -20,11 +20,21 @@ extension Shard {
         var elements: [Sorted] = []
         elements.reserveCapacity(image.count)
         image.forEachStored {
-            let prefix = image.kind == .list ? 0 : hasher.record($0.key, .empty, .hashed).prefix
+            let prefix =
+                image.kind == .list
+                ? 0 : hasher.record($0.key, .empty, image.kind == .stream ? .map : .hashed).prefix
             elements.append(Sorted(prefix: prefix, element: $0))
             return true
         }
         if image.kind == .list { return append(elements, to: &trees.main) ? .added : .noRoom }
+        if image.kind == .stream {
+            // Only a file's streams need sorting.
+            if !Self.ascend(elements) {
+                elements.sort { Self.compare($0, $1) < 0 }
+                guard Self.ascend(elements) else { return .unchanged }
+            }
+            return append(elements, to: &trees.main) ? .added : .noRoom
+        }
         guard let byHash = Self.sortedByHash(elements) else { return .unchanged }
         guard image.kind == .sortedSet else { return append(byHash, to: &trees.main) ? .added : .noRoom }
         guard append(byHash, to: &trees.byKey) else { return .noRoom }
@@ -38,6 +48,11 @@ extension Shard {
     @inline(__always) private static func compare(_ first: Sorted, _ second: Sorted) -> Int {
         if first.prefix != second.prefix { return first.prefix < second.prefix ? -1 : 1 }
         return first.element.key.compare(to: second.element.key)
+    }
+
+    /// Whether each one sorts behind the one before.
+    private static func ascend(_ elements: [Sorted]) -> Bool {
+        elements.indices.dropFirst().allSatisfy { compare(elements[$0 - 1], elements[$0]) < 0 }
     }
 
     /// Hashes are uniform, so a counting sort into as many buckets as elements leaves an insertion sort little to do. Nil where a

@@ -104,7 +104,7 @@ extension Shard {
 
     private mutating func build(_ image: CollectionImage, in trees: inout Trees) -> LoadOutcome {
         var outcome = PutOutcome.added
-        if image.kind != .stream, image.count <= Self.sortedBuildCountMax {
+        if image.count <= Self.sortedBuildCountMax {
             outcome = buildSorted(image, in: &trees)
         } else {
             image.forEachRecord { record in
