@@ -112,3 +112,14 @@ def test_ranges_by_name(both, size):
     for _ in range(60):
         low, high = (chance.choice("[(") + str(chance.randrange(2 * size)) for _ in range(2))
         both(("ZLEXCOUNT", "z", low, high), ("ZRANGEBYLEX", "z", low, "+", "LIMIT", 0, 2))
+
+
+@pytest.mark.parametrize("style", ["numbers", "words", "mixed"])
+@pytest.mark.parametrize("size, repeated", [(129, 0), (700, 0), (700, 1), (100, 100)])
+def test_a_new_key_with_many_members(both, node, style, size, repeated):
+    names = [name(number, style) for number in [*range(size), *range(repeated)]]
+    before = int(node.info("persistence")["rdb_changes_since_last_save"])
+    both(("SADD", "s", *names), ("ZADD", "z", *(word for score, member in enumerate(names) for word in (score % 9, member))))
+    if not repeated:
+        assert int(node.info("persistence")["rdb_changes_since_last_save"]) - before == 2 * size
+    both(("SREM", "s", *names[::3]), ("SMEMBERS", "s"), ("ZREM", "z", *names[::3]), ("ZRANGE", "z", 0, -1, "WITHSCORES"))

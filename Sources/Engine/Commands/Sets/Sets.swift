@@ -9,7 +9,14 @@ enum Sets {
     {
         var set = try shard.growCollection(.set, call)
         let before = set.count
-        for index in 2..<call.arguments.count { try shard.add(call.arguments[index], to: &set).checked() }
+        if !set.exists, call.arguments.count - 2 > shard.packingLimits.setEntries {
+            var image = CollectionImage(kind: .set)
+            for index in 2..<call.arguments.count { image.append(call.arguments[index]) }
+            _ = shard.create(&set, from: image)
+        }
+        if set.count == before {
+            for index in 2..<call.arguments.count { try shard.add(call.arguments[index], to: &set).checked() }
+        }
         if set.count > before { shard.notify("sadd", .set, call) }
         reply.integer(set.count - before)
     }

@@ -14,6 +14,17 @@ extension SortedSets {
         var set =
             options.onlyExisting
             ? try shard.writeCollection(.sortedSet, call) : try shard.growCollection(.sortedSet, call)
+        let count = (call.arguments.count - options.first) / 2
+        if !set.exists, !options.needsOldScore, count > shard.packingLimits.sortedSetEntries {
+            var image = CollectionImage(kind: .sortedSet)
+            for index in stride(from: options.first, to: call.arguments.count, by: 2) {
+                image.append(call.arguments[index + 1], score: try Self.score(call, at: index))
+            }
+            if shard.create(&set, from: image) {
+                shard.notify("zadd", .sortedSet, call)
+                return reply.integer(count)
+            }
+        }
         var (added, changed, isStored) = (0, 0, false)
         for index in stride(from: options.first, to: call.arguments.count, by: 2) {
             if index > options.first { score = try Self.score(call, at: index) }

@@ -38,6 +38,37 @@ extension Shard {
         return outcome
     }
 
+    /// Creates a set or sorted set that is not there from all of its members at once, each of which counts as a change.
+    /// - Returns: false where they would be packed, one comes twice or there is no room; then nothing has changed.
+    package mutating func create(_ set: inout CollectionRef, from image: CollectionImage) -> Bool {
+        precondition(!set.exists && set.kind == image.kind, "an image fills a new key of its kind")
+        guard image.count <= Self.sortedBuildCountMax, encoding(for: image).0 == set.kind.treeEncoding,
+            let key = set.key
+        else { return false }
+        // Removing a key may reset the heap of the trees. So an expired one goes first, and unused trees go before the new key does.
+        // Unsafe: bytes of UInt8 have no padding.
+        _ = locateToReplace(unsafe key.span.bytes, set.hash, in: set.database, at: set.now)
+        var trees = Trees(set.kind, heap: databases[set.database].heap)
+        if set.isAdmitted { arena.exceedsLimit = true }
+        let isBuilt = buildSorted(image, in: &trees) == .added
+        arena.exceedsLimit = isReplaying
+        var isHandedOver = false
+        if isBuilt {
+            _ = change(&set) { shard, id in
+                isHandedOver = true
+                guard shard.unpack(&id) else {
+                    for tree in trees.all { shard.release(tree) }
+                    return .noRoom
+                }
+                shard.entry(id).trees = trees
+                return .added
+            }
+        }
+        if !isHandedOver { for tree in trees.all { release(tree) } }
+        if set.exists { changes &+= UInt64(image.count - 1) }
+        return set.exists
+    }
+
     /// Creates an empty ordered map unless the key is there. False where there is no room.
     package mutating func create(_ map: inout CollectionRef) -> Bool {
         precondition(map.kind == .stream, "only an ordered map may be empty")
