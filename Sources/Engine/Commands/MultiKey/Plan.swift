@@ -104,13 +104,22 @@ package struct Plan: Sendable {
         /// One of the commands that `MultiKey` gathers and combines itself.
         case simple
         case spanning(any SpanningCommand)
+        /// All keys lie on one shard, where the first round runs the whole command.
+        case alone(any SpanningCommand.Type, RESPVersion)
         case failed(CommandError)
     }
 
+    private typealias Outcome = PieceBox<(reply: ReplyPart, writes: [KeyWrite])>
+
     private var state = State.simple
 
-    package init(_ call: borrowing Call, version: RESPVersion) {
+    /// - Parameter isAlone: one shard has all keys that the call may use.
+    package init(_ call: borrowing Call, version: RESPVersion, isAlone: Bool = false) {
         guard let type = CommandBody.all[Int(call.command.rawValue)]?.spanning else { return }
+        guard !isAlone else {
+            state = .alone(type, version)
+            return
+        }
         do throws(CommandError) {
             state = .spanning(try type.init(call, version: version))
         } catch {
@@ -127,6 +136,18 @@ package struct Plan: Sendable {
         switch state {
         case .simple: return keys.isEmpty ? [] : MultiKey.gather(call, keys: keys, on: &shard)
         case .failed: return []
+        case .alone(let type, let version):
+            var image = KeyImage.missing
+            var reply = ReplyWriter(version: version, room: replyRoom)
+            let changes = shard.changes
+            do throws(CommandError) {
+                let writes = try type.runOnOneShard(call, on: &shard, reply: &reply, effects: &effects)
+                image.piece = Outcome((ReplyPart(reply), writes))
+            } catch {
+                image.error = error
+            }
+            if shard.changes != changes { shard.wakeWaiters(of: call) }
+            return [(0, image)]
         case .spanning(let command):
             return command.images(call, keys: keys, room: replyRoom, on: &shard, effects: &effects)
         }
@@ -140,6 +161,11 @@ package struct Plan: Sendable {
         let place = reply.place()
         do throws(CommandError) {
             if case .failed(let error) = state { throw error }
+            if case .alone = state {
+                let outcome: (reply: ReplyPart, writes: [KeyWrite]) = try Pieces(images: images)[0]
+                reply.append(outcome.reply)
+                return outcome.writes
+            }
             guard var command = takeCommand() else {
                 return MultiKey.combine(call, images, copiesValues: false, reply: &reply)
             }

@@ -22,7 +22,8 @@ extension CoreState {
             parts: splitParts(),
             isWrite: profile.flags.contains(.write), now: call.now,
             isReversible: call.command == .mset && tuning.ordersMultiShardCalls)
-        if profile.route == .multiKey { shared.plan = Plan(call, version: shared.version) }
+        let isAlone = shared.parts.count == 1
+        if profile.route == .multiKey { shared.plan = Plan(call, version: shared.version, isAlone: isAlone) }
         connections[slot].flags.insert(.ordering)
         if call.flags.contains(.holdsKeys) { shared.parent = connections[slot].transaction?.call }
         if account != nil {
@@ -309,9 +310,11 @@ extension CoreState {
         call.partsAwaited = call.parts.count
         if call.transaction != nil { return tell(call, .apply) }
         if case .multiKey = call.route, !combine(call) { return tell(call, .gather) }
-        guard call.parts.count(where: { !$0.writes.isEmpty }) > 1 else { return tell(call, .apply) }
-        call.phase = .storing
-        tell(call, .store)
+        let writers = call.parts.count { !$0.writes.isEmpty }
+        if writers > 1 { call.phase = .storing }
+        guard writers == 0, call.plan != nil else { return tell(call, writers > 1 ? .store : .apply) }
+        finish(call)
+        tell(call, .release)
     }
 
     private mutating func stored(_ call: MultiCall) {

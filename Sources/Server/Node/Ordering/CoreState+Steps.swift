@@ -29,8 +29,7 @@ extension CoreState {
         charge?.add(reply.buffer.count)
         call.reply = reply.buffer.bytes.copied()
         for write in writes {
-            let owner = owner(of: request.arguments[write.keyIndex])
-            call.part(of: owner).writes.append(write)
+            call.part(of: owner(of: request.arguments[write.keyIndex])).writes.append(write)
         }
         return true
     }
