@@ -17,6 +17,7 @@
 #include "sockets.h"
 #include "cycles.h"
 #include "checksum.h"
+#include "kernels.h"
 
 // malloc_trim: the Glibc module leaves this header out.
 #include <malloc.h>

@@ -5,4 +5,5 @@
 /// no locks; nobody else may hold a handle.
 ///
 /// Also here, because they are about cache lines and nothing else: `Prefetch` and `Bytes`.
+/// `VectorKernels` has the loops over many bytes that are written in C.
 public enum Memory {}

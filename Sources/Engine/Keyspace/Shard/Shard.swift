@@ -76,6 +76,7 @@ import Memory
     /// Hash fields whose time was over and that were removed.
     package internal(set) var expiredFields: UInt64 = 0
     package var itemCounts = ItemCounts()
+    var cachedCounts = CachedCounts()
 
     /// An empty shard; nil where the kernel refuses the address space.
     public init?(_ configuration: ShardConfiguration) {
