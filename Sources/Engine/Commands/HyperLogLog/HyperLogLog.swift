@@ -1,4 +1,5 @@
 import Glibc
+import Keyspace
 import Wire
 
 /// The 16,384 registers of a HyperLogLog, and the string that Redis keeps them in.
@@ -21,26 +22,26 @@ struct HyperLogLog: Sendable {
 
     init() {}
 
-    init(_ string: RawSpan) throws(CommandError) {
-        isDense = try Self.isDense(string)
-        guard !isDense else {
-            for index in registers.indices { registers[index] = Self.denseRegister(index, in: string) }
-            return
+    /// Raises the registers to those of a string.
+    mutating func merge(_ string: RawSpan) throws(CommandError) {
+        if try Self.isDense(string) {
+            isDense = true
+            return Kernels.best.merge(dense: string.from(Self.headerBytes), into: &registers)
         }
+        var registers = registers.mutableSpan
         var (offset, index) = (Self.headerBytes, 0)
         while offset < string.byteCount {
-            let code = Int(string.byte(at: offset))
-            var length = (code >= 0x80 ? code & 3 : code & 0x3F) + 1
-            if code & 0xC0 == 0x40 {
-                offset += 1
-                guard offset < string.byteCount else { throw Self.corrupt }
-                length = ((code & 0x3F) << 8 | Int(string.byte(at: offset))) + 1
+            guard let run = SparseRun(string, at: &offset), index + run.length <= Self.registerCount else {
+                throw Self.corrupt
             }
-            guard index + length <= Self.registerCount else { throw Self.corrupt }
-            if code >= 0x80 {
-                for place in index..<index + length { registers[place] = UInt8(code >> 2 & 31 + 1) }
+            // Most runs of values have one register, and a zero raises nothing: so this branch is predictable.
+            registers[index] = max(registers[index], run.value)
+            if (run.length - 1) &* Int(run.value) != 0 {
+                for place in index + 1..<index + run.length {
+                    registers[place] = max(registers[place], run.value)
+                }
             }
-            (offset, index) = (offset + 1, index + length)
+            index += run.length
         }
         guard index == Self.registerCount else { throw Self.corrupt }
     }
@@ -66,11 +67,11 @@ struct HyperLogLog: Sendable {
 
     static func setDenseRegister(_ index: Int, to value: UInt8, in string: inout MutableRawSpan) {
         let (offset, shift) = (headerBytes + index * 6 / 8, index * 6 % 8)
-        let low = [string.bytes.byte(at: offset) & ~(63 << shift) | value << shift]
-        string.write(low.span.raw, at: offset)
+        let low = string.bytes.byte(at: offset) & ~(63 << shift) | value << shift
+        string.storeBytes(of: low, toByteOffset: offset, as: UInt8.self)
         if shift > 2 {
-            let high = [string.bytes.byte(at: offset + 1) & ~(63 >> (8 - shift)) | value >> (8 - shift)]
-            string.write(high.span.raw, at: offset + 1)
+            let high = string.bytes.byte(at: offset + 1) & ~(63 >> (8 - shift)) | value >> (8 - shift)
+            string.storeBytes(of: high, toByteOffset: offset + 1, as: UInt8.self)
         }
     }
 
@@ -90,58 +91,85 @@ struct HyperLogLog: Sendable {
 
     mutating func merge(_ other: HyperLogLog) {
         isDense = isDense || other.isDense
-        for index in registers.indices { registers[index] = max(registers[index], other.registers[index]) }
+        let others = other.registers
+        Kernels.best.combine(.max, &registers, with: others.span.raw)
     }
 
     /// The string, with its cached count marked stale.
     var string: ByteBuffer {
         if !isDense, let sparse = sparseString { return sparse }
-        var string = Self.header(encoding: 0)
-        for index in stride(from: 0, to: Self.registerCount, by: 4) {
-            var word: UInt64 = 0
-            for part in 0..<4 { word |= UInt64(registers[index + part]) << UInt64(6 * part) }
-            string.append(word: word, length: 3)
+        var string = Self.header(encoding: 0, capacity: Self.denseBytes)
+        _ = string.append(upTo: Self.denseBytes - Self.headerBytes) {
+            Kernels.best.pack(registers, into: &$0)
         }
         return string
     }
 
     private var sparseString: ByteBuffer? {
-        var string = Self.header(encoding: 1)
-        var index = 0
-        while index < Self.registerCount {
-            let value = Int(registers[index])
-            let end = value == 0 ? Self.registerCount : min(index + 4, Self.registerCount)
-            var length = 1
-            while index + length < end, registers[index + length] == registers[index] { length += 1 }
-            if value > 32 { return nil }
-            if value > 0 {
-                string.append(UInt8(0x80 | (value - 1) << 2 | (length - 1)))
-            } else {
-                if length > 64 { string.append(UInt8(0x40 | (length - 1) >> 8)) }
-                string.append(UInt8(truncatingIfNeeded: length - 1))
+        var writer = SparseWriter(Self.header(encoding: 1, capacity: Self.sparseBytesMax + 64))
+        let registers = registers
+        let bytes = registers.span.raw
+        var written = 0
+        // Visits only the registers that are not zero, which 64 bits mark for 64 registers.
+        for block in stride(from: 0, to: Self.registerCount, by: 64) {
+            var marks: UInt64 = 0
+            for part in 0..<8 {
+                let used =
+                    (bytes.word(at: block &+ 8 &* part) &+ 0x7F7F_7F7F_7F7F_7F7F) & 0x8080_8080_8080_8080
+                marks |= ((used &* 0x0002_0408_1020_4081) >> 56) &<< UInt64(8 &* part)
             }
-            if string.count > Self.sparseBytesMax { return nil }
-            index += length
+            while marks != 0 {
+                let index = block + marks.trailingZeroBitCount
+                guard bytes.byte(at: index) <= SparseRun.valueMax else { return nil }
+                writer.add(0, times: index - written)
+                writer.add(bytes.byte(at: index), times: 1)
+                (written, marks) = (index + 1, marks & (marks - 1))
+            }
+            if writer.byteCount > Self.sparseBytesMax { return nil }
         }
+        writer.add(0, times: Self.registerCount - written)
+        let string = writer.finish()
+        if string.count > Self.sparseBytesMax { return nil }
         return string
     }
 
-    private static func header(encoding: UInt8) -> ByteBuffer {
-        var header = ByteBuffer()
-        header.append("HYLL")
-        header.append(word: UInt64(encoding), length: 4)
+    static func header(encoding: UInt8, capacity: Int) -> ByteBuffer {
+        var header = ByteBuffer(capacity: capacity)
+        header.append(word: 0x4C4C_5948 | UInt64(encoding) << 32, length: 8)
         header.append(word: 1 << 63, length: 8)
         return header
     }
 
+    var count: Int64 { Self.estimate(Kernels.best.histogram(of: registers)) }
+
+    /// Counts a string, whatever its header has cached.
+    static func count(of string: RawSpan) throws(CommandError) -> Int64 {
+        if try isDense(string) {
+            var sketch = HyperLogLog()
+            try sketch.merge(string)
+            return sketch.count
+        }
+        var histogram = [UInt16](repeating: 0, count: 64)
+        var counts = histogram.mutableSpan
+        var (offset, index) = (headerBytes, 0)
+        while offset < string.byteCount {
+            guard let run = SparseRun(string, at: &offset), index + run.length <= registerCount else {
+                throw corrupt
+            }
+            counts[Int(run.value)] &+= UInt16(truncatingIfNeeded: run.length)
+            index += run.length
+        }
+        guard index == registerCount else { throw corrupt }
+        return estimate(histogram)
+    }
+
     /// Otmar Ertl's improved estimator ("New cardinality estimation algorithms for HyperLogLog sketches", 2017).
-    var count: Int64 {
-        var histogram = [Double](repeating: 0, count: 64)
-        for value in registers { histogram[Int(value)] += 1 }
-        let size = Double(Self.registerCount)
-        var sum = size * Self.tau((size - histogram[Self.valueMax]) / size)
-        for value in (1..<Self.valueMax).reversed() { sum = (sum + histogram[value]) / 2 }
-        sum += size * Self.sigma(histogram[0] / size)
+    /// - Parameter histogram: how many registers have each value.
+    private static func estimate(_ histogram: [UInt16]) -> Int64 {
+        let size = Double(registerCount)
+        var sum = size * tau((size - Double(histogram[valueMax])) / size)
+        for value in (1..<valueMax).reversed() { sum = (sum + Double(histogram[value])) / 2 }
+        sum += size * sigma(Double(histogram[0]) / size)
         return Int64(exactly: (0.5 / log(2) * size * size / sum).rounded()) ?? .max
     }
 

@@ -17,7 +17,7 @@ extension CommandTable {
             )
             .keys(.from(1, [.readWrite, .access]))
             .arguments(.key().multiple)
-            .spans(HyperLogLogUnion.self)
+            .runs(HyperLogLog.pfcount).spans(HyperLogLogUnion.self)
 
         CommandSpec(
             .pfmerge, "pfmerge", -2, [.write, .denyOOM], .hyperloglog, since: "2.8.9", propagates: .verbatim
@@ -25,6 +25,6 @@ extension CommandTable {
         .summary("Merges HyperLogLogs into one.", "O(N) in the number of keys")
         .keys(.at(1, [.readWrite, .access, .insert]), .from(2, [.readOnly, .access]))
         .arguments(.key("destkey"), .key("sourcekey", spec: 1).multiple)
-        .spans(HyperLogLogUnion.self)
+        .runs(HyperLogLog.pfmerge).spans(HyperLogLogUnion.self)
     }
 }
