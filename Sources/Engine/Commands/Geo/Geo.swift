@@ -9,6 +9,7 @@ enum Geo {
     {
         let (adds, updates, countsChanges, triples) = try addArguments(call)
         var scores: [Double] = []
+        scores.reserveCapacity(call.arguments.count / 3)
         for index in triples {
             let point = try call.geoPoint(at: index)
             guard point.isValid else { return reply.error(point.rangeError) }
@@ -18,7 +19,7 @@ enum Geo {
         var (added, moved) = (0, 0)
         for (index, score) in zip(triples, scores) {
             let member = call.arguments[index + 2]
-            guard shard.view(of: set).contains(member) ? updates : adds else { continue }
+            guard adds && updates || shard.view(of: set).contains(member) == updates else { continue }
             let outcome = try shard.put(member, score: score, in: &set).checked()
             if outcome == .added { added += 1 } else if outcome == .replaced { moved += 1 }
         }
@@ -61,7 +62,9 @@ enum Geo {
             switch (shard.view(of: set).score(of: call.arguments[index]), call.command == .geohash) {
             case (nil, true): reply.null()
             case (nil, false): reply.nullArray()
-            case (let score?, true): reply.bulk(GeoPoint(score: score).text)
+            case (let score?, true):
+                let text = GeoPoint(score: score).text
+                reply.bulk(text.span.raw)
             case (let score?, false): reply.coordinates(GeoPoint(score: score))
             }
         }
@@ -78,7 +81,7 @@ enum Geo {
         guard let from = set.score(of: call.arguments[2]), let to = set.score(of: call.arguments[3]) else {
             return reply.null()
         }
-        reply.bulk(GeoPoint(score: from).meters(to: GeoPoint(score: to)).fixed(places: 4, dividedBy: unit))
+        reply.distance(GeoPoint(score: from).meters(to: GeoPoint(score: to)) / unit)
     }
 }
 
@@ -91,10 +94,11 @@ extension Call {
     }
 
     func metersPerUnit(at index: Int) throws(CommandError) -> Double {
-        let units: [(name: StaticString, meters: Double)] = [
-            ("m", 1), ("km", 1000), ("ft", 0.3048), ("mi", 1609.34),
-        ]
-        for unit in units where arguments[index].spells(unit.name) { return unit.meters }
+        let unit = arguments[index]
+        if unit.spells("m") { return 1 }
+        if unit.spells("km") { return 1000 }
+        if unit.spells("ft") { return 0.3048 }
+        if unit.spells("mi") { return 1609.34 }
         throw .message("ERR unsupported unit provided. please use M, KM, FT, MI")
     }
 }
@@ -107,10 +111,10 @@ extension GeoPoint {
 
 extension Double {
     /// With a fixed number of decimal places, unless it is too large for that.
-    func fixed(places: Int, dividedBy unit: Double = 1) -> String {
+    func fixed(places: Int) -> String {
         let scale = (0..<places).reduce(1) { scale, _ in scale * 10 }
-        guard let scaled = Int(exactly: (abs(self / unit) * Double(scale)).rounded(.toNearestOrEven)) else {
-            return "\(self / unit)"
+        guard let scaled = Int(exactly: (abs(self) * Double(scale)).rounded(.toNearestOrEven)) else {
+            return "\(self)"
         }
         return "\(self < 0 ? "-" : "")\(scaled / scale).\(String(scale + scaled % scale).dropFirst())"
     }
@@ -120,16 +124,18 @@ extension ReplyWriter {
     /// `[longitude, latitude]`, with 17 decimal places.
     mutating func coordinates(_ point: GeoPoint) {
         array(2)
-        for degrees in [point.longitude, point.latitude] {
-            var text = ByteBuffer()
-            if version == .v3 { text.append(",") }
-            FloatText.appendFixed(Extended(degrees), to: &text)
-            if version == .v3 {
-                text.append("\r\n")
-                raw(text.bytes)
-            } else {
-                bulk(text.bytes)
-            }
+        number { FloatText.appendFixed(Extended(point.longitude), to: &$0) }
+        number { FloatText.appendFixed(Extended(point.latitude), to: &$0) }
+    }
+
+    /// A distance on Earth, with four decimal places.
+    mutating func distance(_ length: Double) {
+        guard let scaled = UInt64(exactly: (length * 10_000).rounded(.toNearestOrEven)) else {
+            return bulk(length.fixed(places: 4))
+        }
+        shortBulk { text in
+            Decimal.append(scaled / 10_000, to: &text)
+            text.append(word: 0x2E | (Decimal.eightDigits(scaled % 10_000) >> 32) << 8, length: 5)
         }
     }
 }

@@ -17,12 +17,14 @@ struct GeoPoint: Sendable {
     var hash: UInt64 { hash(latitudeMax: Self.latitudeMax) }
 
     /// The usual 11-character geohash, whose latitudes reach the poles.
-    var text: String {
-        let alphabet = Array("0123456789bcdefghjkmnpqrstuvwxyz")
+    var text: [11 of UInt8] {
         let hash = hash(latitudeMax: 90)
-        return String((1...10).map { (place: Int) in alphabet[Int(hash >> UInt64(52 - 5 * place) & 31)] })
-            + "0"
+        return [11 of UInt8] { place in
+            Self.alphabet[place < 10 ? Int(hash >> UInt64(47 - 5 * place) & 31) : 0]
+        }
     }
+
+    private static let alphabet = Array("0123456789bcdefghjkmnpqrstuvwxyz".utf8)
 
     /// The great-circle distance, by the haversine formula.
     func meters(to other: GeoPoint) -> Double {
@@ -40,11 +42,32 @@ struct GeoPoint: Sendable {
     }
 
     static func interleave(latitude: UInt64, longitude: UInt64) -> UInt64 {
-        var hash: UInt64 = 0
-        for bit in 0...bits {
-            hash |= (latitude >> bit & 1) << (2 * bit) | (longitude >> bit & 1) << (2 * bit + 1)
-        }
-        return hash
+        spread(latitude) | spread(longitude) << 1
+    }
+
+    /// Moves bit n of 27 to bit 2n.
+    private static func spread(_ cell: UInt64) -> UInt64 {
+        var bits = cell & 0x7FF_FFFF
+        bits = (bits | bits << 16) & 0x0000_FFFF_0000_FFFF
+        bits = (bits | bits << 8) & 0x00FF_00FF_00FF_00FF
+        bits = (bits | bits << 4) & 0x0F0F_0F0F_0F0F_0F0F
+        bits = (bits | bits << 2) & 0x3333_3333_3333_3333
+        return (bits | bits << 1) & 0x5555_5555_5555_5555
+    }
+
+    /// The cells of a geohash's latitude and longitude.
+    @inline(__always)
+    static func cells(of hash: UInt64) -> (row: UInt64, column: UInt64) {
+        (evenBits(of: hash), evenBits(of: hash >> 1))
+    }
+
+    private static func evenBits(of hash: UInt64) -> UInt64 {
+        var bits = hash & 0x5555_5555_5555_5555
+        bits = (bits | bits >> 1) & 0x3333_3333_3333_3333
+        bits = (bits | bits >> 2) & 0x0F0F_0F0F_0F0F_0F0F
+        bits = (bits | bits >> 4) & 0x00FF_00FF_00FF_00FF
+        bits = (bits | bits >> 8) & 0x0000_FFFF_0000_FFFF
+        return (bits | bits >> 16) & 0xFFFF_FFFF
     }
 
     private func hash(latitudeMax: Double) -> UInt64 {
@@ -57,15 +80,18 @@ struct GeoPoint: Sendable {
 extension GeoPoint {
     /// The middle of a geohash's cell. ZADD can have stored any score.
     init(score: Double) {
-        let hash = UInt64(exactly: score.rounded(.down)) ?? 0
-        self.init(
-            longitude: Self.middle(of: hash >> 1, limit: 180),
-            latitude: Self.middle(of: hash, limit: Self.latitudeMax))
+        let (row, column) = Self.cells(of: score >= 0 && score < 0x1p64 ? UInt64(score) : 0)
+        self.init(row: row, column: column)
     }
 
-    private static func middle(of evenBits: UInt64, limit: Double) -> Double {
-        var cell: UInt64 = 0
-        for bit in 0..<32 { cell |= (evenBits >> (2 * bit) & 1) << bit }
+    /// The middle of a cell.
+    init(row: UInt64, column: UInt64) {
+        self.init(
+            longitude: Self.middle(of: column, limit: 180),
+            latitude: Self.middle(of: row, limit: Self.latitudeMax))
+    }
+
+    private static func middle(of cell: UInt64, limit: Double) -> Double {
         let low = -limit + Double(cell) / Double(1 << bits) * (2 * limit)
         let high = -limit + Double(cell + 1) / Double(1 << bits) * (2 * limit)
         return min((low + high) / 2, limit)

@@ -9,6 +9,27 @@ struct GeoQuery: Sendable {
 
     enum Order: Sendable { case ascending, descending }
 
+    private enum Option {
+        case withdist, withhash, withcoord, any, asc, desc, count, store, storedist
+        case frommember, fromlonlat, byradius, bybox, bypolygon, unknown
+
+        init(_ word: RawSpan) {
+            self = .unknown
+            for (name, option) in Self.names where word.spells(name) {
+                self = option
+                break
+            }
+        }
+
+        private static let names: [(name: StaticString, option: Option)] = [
+            ("fromlonlat", .fromlonlat), ("frommember", .frommember), ("byradius", .byradius),
+            ("bybox", .bybox),
+            ("asc", .asc), ("desc", .desc), ("count", .count), ("any", .any), ("withdist", .withdist),
+            ("withhash", .withhash), ("withcoord", .withcoord), ("store", .store), ("storedist", .storedist),
+            ("bypolygon", .bypolygon),
+        ]
+    }
+
     /// Which arguments are the keys.
     private(set) var source = 1
     private(set) var destination: Int?
@@ -26,8 +47,8 @@ struct GeoQuery: Sendable {
     /// An error whose text depends on the arguments.
     private(set) var refusal: String?
 
-    private var centerWord: String?
-    private var areaWord: String?
+    private var centerWord: Option?
+    private var areaWord: Option?
 
     init(_ call: borrowing Call) throws(CommandError) {
         let isSearch = call.command == .geosearch || call.command == .geosearchstore
@@ -64,28 +85,28 @@ struct GeoQuery: Sendable {
         throws(CommandError) -> Int
     {
         let remaining = call.arguments.count - index - 1
-        let word = call.arguments[index].byteCount < 16 ? call.arguments[index].text.lowercased() : ""
+        let word = Option(call.arguments[index])
         switch word {
-        case "withdist": withDistance = true
-        case "withhash": withHash = true
-        case "withcoord": withCoordinates = true
-        case "any": takesAny = true
-        case "asc": order = .ascending
-        case "desc": order = .descending
-        case "count" where remaining >= 1:
+        case .withdist: withDistance = true
+        case .withhash: withHash = true
+        case .withcoord: withCoordinates = true
+        case .any: takesAny = true
+        case .asc: order = .ascending
+        case .desc: order = .descending
+        case .count where remaining >= 1:
             let given = try call.integer(at: index + 1)
             guard given > 0 else { throw .message("ERR COUNT must be > 0") }
             count = Int(given)
             return 1
-        case "storedist" where call.command == .geosearchstore: storesDistances = true
-        case "store", "storedist":
+        case .storedist where call.command == .geosearchstore: storesDistances = true
+        case .store, .storedist:
             guard remaining >= 1, call.command == .georadius || call.command == .georadiusbymember else {
                 throw .syntax
             }
-            (destination, storesDistances) = (index + 1, word == "storedist")
+            (destination, storesDistances) = (index + 1, word == .storedist)
             return 1
-        case "frommember", "fromlonlat":
-            let taken = word == "frommember" ? 1 : 2
+        case .frommember, .fromlonlat:
+            let taken = word == .frommember ? 1 : 2
             guard isSearch, remaining >= taken, centerWord ?? word == word else { throw .syntax }
             if taken == 1 {
                 center = .member(argument: index + 1)
@@ -94,13 +115,13 @@ struct GeoQuery: Sendable {
             }
             centerWord = word
             return taken
-        case "byradius", "bybox":
-            let taken = word == "byradius" ? 2 : 3
+        case .byradius, .bybox:
+            let taken = word == .byradius ? 2 : 3
             guard isSearch, remaining >= taken, areaWord ?? word == word else { throw .syntax }
             if taken == 2 { try readCircle(call, at: index + 1) } else { try readBox(call, at: index + 1) }
             areaWord = word
             return taken
-        case "bypolygon":
+        case .bypolygon:
             guard isSearch, remaining >= 2, areaWord == nil, centerWord == nil else { throw .syntax }
             (areaWord, centerWord) = (word, word)
             return try readPolygon(call, at: index + 1)

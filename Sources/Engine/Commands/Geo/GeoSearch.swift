@@ -3,27 +3,38 @@ import Wire
 
 /// GEOSEARCH, GEOSEARCHSTORE and the GEORADIUS commands. The search runs on the source's shard; only its matches travel.
 struct GeoSearch: SpanningCommand {
-    struct Match: Sendable {
-        var member: [UInt8]
-        var score: Double
-        var meters: Double
-    }
-
     private let query: GeoQuery
 
     init(_ call: borrowing Call, version: RESPVersion) throws(CommandError) {
         query = try GeoQuery(call)
         // Only the keys that were routed, locked and checked against the ACL may be used.
-        guard Set(call.keyIndices) == [query.source, query.destination ?? query.source] else { throw .syntax }
+        let (keys, source, last) = (call.keyIndices, query.source, query.destination ?? query.source)
+        guard keys.contains(source), keys.contains(last), keys.allSatisfy({ $0 == source || $0 == last })
+        else { throw .syntax }
+    }
+
+    /// The commands that cannot store.
+    static func run(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter)
+        throws(CommandError)
+    {
+        let search = try GeoSearch(call, version: reply.version)
+        let found = try search.find(call, on: &shard)
+        if let refusal = search.query.refusal {
+            reply.error(refusal)
+        } else {
+            search.write(found, reply: &reply)
+        }
     }
 
     func read(_ call: borrowing Call, key index: Int, on shard: inout Shard, journal: inout Records)
-        throws(CommandError)
-        -> [Match]
+        throws(CommandError) -> GeoMatches
     {
-        guard index == query.source else { return [] }
-        let found = try shard.readCollection(.sortedSet, call, key: index)
-        guard found.exists, query.refusal == nil else { return [] }
+        index == query.source ? try find(call, on: &shard) : GeoMatches()
+    }
+
+    private func find(_ call: borrowing Call, on shard: inout Shard) throws(CommandError) -> GeoMatches {
+        let found = try shard.readCollection(.sortedSet, call, key: query.source)
+        guard found.exists, query.refusal == nil else { return GeoMatches() }
         let set = shard.view(of: found)
         let center: GeoPoint
         switch query.center {
@@ -34,43 +45,28 @@ struct GeoSearch: SpanningCommand {
             }
             center = GeoPoint(score: score)
         }
-        var matches: [Match] = []
-        let limit = query.takesAny ? query.count ?? .max : .max
-        for cell in query.area.cover(around: center) where matches.count < limit {
-            let start = set.rank(ofScore: Double(cell.lowerBound), after: false)
-            set.forEach(in: start..<set.rank(ofScore: Double(cell.upperBound), after: false)) { element in
-                if let meters = query.area.meters(from: center, to: GeoPoint(score: element.score)) {
-                    matches.append(Match(member: element.key.copied(), score: element.score, meters: meters))
-                }
-                return matches.count < limit
-            }
-        }
-        if let order = query.order {
-            matches.sort { order == .ascending ? $0.meters < $1.meters : $0.meters > $1.meters }
-        }
-        return Array(matches.prefix(query.count ?? .max))
+        return GeoWalk.search(set, query, around: center)
     }
 
-    mutating func decide(_ call: borrowing Call, _ pieces: Pieces<[Match]>, reply: inout ReplyWriter)
+    mutating func decide(_ call: borrowing Call, _ pieces: Pieces<GeoMatches>, reply: inout ReplyWriter)
         throws(CommandError)
         -> Decision
     {
-        let matches = try pieces.all().flatMap { $0 }
+        let found = try pieces.all().first { !$0.matches.isEmpty } ?? GeoMatches()
         if let refusal = query.refusal {
             reply.error(refusal)
             return .done
         }
         guard let destination = query.destination else {
-            reply.array(matches.count)
-            for match in matches where !reply.isOverLimit { write(match, reply: &reply) }
+            write(found, reply: &reply)
             return .done
         }
-        reply.integer(matches.count)
+        reply.integer(found.matches.count)
         var image = CollectionImage(kind: .sortedSet)
-        for match in matches {
-            let member = match.member
+        let names = found.names
+        for match in found.matches {
             image.append(
-                member.span.raw,
+                names.span.raw.extracting(match.name),
                 score: query.storesDistances ? match.meters / query.metersPerUnit : match.score)
         }
         let write = KeyWrite.replacing(destination, of: call) { [image] call, shard throws(CommandError) in
@@ -93,12 +89,16 @@ struct GeoSearch: SpanningCommand {
         return .write([write])
     }
 
-    private func write(_ match: Match, reply: inout ReplyWriter) {
-        let extras = [query.withDistance, query.withHash, query.withCoordinates].count { $0 }
-        if extras > 0 { reply.array(1 + extras) }
-        reply.bulk(name: match.member)
-        if query.withDistance { reply.bulk(match.meters.fixed(places: 4, dividedBy: query.metersPerUnit)) }
-        if query.withHash { reply.integer(Int64(match.score)) }
-        if query.withCoordinates { reply.coordinates(GeoPoint(score: match.score)) }
+    private func write(_ found: GeoMatches, reply: inout ReplyWriter) {
+        let extras = (query.withDistance ? 1 : 0) + (query.withHash ? 1 : 0) + (query.withCoordinates ? 1 : 0)
+        let names = found.names
+        reply.array(found.matches.count)
+        for match in found.matches where !reply.isOverLimit {
+            if extras > 0 { reply.array(1 + extras) }
+            reply.bulk(names.span.raw.extracting(match.name))
+            if query.withDistance { reply.distance(match.meters / query.metersPerUnit) }
+            if query.withHash { reply.integer(Int64(match.score)) }
+            if query.withCoordinates { reply.coordinates(GeoPoint(score: match.score)) }
+        }
     }
 }

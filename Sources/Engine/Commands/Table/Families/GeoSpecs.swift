@@ -43,7 +43,7 @@ extension CommandTable {
             .keys(.at(1, [.readOnly, .access]))
             .arguments(.key(), point, radius, radiusOptions)
             .deprecated(since: "6.2.0", use: "`GEOSEARCH`")
-            .spans(GeoSearch.self).route(.firstKey)
+            .runs(GeoSearch.run).spans(GeoSearch.self).route(.firstKey)
 
         CommandSpec(
             .georadiusbymember, "georadiusbymember", -5, [.write, .denyOOM, .movableKeys], .geo,
@@ -60,13 +60,13 @@ extension CommandTable {
             .keys(.at(1, [.readOnly, .access]))
             .arguments(.key(), .string("member"), radius, radiusOptions)
             .deprecated(since: "6.2.0", use: "`GEOSEARCH`")
-            .spans(GeoSearch.self).route(.firstKey)
+            .runs(GeoSearch.run).spans(GeoSearch.self).route(.firstKey)
 
         CommandSpec(.geosearch, "geosearch", -7, [.readonly], .geo, since: "6.2.0")
             .summary("Finds the places inside a circle or a box.", searchCost)
             .keys(.at(1, [.readOnly, .access]))
             .arguments(.key(), searchArea, selection, details)
-            .spans(GeoSearch.self).route(.firstKey)
+            .runs(GeoSearch.run).spans(GeoSearch.self).route(.firstKey)
 
         CommandSpec(
             .geosearchstore, "geosearchstore", -8, [.write, .denyOOM], .geo, since: "6.2.0",
