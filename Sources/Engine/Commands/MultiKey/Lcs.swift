@@ -72,6 +72,9 @@ struct LCSOptions {
 
 /// The classic table: cell (i, j) holds the length of the longest common subsequence of the first i bytes of `a` and
 /// the first j of `b`. Walking back from the last cell finds one such subsequence.
+///
+/// A cell equals its left neighbour or is one more, so it is kept as one bit, and one addition computes 64 cells
+/// (Crochemore, Iliopoulos, Pinzon and Reid, "A fast and practical bit-vector algorithm for the LCS problem", 2001).
 struct LCSTable {
     /// Bytes that lie side by side in both strings.
     struct Match: Equatable {
@@ -82,38 +85,48 @@ struct LCSTable {
 
     private let a: [UInt8]
     private let b: [UInt8]
-    private let cells: [UInt32]
+    /// Bit `j % 64` of word `j / 64 * a.count + i` is set if cell (i + 1, j + 1) equals its left neighbour.
+    private let words: [UInt64]
+    let length: Int
 
     init(_ a: [UInt8], _ b: [UInt8]) {
         self.a = a
         self.b = b
-        let width = b.count + 1
-        var cells = [UInt32](repeating: 0, count: (a.count + 1) * width)
-        for i in 1..<max(a.count + 1, 1) {
-            for j in 1..<max(width, 1) {
-                let isMatch = a[i - 1] == b[j - 1]
-                cells[i * width + j] =
-                    isMatch
-                    ? cells[(i - 1) * width + j - 1] + 1
-                    : max(cells[(i - 1) * width + j], cells[i * width + j - 1])
+        var words = [UInt64](repeating: 0, count: (b.count + 63) / 64 * a.count)
+        var carries = [UInt8](repeating: 0, count: a.count)
+        var length = 0
+        // Where each byte stands among the present 64 of `b`.
+        var places = [256 of UInt64](repeating: 0)
+        var table = words.mutableSpan
+        var carry = carries.mutableSpan
+        for start in stride(from: 0, to: a.isEmpty ? 0 : b.count, by: 64) {
+            let columns = start..<min(start + 64, b.count)
+            for j in columns { places[Int(b[j])] |= 1 &<< UInt64(j - start) }
+            var row = UInt64.max
+            let first = start / 64 * a.count
+            for i in a.indices {
+                let matches = places[Int(a[i])]
+                let sum = UInt128(row) &+ UInt128(row & matches) &+ UInt128(carry[i])
+                row = UInt64(truncatingIfNeeded: sum) | row & ~matches
+                carry[i] = UInt8(truncatingIfNeeded: sum >> 64)
+                table[first &+ i] = row
             }
+            length += (~row).nonzeroBitCount
+            for j in columns { places[Int(b[j])] = 0 }
         }
-        self.cells = cells
+        (self.words, self.length) = (words, length)
     }
-
-    var length: Int { Int(cells[cells.count - 1]) }
 
     /// The pairs of positions that match, from the ends to the starts. Where both ways back are equally good, the
     /// second string gives way.
     private func walkBack(_ visit: (_ i: Int, _ j: Int) -> Void) {
-        let width = b.count + 1
         var (i, j) = (a.count, b.count)
         while i > 0, j > 0 {
             if a[i - 1] == b[j - 1] {
                 visit(i - 1, j - 1)
                 i -= 1
                 j -= 1
-            } else if cells[(i - 1) * width + j] > cells[i * width + j - 1] {
+            } else if words[(j - 1) / 64 * a.count + i - 1] &>> UInt64((j - 1) % 64) & 1 == 0 {
                 i -= 1
             } else {
                 j -= 1
@@ -123,9 +136,12 @@ struct LCSTable {
 
     /// The subsequence itself.
     var subsequence: [UInt8] {
-        var reversed: [UInt8] = []
-        walkBack { i, _ in reversed.append(a[i]) }
-        return reversed.reversed()
+        var (bytes, end) = ([UInt8](repeating: 0, count: length), length)
+        walkBack { i, _ in
+            end -= 1
+            bytes[end] = a[i]
+        }
+        return bytes
     }
 
     /// The subsequence as runs, the last run first.
