@@ -39,23 +39,31 @@ struct BitField: BitwiseCopyable {
 
     /// The number in the field; bits beyond the string are zero.
     func read(_ bytes: RawSpan) -> Int64 {
-        var bits: UInt64 = 0
-        for bit in offset...last {
-            let byte = bit >> 3 < bytes.byteCount ? bytes.byte(at: bit >> 3) : 0
-            bits = bits << 1 | UInt64(byte >> UInt8(7 - bit & 7) & 1)
-        }
+        var bits = UInt64(truncatingIfNeeded: window(bytes) >> (7 - last & 7)) & mask
         if isSigned, width < 64, bits >> UInt64(width - 1) == 1 { bits |= UInt64.max << UInt64(width) }
         return Int64(bitPattern: bits)
     }
 
     /// Puts a number into the field, which lies inside the string.
     func write(_ number: Int64, to bytes: inout MutableRawSpan) {
-        for bit in offset...last {
-            let isOne = number >> Int64(last - bit) & 1 == 1
-            let mask: UInt8 = 0x80 >> UInt8(bit & 7)
-            let old = bytes.bytes.byte(at: bit >> 3)
-            bytes.storeBytes(of: isOne ? old | mask : old & ~mask, toByteOffset: bit >> 3, as: UInt8.self)
+        let shift = 7 - last & 7
+        var bits = window(bytes.bytes) & ~(UInt128(mask) << shift)
+        bits |= UInt128(UInt64(bitPattern: number) & mask) << shift
+        for index in (offset >> 3...last >> 3).reversed() {
+            bytes.storeBytes(of: UInt8(truncatingIfNeeded: bits), toByteOffset: index, as: UInt8.self)
+            bits >>= 8
         }
+    }
+
+    private var mask: UInt64 { .max >> (64 - width) }
+
+    /// The up to nine bytes that the field touches, the last one lowest.
+    private func window(_ bytes: RawSpan) -> UInt128 {
+        var bits: UInt128 = 0
+        for index in offset >> 3...last >> 3 {
+            bits = bits << 8 | UInt128(index < bytes.byteCount ? bytes.byte(at: index) : 0)
+        }
+        return bits
     }
 
     /// Whether redis-server takes a number that is far too small for one that is too large: it measures the room above

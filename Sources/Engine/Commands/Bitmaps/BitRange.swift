@@ -1,3 +1,4 @@
+import Keyspace
 import Wire
 
 /// A run of bits inside a value, both ends included; what BITCOUNT and BITPOS look at.
@@ -43,19 +44,11 @@ struct BitRange {
 extension BitRange {
     /// How many bits of the range are one.
     func countOnes(in bytes: RawSpan) -> Int {
-        var index = first >> 3
-        let lastByte = last >> 3
-        var count = byte(index, of: bytes, filler: 0).nonzeroBitCount
-        index += 1
-        while index + 8 <= lastByte {
-            count += bytes.word(at: index).nonzeroBitCount
-            index += 8
-        }
-        while index <= lastByte {
-            count += byte(index, of: bytes, filler: 0).nonzeroBitCount
-            index += 1
-        }
-        return count
+        let (firstByte, lastByte) = (first >> 3, last >> 3)
+        let count = byte(firstByte, of: bytes, filler: 0).nonzeroBitCount
+        guard lastByte > firstByte else { return count }
+        return count + Kernels.best.countOnes(in: bytes.extracting(firstByte + 1..<lastByte))
+            + byte(lastByte, of: bytes, filler: 0).nonzeroBitCount
     }
 
     /// The position of the first bit of a kind, or nil.
@@ -65,9 +58,8 @@ extension BitRange {
         let lastByte = last >> 3
         var index = first >> 3
         while index <= lastByte {
-            if index > first >> 3, index + 8 <= lastByte, bytes.word(at: index) == (isOne ? 0 : .max) {
-                index += 8
-                continue
+            if index > first >> 3 {
+                index += Kernels.best.countLeading(flip, in: bytes.extracting(index..<lastByte))
             }
             let candidates = byte(index, of: bytes, filler: flip) ^ flip
             if candidates != 0 { return index * 8 + candidates.leadingZeroBitCount }

@@ -54,6 +54,7 @@ struct FieldOperation: BitwiseCopyable {
 
     static func parse(_ call: borrowing Call) throws(CommandError) -> [FieldOperation] {
         var operations: [FieldOperation] = []
+        operations.reserveCapacity(call.arguments.count / 3)
         var overflow = BitField.Overflow.wrap
         var index = 2
         while index < call.arguments.count {

@@ -11,8 +11,24 @@ extension MultiKey {
         guard sources.allSatisfy({ $0.kind == nil || $0.kind == .string }) else { throw .wrongKind }
         let result = verb.join(sources.map(\.bytes))
         reply.integer(result.count)
-        if result.isEmpty { return [.remove(2, in: call.database)] }
-        return [KeyWrite(keyIndex: 2, database: call.database, change: .store(result, .raw, .clear))]
+        return [write(ofBits: result, call)]
+    }
+
+    /// AND, OR, XOR and NOT on one shard, where one pass over the sources makes the result. False for other operations.
+    static func bitopHere(
+        _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter
+    ) throws(CommandError) -> Bool {
+        guard try !BitVerb(of: call).isNewer else { return false }
+        let result = shard.joined(call, 3..<call.arguments.count)
+        guard result.kind == .string else { throw .wrongKind }
+        guard apply(write(ofBits: result.bytes, call), of: call, on: &shard) else { throw .outOfMemory }
+        reply.integer(result.bytes.count)
+        return true
+    }
+
+    private static func write(ofBits result: [UInt8], _ call: borrowing Call) -> KeyWrite {
+        if result.isEmpty { return .remove(2, in: call.database) }
+        return KeyWrite(keyIndex: 2, database: call.database, change: .store(result, .raw, .clear))
     }
 }
 
@@ -20,27 +36,29 @@ extension Shard {
     /// What BITOP makes of some of its sources: one string, however many they are. Each is read where it lies.
     mutating func joined(_ call: borrowing Call, _ keys: some Collection<Int>) -> KeyImage {
         guard let verb = try? BitVerb(of: call) else { return .missing }
-        var joined = JoinedBits(verb.comparesFirst ? .or : verb, length: longest(call, keys))
+        var length = 0
         for index in keys {
-            let key = call.arguments[index]
-            guard let id = find(key, hash(key), in: call.database, at: call.now, call.reading) else {
-                joined.add(RawSpan())
-                continue
-            }
+            guard let id = find(call, key: index, call.reading) else { continue }
             guard kind(of: id) == .string else { return KeyImage(kind: kind(of: id)) }
-            joined.add(value(of: id))
+            length = max(length, value(of: id).byteCount)
         }
-        return KeyImage(kind: .string, bytes: joined.bytes + joined.repeated)
+        var joined = JoinedBits(verb.comparesFirst ? .or : verb, length: length)
+        var rest = keys.makeIterator()
+        if keys.count >= 2, let first = rest.next(), let second = rest.next() {
+            let (left, right) = (find(call, key: first, .peek), find(call, key: second, .peek))
+            joined.begin(valueOrEmpty(left), valueOrEmpty(right))
+        }
+        while let index = rest.next() {
+            let id = find(call, key: index, .peek)
+            joined.add(valueOrEmpty(id))
+        }
+        return KeyImage(kind: .string, bytes: verb == .one ? joined.bytes + joined.repeated : joined.bytes)
     }
 
-    private mutating func longest(_ call: borrowing Call, _ keys: some Collection<Int>) -> Int {
-        var longest = 0
-        for index in keys {
-            let key = call.arguments[index]
-            guard let id = find(key, hash(key), in: call.database, at: call.now, .peek) else { continue }
-            longest = max(longest, value(of: id).byteCount)
-        }
-        return longest
+    @_lifetime(borrow self)
+    private func valueOrEmpty(_ id: EntryID?) -> RawSpan {
+        guard let id else { return RawSpan() }
+        return value(of: id)
     }
 }
 
@@ -97,17 +115,13 @@ enum BitVerb: Equatable {
     /// Joins what the shards have made of their sources.
     func join(_ strings: [[UInt8]]) -> [UInt8] {
         if self == .one { return Self.joinSingles(strings) }
-        if comparesFirst, let first = strings.first {
-            var joined = JoinedBits(self, length: strings.lazy.map(\.count).max() ?? 0)
-            let others = BitVerb.or.join(Array(strings.dropFirst()))
-            let (kept, mask) = self == .diff1 ? (others, first) : (first, others)
-            joined.add(kept.span.raw)
-            joined.add(mask.span.raw)
-            return joined.bytes
-        }
         guard strings.count > 1 else { return strings.first ?? [] }
         var joined = JoinedBits(self, length: strings.lazy.map(\.count).max() ?? 0)
-        for string in strings { joined.add(string.span.raw) }
+        let first = strings[0]
+        let second = comparesFirst ? BitVerb.or.join(Array(strings.dropFirst())) : strings[1]
+        let (left, right) = self == .diff1 ? (second, first) : (first, second)
+        joined.begin(left.span.raw, right.span.raw)
+        for string in strings.dropFirst(2) where !comparesFirst { joined.add(string.span.raw) }
         return joined.bytes
     }
 
@@ -128,48 +142,57 @@ enum BitVerb: Equatable {
 /// Strings joined bit by bit, one after the other, into bytes as long as the longest.
 struct JoinedBits {
     let verb: BitVerb
-    private(set) var bytes: [UInt8]
+    private let length: Int
+    /// Empty until a string is added.
+    private(set) var bytes: [UInt8] = []
     /// For ONE: the bits that several strings have. `bytes` holds those of any.
-    private(set) var repeated: [UInt8]
-    private var isEmpty = true
+    private(set) var repeated: [UInt8] = []
 
-    init(_ verb: BitVerb, length: Int) {
-        self.verb = verb
-        bytes = [UInt8](repeating: 0, count: length)
-        repeated = verb == .one ? bytes : []
+    init(_ verb: BitVerb, length: Int) { (self.verb, self.length) = (verb, length) }
+
+    /// The first two strings, in one pass.
+    mutating func begin(_ first: RawSpan, _ second: RawSpan) {
+        let common = min(first.byteCount, second.byteCount)
+        switch verb {
+        case .and, .andOr:
+            bytes = combined(.and, first.extracting(0..<common), second.extracting(0..<common))
+        case .diff, .diff1: bytes = combined(.andNot, first, second.extracting(0..<common))
+        case .or, .xor, .not, .one:
+            let operation: Kernels.Operation = verb == .xor ? .xor : .or
+            bytes =
+                first.byteCount > common
+                ? combined(operation, first, second) : combined(operation, second, first)
+        }
+        if verb == .one {
+            repeated = combined(.and, first.extracting(0..<common), second.extracting(0..<common))
+        }
     }
 
     /// One more string, which is no longer than the longest.
     mutating func add(_ string: RawSpan) {
-        // To the zeros that are there at first OR copies a string.
-        switch isEmpty && verb != .not ? .or : verb {
-        case .and, .andOr:
-            join(string, &)
-            for index in string.byteCount..<bytes.count { bytes[index] = 0 }
-        case .or: join(string, |)
-        case .xor: join(string, ^)
-        case .not: join(string) { ~$1 }
-        case .diff, .diff1: join(string) { $0 & ~$1 }
-        case .one:
-            for index in 0..<string.byteCount { repeated[index] |= bytes[index] & string.byte(at: index) }
-            join(string, |)
+        guard !bytes.isEmpty else {
+            bytes = verb == .not ? combined(.not, string, string) : combined(.or, string, RawSpan())
+            if verb == .one { repeated = [UInt8](repeating: 0, count: length) }
+            return
         }
-        isEmpty = false
+        switch verb {
+        case .and, .andOr:
+            Kernels.best.combine(.and, &bytes, with: string)
+            bytes.removeLast(length - string.byteCount)
+            bytes.append(contentsOf: repeatElement(0, count: length - string.byteCount))
+        case .or: Kernels.best.combine(.or, &bytes, with: string)
+        case .xor: Kernels.best.combine(.xor, &bytes, with: string)
+        case .not: Kernels.best.combine(.not, &bytes, with: string)
+        case .diff, .diff1: Kernels.best.combine(.andNot, &bytes, with: string)
+        case .one:
+            var both = string.copied()
+            Kernels.best.combine(.and, &both, with: bytes.span.raw.extracting(0..<string.byteCount))
+            Kernels.best.combine(.or, &repeated, with: both.span.raw)
+            Kernels.best.combine(.or, &bytes, with: string)
+        }
     }
 
-    /// By words: a value may have half a gigabyte.
-    @inline(__always)
-    private mutating func join(_ string: RawSpan, _ operation: (UInt64, UInt64) -> UInt64) {
-        var span = bytes.mutableSpan
-        var mine = span.raw
-        let words = string.byteCount & ~7
-        for offset in stride(from: 0, to: words, by: 8) {
-            let word = operation(mine.bytes.word(at: offset), string.word(at: offset))
-            mine.storeBytes(of: word.littleEndian, toByteOffset: offset, as: UInt64.self)
-        }
-        for offset in words..<string.byteCount {
-            let byte = operation(UInt64(mine.bytes.byte(at: offset)), UInt64(string.byte(at: offset)))
-            mine.storeBytes(of: UInt8(truncatingIfNeeded: byte), toByteOffset: offset, as: UInt8.self)
-        }
+    private func combined(_ operation: Kernels.Operation, _ left: RawSpan, _ right: RawSpan) -> [UInt8] {
+        Kernels.best.combined(operation, left, right, length: length)
     }
 }

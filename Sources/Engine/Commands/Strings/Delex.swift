@@ -42,7 +42,8 @@ extension Strings {
         throws(CommandError)
     {
         guard let id = try shard.readString(call) else { return reply.null() }
-        reply.bulk(XXH3.hexadecimal(shard.value(of: id)))
+        let digits = XXH3.hexadecimal(shard.value(of: id))
+        reply.bulk(digits.span.raw)
     }
 }
 
@@ -73,6 +74,11 @@ enum ValueComparison: Equatable, BitwiseCopyable {
         guard argument.byteCount == 16 else {
             throw .message("ERR must be exactly 16 hexadecimal characters")
         }
-        return (XXH3.hexadecimal(value) == argument.text.lowercased()) != isNegated
+        let digits = XXH3.hexadecimal(value)
+        for place in digits.indices {
+            let byte = argument.byte(at: place)
+            if (byte &- UInt8(ascii: "A") < 26 ? byte | 0x20 : byte) != digits[place] { return isNegated }
+        }
+        return !isNegated
     }
 }

@@ -1,3 +1,4 @@
+import Keyspace
 import Wire
 
 /// The 64-bit XXH3 hash with seed 0 and the default secret, which DIGEST, IFDEQ and IFDNE use.
@@ -5,9 +6,12 @@ import Wire
 /// Source: the xxHash specification, version 0.2.0, "XXH3 Algorithm Overview".
 enum XXH3 {
     /// As 16 hexadecimal digits in lower case.
-    static func hexadecimal(_ input: RawSpan) -> String {
-        let digits = String(hash(input), radix: 16)
-        return String(repeating: "0", count: 16 - digits.utf8.count) + digits
+    static func hexadecimal(_ input: RawSpan) -> [16 of UInt8] {
+        let hash = hash(input)
+        return [16 of UInt8] { place in
+            let digit = UInt8(hash >> UInt64(60 - 4 * place) & 15)
+            return digit + (digit < 10 ? UInt8(ascii: "0") : UInt8(ascii: "a") - 10)
+        }
     }
 
     static func hash(_ input: RawSpan) -> UInt64 {
@@ -64,14 +68,8 @@ enum XXH3 {
             0xC2B2_AE3D, prime1, prime2, prime3, 0x85EB_CA77_C2B2_AE63, 0x85EB_CA77, 0x27D4_EB2F_1656_67C5,
             0x9E37_79B1,
         ]
-        for stripe in 0..<(input.byteCount - 1) / 64 {
-            accumulate(&lanes, input, 64 * stripe, secret, 8 * (stripe % 16))
-            guard stripe % 16 == 15 else { continue }
-            for lane in 0..<8 {
-                let value = lanes[lane]
-                lanes[lane] = (value ^ (value >> 47) ^ secret.word(at: 128 + 8 * lane)) &* 0x9E37_79B1
-            }
-        }
+        Kernels.best.accumulateXXH3(
+            stripes: (input.byteCount - 1) / 64, of: input, secret: secret, into: &lanes)
         accumulate(&lanes, input, input.byteCount - 64, secret, 121)
         var sum = UInt64(input.byteCount) &* prime1
         for lane in stride(from: 0, to: 8, by: 2) {
