@@ -17,7 +17,7 @@ public struct KeyImage: Sendable {
     public var frequency = Shard.frequencyOfNew
     var tag = ItemTag()
     /// In place of `bytes`, where the value is no string.
-    var collection: CollectionImage?
+    var collection: CollectionBlocks?
     /// What a `SpanningCommand` has read, or why it could not.
     var piece: (any AnyObject & Sendable)?
     var error: CommandError?
@@ -53,5 +53,5 @@ public struct KeyWrite: Sendable {
     var action: Action?
     var tag = ItemTag()
     /// Stored in place of the string in `change`.
-    var collection: CollectionImage?
+    var collection: CollectionBlocks?
 }

@@ -84,13 +84,10 @@ public enum MultiKey {
         let key = call.arguments[write.keyIndex]
         let hash = shard.hash(key)
         switch write.change {
-        case .store where write.collection.map { $0.count == 0 && $0.kind != .stream } == true:
-            return apply(.remove(write.keyIndex, in: write.database), of: call, on: &shard)
         case .store(let bytes, let encoding, let expiry):
             let stored =
-                if let image = write.collection {
-                    shard.store(image, key, hash, in: write.database, expiry: expiry, at: call.now) == .stored
-                        ? shard.locate(key, hash, in: write.database) : nil
+                if let blocks = write.collection {
+                    shard.store(blocks, key, hash, in: write.database, expiry: expiry, at: call.now)
                 } else if let index = write.valueIndex {
                     shard.store(
                         key, hash, in: write.database, value: call.arguments[index], encoding: encoding,
@@ -160,6 +157,6 @@ extension Shard {
             kind: kind(of: id), bytes: isString ? value(of: id).copied() : [], encoding: encoding(of: id),
             isOwn: isOwn(id),
             expiry: expiry(of: id), frequency: UInt8(clamping: frequency(of: id, at: call.now)),
-            tag: tag(of: id), collection: isString ? nil : view(of: id).image())
+            tag: tag(of: id), collection: isString ? nil : blocks(of: id))
     }
 }

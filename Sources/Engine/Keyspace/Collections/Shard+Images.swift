@@ -59,14 +59,12 @@ extension Shard {
         _ id: EntryID, from source: DatabaseIndex, to key: RawSpan, _ hash: KeyHash, in target: DatabaseIndex,
         at now: UnixMillis
     ) -> EntryID? {
-        let (image, clock, classes) = (view(of: id).image(), entry(id).header.clock, observation.published)
+        let (copy, clock, classes) = (blocks(of: id), entry(id).header.clock, observation.published)
         let expiry = expiry(of: id).map { ExpiryChange.at($0) } ?? .clear
         // The caller reports the new key.
         eventClasses = classes.subtracting(.new)
         defer { eventClasses = classes }
-        guard store(image, key, hash, in: target, expiry: expiry, at: now) == .stored,
-            let moved = locate(key, hash, in: target)
-        else { return nil }
+        guard let moved = store(copy, key, hash, in: target, expiry: expiry, at: now) else { return nil }
         entry(moved).header.clock = clock
         discard(id, source.number)
         return moved

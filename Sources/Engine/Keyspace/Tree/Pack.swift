@@ -1,3 +1,4 @@
+import Glibc
 import Memory
 
 /// Records side by side: the value of a small collection, and the payload of a tree's leaf.
@@ -75,6 +76,11 @@ struct Pack {
     }
 
     func forEachBlock(from start: Position, to end: Int, _ body: (Handle, Position) -> Void) {
+        // Most packs have none.
+        guard end > start.index,
+            unsafe memchr((base + (dataBytes &+ start.index)).pointer, Int32(Pack.outside), end - start.index)
+                != nil
+        else { return }
         var position = start
         while position.index < end {
             if let block = block(at: position) { body(block, position) }

@@ -39,7 +39,7 @@ extension Shard {
         TreeNode(path.nodes[level], arena.addresses)
     }
 
-    private mutating func allocateBlock(_ bytes: Int, heap: Int) -> Handle? {
+    mutating func allocateBlock(_ bytes: Int, heap: Int) -> Handle? {
         // Whoever builds trees also frees some, so that freeing keeps up.
         if !loose.pending.isEmpty { freeLooseBlocks(atMost: 4) }
         if let block = arena.allocate(bytes, heap: heap) { return block }
