@@ -116,8 +116,9 @@ let package = Package(
         .target(
             name: "CLua", path: "CShims/lua",
             linkerSettings: [
-                .linkedLibrary("lua5.1"), .linkedLibrary("lua5.1-cjson"), .linkedLibrary("lua5.1-bitop"),
-                .linkedLibrary("crypto"),
+                // Static, because string_table.c replaces a part of Lua.
+                .linkedLibrary(":liblua5.1-cjson.a"), .linkedLibrary(":liblua5.1-bitop.a"),
+                .linkedLibrary(":liblua5.1.a"), .linkedLibrary("m"), .linkedLibrary("crypto"),
             ]),
 
         // The layers, bottom to top. Arrows point down only.
