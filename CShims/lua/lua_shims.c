@@ -24,15 +24,47 @@ void coronet_sha1(const void *bytes, size_t length, void *digest) {
 
 static void tick(lua_State *L, lua_Debug *unused);
 
+// Lua's collector frees in bursts that overflow malloc's per-thread cache, so each interpreter keeps some small blocks for reuse.
+// None under the address sanitizer, which has to see every free.
+#if __has_feature(address_sanitizer)
+enum { spare_bytes_max = 0 };
+#else
+enum { spare_bytes_max = 256 << 10 };
+#endif
+
+// The classes are malloc's own sizes: 8, 24, 40 and so on.
+static size_t class_of(size_t size) { return size / 16 + (size % 16 > 8); }
+
+static size_t class_bytes(size_t class) { return 16 * class + 8; }
+
+static void release_block(coronet_lua *lua, void *block, size_t size) {
+    size_t class = class_of(size);
+    if (!block || class >= size_classes || lua->spare_bytes >= spare_bytes_max) return free(block);
+    *(void **)block = lua->spare_blocks[class];
+    lua->spare_blocks[class] = block;
+    lua->spare_bytes += class_bytes(class);
+}
+
+static void *resize_block(coronet_lua *lua, void *block, size_t size) {
+    size_t class = class_of(size);
+    if (class >= size_classes || spare_bytes_max == 0) return realloc(block, size);
+    if (block) return realloc(block, class_bytes(class));
+    void *spare = lua->spare_blocks[class];
+    if (!spare) return malloc(class_bytes(class));
+    lua->spare_blocks[class] = *(void **)spare;
+    lua->spare_bytes -= class_bytes(class);
+    return spare;
+}
+
 static void *allocate(void *context, void *block, size_t old_size, size_t size) {
     coronet_lua *lua = context;
     if (size == 0) {
-        free(block);
+        release_block(lua, block, old_size);
         lua->used -= old_size;
         return NULL;
     }
     if (size > old_size && (size > lua->limit || lua->used - old_size > lua->limit - size)) return NULL;
-    void *moved = block ? realloc(block, size) : malloc(size);
+    void *moved = resize_block(lua, block, size);
     if (moved) lua->used += size - old_size;
     // One instruction can build a string of a gigabyte, so the next tick comes early after much allocation.
     lua->bytes_allocated += size;
@@ -237,6 +269,9 @@ void coronet_lua_close(coronet_lua *lua) {
     lua->limit = SIZE_MAX;
     if (lua->state) lua_close(lua->state);
     if (lua->fiber) coronet_fiber_close(lua->fiber);
+    for (size_t class = 0; class < size_classes; class++) {
+        while (lua->spare_blocks[class]) free(resize_block(lua, NULL, class_bytes(class)));
+    }
     free(lua->bytes);
     free(lua->words);
     free(lua);

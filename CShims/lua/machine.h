@@ -17,12 +17,17 @@ void coronet_fiber_close(coronet_fiber *fiber);
 void coronet_fiber_enter(coronet_fiber *fiber);
 void coronet_fiber_leave(coronet_fiber *fiber);
 
+enum { size_classes = 17 };
+
 struct coronet_lua {
     lua_State *state;
     coronet_fiber *fiber;
     bool for_functions, is_loading;
     // Lua's heap and the two buffers below.
     size_t used, limit, used_after_trim;
+    // Small blocks that Lua has freed, as a linked list per size class.
+    void *spare_blocks[size_classes];
+    size_t spare_bytes;
 
     char *bytes;
     size_t byte_count, byte_capacity;

@@ -221,6 +221,19 @@ static void push_aggregate(lua_State *L, coronet_lua *lua, char mark, int count)
     if (mark != '*') wrap(L, mark == '%' ? "map" : "set");
 }
 
+// The number in a reply's first line; 0 if its type has none.
+static long long read_number(lua_State *L, char mark, const char *text, size_t length) {
+    if ((mark == ':' || mark == '$' || mark == '*') && length > 0 && length <= 18) {
+        long long number = 0;
+        size_t index = 0;
+        for (; index < length && text[index] >= '0' && text[index] <= '9'; index++) number = 10 * number + text[index] - '0';
+        if (index == length) return number;
+    }
+    // strtoll and strtod would skip white space, and so the end of the line.
+    if (strchr(":$=*%~,", mark) && isspace((unsigned char)*text)) refuse_reply(L);
+    return strchr(":$=*%~", mark) ? strtoll(text, NULL, 10) : 0;
+}
+
 void reply_push(lua_State *L, coronet_lua *lua) {
     const char *end = lua->answer;
     while (end < lua->answer_end && *end != '\r') end++;
@@ -229,9 +242,7 @@ void reply_push(lua_State *L, coronet_lua *lua) {
     if (length == 0) refuse_reply(L);
     char mark = *text++;
     length--;
-    // strtoll and strtod would skip white space, and so the end of the line.
-    if (strchr(":$=*%~,", mark) && isspace((unsigned char)*text)) refuse_reply(L);
-    long long number = strchr(":$=*%~", mark) ? strtoll(text, NULL, 10) : 0;
+    long long number = read_number(L, mark, text, length);
     if (number < 0 && mark != ':') return lua_pushboolean(L, false);
     switch (mark) {
     case ':': lua_pushnumber(L, (double)number); break;
