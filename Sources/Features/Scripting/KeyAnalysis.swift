@@ -27,9 +27,13 @@ package enum KeyReach: Sendable {
 ///
 /// Isolation does not rest on it: the node checks each key that a script uses on one core.
 struct KeyAnalysis {
-    private let tokens: [LuaToken]
+    let tokens: [LuaToken]
     /// By token: where the bracket that it opens is closed.
-    private var closers: [Int: Int] = [:]
+    private(set) var closers: [Int: Int] = [:]
+    /// By token: how many brackets and blocks are open around it.
+    private(set) var depths: [Int] = []
+    /// The variables that hold the declared keys: KEYS, or parameters of a library's functions.
+    private var keyLists: Set<String> = []
     /// By token: whether a comma or `=` behind it can belong to an assignment or a declaration.
     private var isAtStatementLevel: [Bool] = []
     /// Tokens of the statements that bind variables to keys, and those variables.
@@ -43,8 +47,20 @@ struct KeyAnalysis {
     private static let keylessCommands: Set<CommandID> = [.echo, .ping, .publish, .select, .time]
 
     init(_ tokens: [LuaToken]) {
+        self.init(structureOf: tokens)
+        followKeys(in: ["KEYS"], parameters: [])
+    }
+
+    /// `followKeys` completes it.
+    init(structureOf tokens: [LuaToken]) {
         self.tokens = tokens
         matchBrackets()
+    }
+
+    /// - Parameter parameters: the tokens of parameters that always get the declared keys.
+    mutating func followKeys(in lists: Set<String>, parameters: [Int]) {
+        keyLists = lists
+        bindingTokens = Set(parameters.filter(isKeyList))
         readers.subtract(reboundNames)
         for index in tokens.indices {
             if tokens[index] == .name("local") { noteLocals(at: index) }
@@ -53,18 +69,22 @@ struct KeyAnalysis {
         keyVariables.subtract(reboundNames)
     }
 
-    private var reboundNames: [String] { tokens.indices.filter(isRebound).compactMap(variable) }
+    var reboundNames: [String] { tokens.indices.filter(isRebound).compactMap(variable) }
 
-    var usesOnlyDeclaredKeys: Bool {
-        tokens.indices.allSatisfy { index in
-            switch variable(at: index) {
-            case "redis", "server": isSafeUseOfRedis(at: index)
-            case "KEYS": isSafeUseOfKeys(at: index)
-            case let name?: !Self.escapes.contains(name)
-            case nil: true
-            }
+    var usesOnlyDeclaredKeys: Bool { tokens.indices.allSatisfy(isSafe) }
+
+    /// Whether a token keeps to the three rules.
+    func isSafe(at index: Int) -> Bool {
+        switch variable(at: index) {
+        case "redis", "server": isSafeUseOfRedis(at: index)
+        case let name? where Self.escapes.contains(name): false
+        default: !isKeyList(at: index) || isSafeUseOfKeys(at: index)
         }
     }
+
+    func holdsKeys(_ variable: String) -> Bool { keyLists.contains(variable) || keyVariables.contains(variable) }
+
+    private func isKeyList(at index: Int) -> Bool { variable(at: index).map(keyLists.contains) == true }
 
     /// Whether the first argument of some call is the name of a command for all shards. True without tokens.
     static func namesKeyspaceCommand(_ tokens: [LuaToken]?) -> Bool {
@@ -84,12 +104,12 @@ struct KeyAnalysis {
 
     // MARK: Structure
 
-    private subscript(index: Int) -> LuaToken {
+    subscript(index: Int) -> LuaToken {
         tokens.indices.contains(index) ? tokens[index] : .symbol(";")
     }
 
     /// The name at a place, unless it is a field's.
-    private func variable(at index: Int) -> String? {
+    func variable(at index: Int) -> String? {
         guard case .name(let name) = self[index], self[index - 1] != .symbol("."),
             self[index - 1] != .symbol(":")
         else { return nil }
@@ -101,6 +121,7 @@ struct KeyAnalysis {
         var awaitsParameters = false
         for (index, token) in tokens.enumerated() {
             isAtStatementLevel.append(open.last?.holdsStatements ?? true)
+            depths.append(open.count)
             switch token {
             case .name("function"), .name("do"), .name("if"), .name("repeat"):
                 open.append((index, true))
@@ -117,7 +138,7 @@ struct KeyAnalysis {
 
     /// Where `KEYS[…]` that begins at a place ends.
     private func endOfKey(at index: Int) -> Int? {
-        variable(at: index) == "KEYS" && self[index + 1] == .symbol("[") ? closers[index + 1] : nil
+        isKeyList(at: index) && self[index + 1] == .symbol("[") ? closers[index + 1] : nil
     }
 
     // MARK: Variables
@@ -132,11 +153,11 @@ struct KeyAnalysis {
         } while self[place] == .symbol(",")
         guard self[place] == .symbol("=") else { return }
         for name in names {
-            guard case .name(let list) = self[place + 1],
+            guard case .name = self[place + 1],
                 self[place + 2] == .symbol("[") || self[place + 2] == .symbol("("),
                 let end = closers[place + 2], endsExpression(self[end + 1])
             else { return }
-            if list == "KEYS", endOfKey(at: place + 1) != nil, let variable = variable(at: name) {
+            if endOfKey(at: place + 1) != nil, let variable = variable(at: name) {
                 keyVariables.insert(variable)
                 bindingTokens.formUnion([name, place + 1])
             }
@@ -145,7 +166,7 @@ struct KeyAnalysis {
         }
     }
 
-    private func endsExpression(_ next: LuaToken) -> Bool {
+    func endsExpression(_ next: LuaToken) -> Bool {
         guard case .name(let word) = next else { return next == .symbol(",") || next == .symbol(";") }
         return word != "and" && word != "or"
     }
@@ -175,7 +196,7 @@ struct KeyAnalysis {
 
     /// `ipairs(KEYS)`, `pairs(KEYS)`, `unpack(KEYS)`
     private func isReadOfAllKeys(at index: Int) -> Bool {
-        self[index] == .name("KEYS") && self[index - 1] == .symbol("(") && self[index + 1] == .symbol(")")
+        isKeyList(at: index) && self[index - 1] == .symbol("(") && self[index + 1] == .symbol(")")
             && variable(at: index - 2).map(readers.contains) == true
     }
 
@@ -212,7 +233,7 @@ struct KeyAnalysis {
         return stride(from: Int(keys.first), to: end, by: Int(keys.step)).allSatisfy { isKey(arguments[$0]) }
     }
 
-    private func arguments(openedAt start: Int) -> [Range<Int>]? {
+    func arguments(openedAt start: Int) -> [Range<Int>]? {
         guard let end = closers[start] else { return nil }
         var arguments: [Range<Int>] = []
         var (first, place) = (start + 1, start + 1)

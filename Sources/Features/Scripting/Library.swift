@@ -37,12 +37,12 @@ package struct Library: Sendable {
         let registered = try Interpreter(forFunctions: true, limit: memoryLimit).load(
             source, withinMillis: millis)
         guard !registered.isEmpty else { throw ScriptError("ERR No functions registered") }
-        // A function gets its keys as a parameter, which the analysis does not follow.
-        let reach = KeyAnalysis.namesKeyspaceCommand(LuaToken.all(in: source)) ? KeyReach.keyspace : .unknown
+        let analysis = LibraryAnalysis(source)
         self.source = source
         functions = registered.map {
             Script(
-                function: $0.name, description: $0.description, flags: $0.flags, source: source, reach: reach)
+                function: $0.name, description: $0.description, flags: $0.flags, source: source,
+                reach: analysis.reach(of: $0.name))
         }
     }
 
