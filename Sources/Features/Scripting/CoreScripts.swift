@@ -25,6 +25,11 @@ package struct CoreScripts {
     private var functionsVersion: UInt64 = 0
     /// `functionsVersion` when the function interpreter last forgot removed libraries.
     private var loadedVersion: UInt64 = 0
+    private var recentDigests = RecentScripts(by: .name)
+    private var recentTexts = RecentScripts(by: .text)
+    private var recentFunctions = RecentScripts(by: .name)
+    /// `ScriptCache.epoch` when the first two were last emptied.
+    private var recentEpoch: UInt64 = 0
     private var shownBytes = (scripts: 0, functions: 0)
 
     package init(_ shared: SharedScripting) { self.shared = shared }
@@ -32,22 +37,28 @@ package struct CoreScripts {
     // MARK: Which script
 
     /// The script that an EVAL, EVALSHA or FCALL names, and how many keys it declares.
-    package mutating func find(_ command: CommandID, _ arguments: Arguments, _ limits: Limits)
-        throws(ScriptError) -> (script: Script, keyCount: Int)
-    {
+    /// - Parameter pinned: the functions to look in, in place of the current ones.
+    package mutating func find(
+        _ command: CommandID, _ arguments: Arguments, _ limits: Limits, among pinned: FunctionSet? = nil
+    ) throws(ScriptError) -> (script: Script, keyCount: Int) {
+        forgetRemoved()
         switch command {
         case .eval, .evalRO:
             let keyCount = try Self.keyCount(in: arguments)
-            return (try cached(arguments[1], isLoaded: false, limits), keyCount)
+            if let found = recentTexts.find(arguments[1]) { return (found, keyCount) }
+            let script = try cached(arguments[1], isLoaded: false, limits)
+            recentTexts.note(script, as: arguments[1])
+            return (script, keyCount)
         case .evalsha, .evalshaRO:
+            if let found = recentDigests.find(arguments[1]) { return (found, try Self.keyCount(in: arguments)) }
             let missing = ScriptError("NOSCRIPT No matching script. Please use EVAL.")
             guard let digest = SHA1(hexadecimal: arguments[1]) else { throw missing }
             let keyCount = try Self.keyCount(in: arguments)
             guard let found = scripts.find(digest, in: shared.scripts) else { throw missing }
+            recentDigests.note(found, as: arguments[1])
             return (found, keyCount)
         default:
-            refreshFunctions()
-            guard let found = functions.find(arguments[1].copied()) else {
+            guard let found = pinned == nil ? function(named: arguments[1]) : pinned?.find(arguments[1].copied()) else {
                 throw ScriptError("ERR Function not found")
             }
             guard Decimal.parse(arguments[2]) != nil else {
@@ -55,6 +66,21 @@ package struct CoreScripts {
             }
             return (found, try Self.keyCount(in: arguments))
         }
+    }
+
+    private mutating func function(named name: RawSpan) -> Script? {
+        refreshFunctions()
+        if let found = recentFunctions.find(name) { return found }
+        guard let found = functions.find(name.copied()) else { return nil }
+        recentFunctions.note(found, as: name)
+        return found
+    }
+
+    private mutating func forgetRemoved() {
+        guard case let epoch = shared.scripts.epoch, epoch != recentEpoch else { return }
+        recentDigests.removeAll()
+        recentTexts.removeAll()
+        recentEpoch = epoch
     }
 
     private static func keyCount(in arguments: Arguments) throws(ScriptError) -> Int {
@@ -98,19 +124,30 @@ package struct CoreScripts {
 
     /// Nil if there is no such script, or its shebang line is invalid. The call reports that when it runs.
     private mutating func flags(of command: CommandID, named name: RawSpan) -> ScriptFlags? {
-        if command == .fcall {
-            refreshFunctions()
-            return functions.find(name.copied())?.flags
-        }
+        if command == .fcall { return function(named: name)?.flags }
         guard let digest = command == .eval ? SHA1(of: name) : SHA1(hexadecimal: name) else { return nil }
         if let known = scripts.find(digest, in: shared.scripts) { return known.flags }
         return command == .eval ? (try? Script(name, digest: digest))?.flags : nil
+    }
+
+    /// The node's functions as they are now.
+    package mutating func currentFunctions() -> FunctionSet {
+        refreshFunctions()
+        return functions
+    }
+
+    /// The reach of a queued script; `unknown` if it is not cached yet.
+    package mutating func reach(of command: CommandID, named name: RawSpan, among pinned: FunctionSet) -> KeyReach {
+        if command == .fcall || command == .fcallRO { return pinned.find(name.copied())?.reach ?? .unknown }
+        let digest = command == .eval || command == .evalRO ? SHA1(of: name) : SHA1(hexadecimal: name)
+        return digest.flatMap { scripts.find($0, in: shared.scripts) }?.reach ?? .unknown
     }
 
     private mutating func refreshFunctions() {
         let version = shared.functions.version
         guard version != functionsVersion else { return }
         (functions, functionsVersion) = (shared.functions.current, version)
+        recentFunctions.removeAll()
     }
 
     // MARK: Interpreters
@@ -132,6 +169,7 @@ package struct CoreScripts {
     /// Frees the compiled code of flushed scripts and functions. No script may be under way.
     package mutating func freeFlushed() {
         forgetFlushedScripts()
+        forgetRemoved()
         scripts.forgetRemoved(from: shared.scripts)
         refreshFunctions()
         if functions.libraries.isEmpty { functionInterpreter.abandon() }

@@ -34,6 +34,8 @@ import Wire
     /// By `Source.id`.
     private var scripts: [UInt64: Int32] = [:]
     private var libraries: [UInt64: [[UInt8]: Int32]] = [:]
+    /// Ahead of those two: by the address of the script, which the entry keeps alive.
+    private var recent = [(script: Script, handle: Int32)?](repeating: nil, count: 32)
     /// Bytes that the state may take.
     package var limit: Int
 
@@ -51,7 +53,10 @@ import Wire
         if let machine = unsafe machine { unsafe coronet_lua_close(machine) }
         unsafe machine = nil
         (scripts, libraries) = ([:], [:])
+        forgetRecent()
     }
+
+    private func forgetRecent() { for index in recent.indices { recent[index] = nil } }
 
     /// Gives back the memory that a large script has left. Its reply is gone afterwards.
     package func trim() { unsafe coronet_lua_trim(machine) }
@@ -77,6 +82,14 @@ import Wire
     /// Compiles a script, or loads a function's library, unless that has been done.
     @discardableResult
     package func prepare(_ script: Script) throws(ScriptError) -> Int32 {
+        let place = Int((UInt(bitPattern: ObjectIdentifier(script)) &* 0x9E37_79B9_7F4A_7C15) >> 59)
+        if let entry = recent[place], entry.script === script { return entry.handle }
+        let handle = try findHandle(of: script)
+        recent[place] = (script, handle)
+        return handle
+    }
+
+    private func findHandle(of script: Script) throws(ScriptError) -> Int32 {
         let id = script.source.id
         if !forFunctions {
             if let handle = scripts[id] { return handle }
@@ -96,6 +109,7 @@ import Wire
 
     /// Forgets the libraries that are not in `functions`.
     package func keepOnly(_ functions: FunctionSet) {
+        forgetRecent()
         let kept = Set(functions.libraries.map(\.source.id))
         for (id, handles) in libraries where !kept.contains(id) {
             for handle in handles.values { unsafe coronet_lua_forget(machine, handle) }
@@ -223,4 +237,8 @@ import Wire
         return body(
             unsafe Arguments(bytes: RawSpan(_unsafeBytes: bytes), ranges: Span(_unsafeElements: ranges)))
     }
+}
+
+extension RawSpan {
+    func append(to array: inout [UInt8]) { unsafe withUnsafeBytes { unsafe array.append(contentsOf: $0) } }
 }

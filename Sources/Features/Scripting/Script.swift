@@ -15,6 +15,10 @@ package struct ScriptFlags: OptionSet, Sendable {
     /// The script has no shebang line: whether it may write is decided when it tries.
     package static var undeclared: Self { Self(rawValue: 1 << 5) }
 
+    /// It is refused before it starts if the node takes no writes.
+    package var declaresWrites: Bool { !contains(.undeclared) && !contains(.noWrites) }
+    package var mayCrossSlots: Bool { contains(.undeclared) || contains(.allowCrossSlotKeys) }
+
     private static let names = [
         "no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys",
     ]

@@ -2,6 +2,7 @@ import Commands
 import Hooks
 import Keyspace
 import Reactor
+import Scripting
 
 /// One core's part in handing shards over, as an owner and as the core that runs a script on all shards.
 ///

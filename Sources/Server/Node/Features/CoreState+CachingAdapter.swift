@@ -5,6 +5,7 @@ import Hooks
 import Keyspace
 import PubSub
 import Reactor
+import Scripting
 import Service
 import Wire
 

@@ -93,9 +93,8 @@ extension CoreState {
         case .controlDone(let call): finish(call)
         case .handOver(let runner): handOver.owner = .asked(by: runner)
         case .handedOver(let loan, let owner): receive(loan, from: owner)
-        case .script(let request, let copy): runLocalScript(request, copy)
-        case .scriptReply(let reply, let caller, let ticket, let hasWritten):
-            deliverScriptReply(reply.span.raw, to: caller, ticket: ticket, hasWritten: hasWritten)
+        case .scripts(let batch): runScripts(of: batch)
+        case .scriptReplies(let batch): deliverScriptReplies(of: batch)
         }
     }
 

@@ -1,5 +1,5 @@
 import Hooks
-import Reactor
+import Scripting
 
 /// What cores say to each other. A message hands over what it names: the sender does not touch it again until it
 /// comes back.
@@ -17,9 +17,9 @@ enum Message {
     case handOver(to: CoreID)
     /// Here it is; nil if the owner keeps it.
     indirect case handedOver(ShardLoan?, by: CoreID)
-    /// Run a script that needs only your shard.
-    indirect case script(ScriptRequest, RequestCopy)
-    indirect case scriptReply([UInt8], SocketID, ticket: UInt32, hasWritten: Bool)
+    /// Run these scripts, which need only your shard.
+    case scripts(ScriptBatch)
+    case scriptReplies(ScriptBatch)
 
     var isReplies: Bool { if case .replies = self { true } else { false } }
 }

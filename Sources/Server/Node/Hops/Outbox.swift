@@ -126,6 +126,9 @@ struct Outbox: ~Copyable {
         swap(&messages, &queued[id.index])
     }
 
+    /// The latest of what is queued for a core, unless that is a request.
+    func lastMessage(to core: CoreID) -> Message? { open[core.index] == nil ? queued[core.index].last : nil }
+
     /// Whether something is queued for a core.
     func hasMail(for recipient: CoreID) -> Bool {
         open[recipient.index] != nil || !queued[recipient.index].isEmpty

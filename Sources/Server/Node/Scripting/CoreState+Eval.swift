@@ -53,21 +53,27 @@ extension CoreState {
                 request.ownedRoute = self.request(index, slot, isWrite: !request.isReadOnly)
             }
             request.ticket = awaitPlace(slot: index, for: call)
-            send(request, RequestCopy(arguments), to: core)
+            send(request, arguments, to: core)
         }
         guard request.isExclusive || request.checksKeys != nil else { return .goOn }
         _ = stopUntilAnswered(index)
         return .stopAfter
     }
 
-    private mutating func send(_ request: ScriptRequest, _ copy: RequestCopy, to core: CoreID) {
+    private mutating func send(_ request: ScriptRequest, _ arguments: Arguments, to core: CoreID) {
         if request.isExclusive {
-            launch(holdShards(for: (request, copy), on: core, all: true))
+            launch(holdShards(for: (request, RequestCopy(arguments)), on: core, all: true))
         } else if core == id {
-            runLocalScript(request, copy)
+            runLocalScript(request, arguments)
         } else {
             statistics.counters.hops &+= 1
-            outbox.post(.script(request, copy), to: core)
+            // The recipient works off fenced mail in one go anyway; otherwise it looks at the clock after each message.
+            if office.needsFence, case .scripts(let batch) = outbox.lastMessage(to: core), !batch.isFull {
+                return batch.append(request, arguments)
+            }
+            let batch = ScriptBatch()
+            batch.append(request, arguments)
+            outbox.post(.scripts(batch), to: core)
         }
     }
 
@@ -133,7 +139,7 @@ extension CoreState {
     ) throws(ScriptError) -> Progress? {
         guard scripting.client != nil else { throw ScriptError("ERR this node runs no scripts") }
         let flags = request.script.flags
-        let declaresWrites = flags.isDisjoint(with: [.undeclared, .noWrites])
+        let declaresWrites = flags.declaresWrites
         if cluster.isOn, flags.contains(.noCluster) {
             throw ScriptError("ERR Can not run script on cluster, 'no-cluster' flag is set.")
         }

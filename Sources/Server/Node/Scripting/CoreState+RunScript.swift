@@ -51,12 +51,24 @@ extension CoreState {
     }
 
     /// Runs a script that needs only this shard, behind the calls that hold keys of it.
-    mutating func runLocalScript(_ request: ScriptRequest, _ copy: RequestCopy) {
+    mutating func runLocalScript(_ request: ScriptRequest, _ arguments: Arguments) {
         guard ordering.locks.isIdle else {
-            return launch(holdShards(for: (request, copy), on: id, all: false), isDirect: true)
+            return launch(holdShards(for: (request, RequestCopy(arguments)), on: id, all: false), isDirect: true)
         }
         followTime(to: Cycles.now())
-        runScript(request, copy.arguments, under: nil, repliesAtOnce: false)
+        runScript(request, arguments, under: nil, repliesAtOnce: false)
+    }
+
+    /// The replies of the scripts that end at once go back in the batch.
+    mutating func runScripts(of batch: ScriptBatch) {
+        var origin = id
+        batch.forEachScript { request, arguments in
+            origin = request.origin
+            scripting.batch = ordering.locks.isIdle ? batch : nil
+            runLocalScript(request, arguments)
+            scripting.batch = nil
+        }
+        if !batch.replies.isEmpty { outbox.post(.scriptReplies(batch), to: origin) }
     }
 
     /// Takes the shard for a script that has run without a lock so far.
@@ -213,13 +225,15 @@ extension CoreState {
             deliverScriptReply(
                 reply.buffer.bytes, to: request.caller, ticket: request.ticket, hasWritten: run.hasWritten)
         } else {
-            outbox.post(
-                .scriptReply(
-                    reply.buffer.bytes.copied(), request.caller, ticket: request.ticket,
-                    hasWritten: run.hasWritten),
-                to: request.origin)
+            let batch = scripting.batch ?? ScriptBatch()
+            batch.append(reply: reply.buffer.bytes, to: request, hasWritten: run.hasWritten)
+            if scripting.batch.take() == nil { outbox.post(.scriptReplies(batch), to: request.origin) }
         }
         if run.holder == nil, shard.awaited.hasWritten { serveWaiters() }
+    }
+
+    mutating func deliverScriptReplies(of batch: ScriptBatch) {
+        batch.forEachReply { deliverScriptReply($1, to: $0.caller, ticket: $0.ticket, hasWritten: $0.hasWritten) }
     }
 
     mutating func deliverScriptReply(_ reply: RawSpan, to caller: SocketID, ticket: UInt32, hasWritten: Bool)

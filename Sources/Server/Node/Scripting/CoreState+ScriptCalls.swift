@@ -189,7 +189,7 @@ extension CoreState {
         {
             throw ScriptError("ERR this form of \(words[0].text.uppercased()) is not allowed in cluster mode")
         }
-        let mayCross = !run.request.script.flags.isDisjoint(with: [.undeclared, .allowCrossSlotKeys])
+        let mayCross = run.request.script.flags.mayCrossSlots
         for index in command == .spublish
             ? CommandID.get.keyIndices(in: words) : command.keyIndices(in: words)
         {

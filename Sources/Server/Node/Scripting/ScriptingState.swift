@@ -1,5 +1,3 @@
-import Access
-import ClusterProtocol
 import Commands
 import Hooks
 import Keyspace
@@ -29,40 +27,8 @@ struct ScriptingState: ~Copyable {
     var suspended: ScriptRun?
     /// The reply of the script that has just ended.
     var reply = ReplyWriter()
-}
-
-/// An admitted EVAL or FCALL, apart from its arguments.
-struct ScriptRequest: Sendable {
-    let script: Script
-    let command: CommandID
-    let keyCount: Int
-    let database: DatabaseIndex
-    let version: RESPVersion
-    let flags: CallFlags
-    let origin: CoreID
-    let caller: SocketID
-    /// Whose permissions its commands need; nil if that user may do everything.
-    var user: User?
-    /// The place of its reply, if that is not written at once.
-    var ticket: UInt32 = 0
-    /// It holds all shards.
-    var isExclusive = false
-    /// The node was above `maxmemory`, with nothing to evict.
-    var lacksMemory = false
-    /// The largest reply that the caller's limits allow; 0 if it has none.
-    var replyBytesMax = 0
-    /// The keys that it reads are registered for the caller's CLIENT TRACKING.
-    var tracksReads = false
-    /// An error from its run is sent as a bulk error.
-    var marksError = false
-    /// Its slot is being moved: it is redirected if its keys are not here.
-    var checksKeys: (isOnCorePort: Bool, usesOtherPort: Bool)?
-    /// Set if the node owned the script's slot when it was sent to another core, or had to wait for a lock.
-    var ownedRoute: RoutingTable.Request?
-
-    var isReadOnly: Bool {
-        script.flags.contains(.noWrites) || command == .evalRO || command == .evalshaRO || command == .fcallRO
-    }
+    /// Takes the replies while the scripts of another core's batch run.
+    var batch: ScriptBatch?
 }
 
 /// A script between its start and its end.

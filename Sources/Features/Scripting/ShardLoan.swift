@@ -8,16 +8,16 @@ import Synchronization
 ///                          └── withdraw ──▶ home
 ///
 /// Unchecked because of `shard`: the owner touches it only at home, and the other core only while it is taken.
-final class ShardLoan: @unchecked Sendable {
+package final class ShardLoan: @unchecked Sendable {
     private enum Place: UInt8, AtomicRepresentable { case home, offered, taken }
 
     /// At home, an empty shard that stands in for the owner's while that is away.
-    var shard: Shard
+    package var shard: Shard
     private let place = Atomic(Place.home)
     private let returned = Semaphore()
 
     /// Nil if there is no address space for the stand-in.
-    init?() {
+    package init?() {
         var configuration = ShardConfiguration(hashSeed: (0, 0), startMicros: 0)
         (configuration.databaseCount, configuration.arenaBytes, configuration.hugePages) = (1, 1 << 20, false)
         guard let empty = Shard(configuration) else { return nil }
@@ -26,19 +26,19 @@ final class ShardLoan: @unchecked Sendable {
 
     // MARK: The owner
 
-    func offer(_ own: inout Shard) {
+    package func offer(_ own: inout Shard) {
         swap(&own, &shard)
         place.store(.offered, ordering: .releasing)
     }
 
     /// Blocks until the shard is given back, or for so long.
-    func wait(millisMax: Int) { returned.wait(millisMax: millisMax) }
+    package func wait(millisMax: Int) { returned.wait(millisMax: millisMax) }
 
     /// Ends an offer that has not been taken.
-    func withdraw() { _ = move(from: .offered, to: .home) }
+    package func withdraw() { _ = move(from: .offered, to: .home) }
 
     /// Puts the shard in its place again. False while it is away.
-    func restore(_ own: inout Shard) -> Bool {
+    package func restore(_ own: inout Shard) -> Bool {
         guard place.load(ordering: .acquiring) == .home else { return false }
         swap(&own, &shard)
         return true
@@ -47,9 +47,9 @@ final class ShardLoan: @unchecked Sendable {
     // MARK: The core that runs the step
 
     /// False if the owner has withdrawn the offer.
-    func take() -> Bool { move(from: .offered, to: .taken) }
+    package func take() -> Bool { move(from: .offered, to: .taken) }
 
-    func giveBack() {
+    package func giveBack() {
         place.store(.home, ordering: .releasing)
         returned.signal()
     }
