@@ -17,7 +17,7 @@ package struct ScriptFlags: OptionSet, Sendable {
 
     /// It is refused before it starts if the node takes no writes.
     package var declaresWrites: Bool { !contains(.undeclared) && !contains(.noWrites) }
-    package var mayCrossSlots: Bool { contains(.undeclared) || contains(.allowCrossSlotKeys) }
+    var mayCrossSlots: Bool { contains(.undeclared) || contains(.allowCrossSlotKeys) }
 
     private static let names = [
         "no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys",

@@ -47,3 +47,38 @@ package struct ScriptRequest: Sendable {
         script.flags.contains(.noWrites) || command == .evalRO || command == .evalshaRO || command == .fcallRO
     }
 }
+
+extension ScriptRequest {
+    /// In cluster mode: checks that this node serves the keys of a command of the script.
+    /// - Parameter own: the script's hash slot; set by its first key.
+    /// - Parameter isWaiting: whether requests for a slot are held back.
+    package func checkSlots(
+        _ command: CommandID, _ words: Arguments, writes: Bool, hasWritten: Bool, slot own: inout Slot?,
+        in table: borrowing RoutingTable, isWaiting: (Int) -> Bool
+    ) throws(ScriptError) {
+        if command == .swapdb || command == .select && Decimal.parse(words[1]) ?? 0 != 0
+            || command.readsUndeclaredKeys(words)
+        {
+            throw ScriptError("ERR this form of \(words[0].text.uppercased()) is not allowed in cluster mode")
+        }
+        for index in command == .spublish
+            ? CommandID.get.keyIndices(in: words) : command.keyIndices(in: words)
+        {
+            let slot = Slot.of(key: words[index])
+            // The script was admitted for that slot as a reader.
+            if slot == own, hasWritten || !writes { continue }
+            guard script.flags.mayCrossSlots || own ?? slot == slot else {
+                throw ScriptError("ERR Script attempted to access keys that do not hash to the same slot")
+            }
+            var request = RoutingTable.Request(slot: Int(slot.rawValue))
+            (request.isWrite, request.acceptsReplica, request.isAsking) = (writes, !writes, slot == own)
+            let verdict = table.verdict(on: request)
+            let isServed =
+                slot == own ? verdict == .serve || verdict == .checkKeys : verdict == .serve && !isWaiting(request.slot)
+            guard isServed else {
+                throw ScriptError("ERR Script attempted to access a non local key in a cluster node")
+            }
+            if own == nil { own = slot }
+        }
+    }
+}

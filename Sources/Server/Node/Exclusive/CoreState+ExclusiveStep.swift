@@ -1,6 +1,10 @@
 import Reactor
+import Scripting
 
-/// The exclusive step: one core locks all shards, and runs the scripts of its clients that need them, one after the other.
+/// The exclusive step: one core locks the shards that its clients' scripts need, and runs those scripts one after the other.
+///
+/// A script that provably uses only its declared keys needs their shards and this core's; any other needs all. While clients keep
+/// waiting, each step also takes the shards of the one before, so that a busy core runs many scripts in a step.
 ///
 /// A client that needs a step only waits; its request stays in its query buffer. So the script is admitted when it runs, and nothing
 /// that was admitted earlier is left over when a step ends. Each script reaches the journal as a block of its own.
@@ -8,7 +12,7 @@ struct ExclusiveState {
     enum Stage: Equatable {
         case idle
         case locking
-        /// All shards are locked. No script starts after this count of cycles; nil until the first has ended.
+        /// The shards are locked. No script starts after this count of cycles; nil until the first has ended.
         case locked(until: UInt64?)
         /// No more scripts start. The step ends when the last one has.
         case ending
@@ -20,6 +24,8 @@ struct ExclusiveState {
     /// The clients that wait for a step, oldest first, from `firstWaiting` on. Bound: each connection once.
     private var waiting: [SocketID] = []
     private var firstWaiting = 0
+    /// What the next step locks; nil while nobody has waited since the last one.
+    var wanted: ShardSet?
     /// A client of `waiting` is being served: its scripts, and those of others that go on with it, may start.
     var isServing = false
 
@@ -49,15 +55,20 @@ struct ExclusiveState {
 
 extension CoreState {
     /// The holder under which a script may start now; nil if it has to wait for a step.
-    mutating func joinExclusiveStep() -> Transaction? {
+    mutating func joinExclusiveStep(needing shards: ShardSet) -> Transaction? {
         guard exclusive.isServing, exclusive.isOpen, scripting.suspended == nil, let holder = exclusive.holder
         else { return nil }
+        guard holder.shards.isSuperset(of: shards) else {
+            exclusive.end()
+            return nil
+        }
         holder.time = max(holder.time, now)
         return holder
     }
 
     /// The request at hand is dispatched again inside a step.
-    mutating func awaitExclusiveStep(_ index: Int) -> Progress {
+    mutating func awaitExclusiveStep(_ index: Int, needing shards: ShardSet) -> Progress {
+        exclusive.wanted = shards.union(exclusive.wanted ?? shards, coreCount: coreCount)
         block(slot: index)
         exclusive.enqueue(connections[index].socket)
         if exclusive.stage == .idle { beginExclusiveStep() }
@@ -65,7 +76,7 @@ extension CoreState {
     }
 
     private mutating func beginExclusiveStep() {
-        let call = holdShards(for: nil, on: id, all: true)
+        let call = holdShards(for: nil, on: id, shards: exclusive.wanted ?? .all)
         (exclusive.stage, exclusive.holder) = (.locking, call.transaction)
         launch(call)
     }
@@ -83,7 +94,7 @@ extension CoreState {
     fileprivate mutating func endExclusiveStep() {
         if let holder = exclusive.holder.take() { letGo(holder) }
         exclusive.stage = .idle
-        if exclusive.hasWaiting { beginExclusiveStep() }
+        if exclusive.hasWaiting { beginExclusiveStep() } else { exclusive.wanted = nil }
     }
 }
 

@@ -4,15 +4,15 @@ import Keyspace
 import Reactor
 import Scripting
 
-/// One core's part in handing shards over, as an owner and as the core that runs a script on all shards.
+/// One core's part in handing shards over, as an owner and as the core that runs a script on several shards.
 ///
-///     runner, holding the locks of all shards        each other core
+///     runner, holding the shards' locks              their owners
 ///       │ ── handOver ───────────────────────────────▶│  ends its turn, moves its shard into a `ShardLoan`
 ///       │ ◀───────────────────────────── handedOver ──│  and waits
 ///       │ runs commands on the shards directly        │
 ///       │ gives them back at the end of that turn ───▶│  goes on
 ///
-/// **Why nobody waits for long.** The runner asks only when it holds all locks, so no earlier call still needs an owner. It keeps the
+/// **Why nobody waits for long.** The runner asks only when it holds all its locks, so no earlier call still needs an owner. It keeps the
 /// shards for one turn. And an owner withdraws a shard that is not taken within `patienceMillis`, because a third core is slow.
 /// Where the runner lacks a shard, it sends the command to the owner as usual.
 struct HandOverState {
@@ -40,7 +40,7 @@ struct HandOverState {
     var loans: [ShardLoan?] = []
     /// The owners that keep their shards while the current script runs.
     var declined: Set<CoreID> = []
-    /// The current script holds all locks, and its reads are not tracked, which their owners would have to see.
+    /// The current script holds other cores' locks, and its reads are not tracked, which their owners would have to see.
     var isAllowed = false
 
     var owner = Owner.home
@@ -54,16 +54,15 @@ struct HandOverState {
 extension CoreState {
     // MARK: The runner
 
-    /// Whether a script that holds all locks has to wait for the shards before a command. Asks for them if so.
-    mutating func mustAwaitShards(for call: borrowing Call, _ profile: CommandProfile) -> Bool {
+    /// Whether a script that holds their locks has to wait for the shards before a command. Asks for them if so.
+    mutating func mustAwaitShards(_ held: ShardSet, for call: borrowing Call, _ profile: CommandProfile) -> Bool {
         guard handOver.borrower == .idle, let core = executor(of: call, profile), core != id,
             !handOver.declined.contains(core)
         else { return false }
         if handOver.loans.isEmpty { handOver.loans = Array(repeating: nil, count: coreCount) }
-        for index in 0..<coreCount where index != id.index && !handOver.declined.contains(CoreID(index)) {
-            outbox.post(.handOver(to: id), to: CoreID(index))
-        }
-        handOver.borrower = .asking(coreCount - 1 - handOver.declined.count)
+        let owners = held.members(coreCount: coreCount).filter { $0 != id && !handOver.declined.contains($0) }
+        for owner in owners { outbox.post(.handOver(to: id), to: owner) }
+        handOver.borrower = .asking(owners.count)
         return true
     }
 

@@ -29,8 +29,9 @@ extension CoreState {
         }
         // Where shards are not lent, a script is better off on the core of its first key.
         if request.isExclusive, holder == nil, request.checksKeys == nil, mayLendShard {
-            holder = joinExclusiveStep()
-            if holder == nil { return awaitExclusiveStep(index) }
+            let shards = shardsNeeded(by: call.command, arguments, reach: request.script.reach)
+            holder = joinExclusiveStep(needing: shards)
+            if holder == nil { return awaitExclusiveStep(index, needing: shards) }
         }
         if conditions.contains(.synchronous), !request.isReadOnly, let progress = holdReplyForReplicas(index)
         {
@@ -62,7 +63,7 @@ extension CoreState {
 
     private mutating func send(_ request: ScriptRequest, _ arguments: Arguments, to core: CoreID) {
         if request.isExclusive {
-            launch(holdShards(for: (request, RequestCopy(arguments)), on: core, all: true))
+            launch(holdShards(for: (request, RequestCopy(arguments)), on: core, shards: .all))
         } else if core == id {
             runLocalScript(request, arguments)
         } else {
@@ -75,6 +76,30 @@ extension CoreState {
             batch.append(request, arguments)
             outbox.post(.scripts(batch), to: core)
         }
+    }
+
+    /// For a script that runs on this core.
+    private func shardsNeeded(by command: CommandID, _ arguments: Arguments, reach: KeyReach) -> ShardSet {
+        guard reach == .declared else { return .all }
+        var shards = ShardSet(id)
+        for key in command.keyIndices(in: arguments) { shards.insert(owner(of: arguments[key]), coreCount: coreCount) }
+        return shards
+    }
+
+    /// Narrows `transaction.shards` to what its scripts need.
+    mutating func chooseShards(forScriptsIn transaction: Transaction) {
+        let (functions, commands) = (scripting.code.currentFunctions(), transaction.commands)
+        (transaction.functions, transaction.shards) = (functions, ShardSet(id))
+        for request in commands.body.requests where request.command.runsScript {
+            let needed = shardsNeeded(by: request, in: commands.body, among: functions)
+            transaction.shards = transaction.shards.union(needed, coreCount: coreCount)
+        }
+    }
+
+    private mutating func shardsNeeded(by request: HopRequest, in body: borrowing HopBatch.Body, among functions: FunctionSet) -> ShardSet {
+        let arguments = body.arguments(of: request)
+        let reach = scripting.code.reach(of: request.command, named: arguments[1], among: functions)
+        return shardsNeeded(by: request.command, arguments, reach: reach)
     }
 
     /// Whether the script needs no shard but that core's.
@@ -90,7 +115,8 @@ extension CoreState {
     // MARK: Which script
 
     private mutating func request(_ index: Int, _ call: borrowing Call) throws(ScriptError) -> ScriptRequest {
-        let (script, keyCount) = try scripting.code.find(call.command, call.arguments, scriptLimits)
+        let pinned = call.flags.contains(.holdsKeys) ? connections[index].transaction?.functions : nil
+        let (script, keyCount) = try scripting.code.find(call.command, call.arguments, scriptLimits, among: pinned)
         var request = ScriptRequest(
             script: script, command: call.command, keyCount: keyCount, database: call.database,
             version: connections[index].reply.version, flags: call.flags, origin: id,

@@ -32,20 +32,17 @@ extension CoreState {
 
     // MARK: Locks
 
-    /// A call that holds one shard or all for a script that runs on `core`.
+    /// A call that holds whole shards for a script that runs on `core`.
     /// - Parameter script: what begins when they are held; nil for a script that is under way.
-    mutating func holdShards(for script: (ScriptRequest, RequestCopy)?, on core: CoreID, all: Bool)
+    mutating func holdShards(for script: (ScriptRequest, RequestCopy)?, on core: CoreID, shards: ShardSet)
         -> MultiCall
     {
         let holder = Transaction(commands: HopBatch(origin: core))
         holder.runsScripts = true
-        holder.script = script
+        (holder.script, holder.shards) = (script, shards)
         let call = MultiCall(
             executing: holder, origin: core, asker: .none, ticket: 0, version: .v2,
-            parts: (all ? 0..<coreCount : core.index..<(core.index + 1)).map {
-                MultiPart(core: CoreID($0), keyIndices: nil)
-            },
-            now: now)
+            parts: shards.members(coreCount: coreCount).map { MultiPart(core: $0, keyIndices: nil) }, now: now)
         holder.stage = .holding(call)
         return call
     }
@@ -53,7 +50,7 @@ extension CoreState {
     /// Runs a script that needs only this shard, behind the calls that hold keys of it.
     mutating func runLocalScript(_ request: ScriptRequest, _ arguments: Arguments) {
         guard ordering.locks.isIdle else {
-            return launch(holdShards(for: (request, RequestCopy(arguments)), on: id, all: false), isDirect: true)
+            return launch(holdShards(for: (request, RequestCopy(arguments)), on: id, shards: ShardSet(id)), isDirect: true)
         }
         followTime(to: Cycles.now())
         runScript(request, arguments, under: nil, repliesAtOnce: false)
@@ -74,7 +71,7 @@ extension CoreState {
     /// Takes the shard for a script that has run without a lock so far.
     mutating func holdShard(for run: inout ScriptRun) {
         guard run.holder == nil else { return }
-        let call = holdShards(for: nil, on: id, all: false)
+        let call = holdShards(for: nil, on: id, shards: ShardSet(id))
         let part = call.part(of: id)
         let (place, holds) = ordering.locks.announce(call, keys: nil)
         precondition(holds, "a script without a lock runs only while nobody holds one")

@@ -1,6 +1,5 @@
 import Access
 import CacheTables
-import ClusterProtocol
 import Commands
 import Hooks
 import Keyspace
@@ -102,7 +101,7 @@ extension CoreState {
             database: connections[client].database, now: now, flags: run.request.flags.union(.holdsKeys),
             stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
             random: statistics.chance, maxMemory: tuning.maxMemory)
-        if handOver.isAllowed, mustAwaitShards(for: call, profile) {
+        if handOver.isAllowed, let holder = run.holder, mustAwaitShards(holder.shards, for: call, profile) {
             return .stopBefore
         }
         if run.request.tracksReads, profile.flags.contains(.readonly) {
@@ -155,8 +154,14 @@ extension CoreState {
         {
             throw ScriptError("ERR Can not execute the command on a stale replica")
         }
-        if cluster.isOn { try checkSlots(command, words, writes: writes, for: &run) }
-        if coreCount > 1, !run.request.isExclusive { try checkOwners(command, profile, words) }
+        if cluster.isOn {
+            try run.request.checkSlots(
+                command, words, writes: writes, hasWritten: run.hasWritten, slot: &run.slot, in: cluster.routes.table
+            ) { cluster.routes.waiting.contains($0) }
+        }
+        if coreCount > 1, run.holder?.shards.isAll != true {
+            try checkOwners(command, profile, words, held: run.holder?.shards)
+        }
         if publishes { run.hasPublished = true }
         // Once it has written, it goes on to its end: half a script cannot be taken back.
         guard writes, !run.hasWritten else { return }
@@ -169,47 +174,18 @@ extension CoreState {
         run.holder?.hasScriptWritten = true
     }
 
-    /// A script that holds one shard must stay on it.
-    private func checkOwners(_ command: CommandID, _ profile: CommandProfile, _ words: Arguments)
+    /// A script must stay on this core's shard and those that are held for it.
+    private func checkOwners(_ command: CommandID, _ profile: CommandProfile, _ words: Arguments, held: ShardSet?)
         throws(ScriptError)
     {
         var isLocal = !profile.isForEveryShard && !command.readsUndeclaredKeys(words)
-        for index in command.keyIndices(in: words) where owner(of: words[index]) != id { isLocal = false }
+        for index in command.keyIndices(in: words) {
+            let owner = owner(of: words[index])
+            if owner != id, held?.contains(owner) != true { isLocal = false }
+        }
         guard !isLocal else { return }
         throw ScriptError(
             "ERR Script attempted to access keys outside the hash slot of its declared keys; give it the flag allow-cross-slot-keys"
         )
-    }
-
-    private mutating func checkSlots(
-        _ command: CommandID, _ words: Arguments, writes: Bool, for run: inout ScriptRun
-    ) throws(ScriptError) {
-        if command == .swapdb || command == .select && Decimal.parse(words[1]) ?? 0 != 0
-            || command.readsUndeclaredKeys(words)
-        {
-            throw ScriptError("ERR this form of \(words[0].text.uppercased()) is not allowed in cluster mode")
-        }
-        let mayCross = run.request.script.flags.mayCrossSlots
-        for index in command == .spublish
-            ? CommandID.get.keyIndices(in: words) : command.keyIndices(in: words)
-        {
-            let slot = Slot.of(key: words[index])
-            // The script was admitted for that slot as a reader.
-            if slot == run.slot, run.hasWritten || !writes { continue }
-            guard mayCross || run.slot ?? slot == slot else {
-                throw ScriptError("ERR Script attempted to access keys that do not hash to the same slot")
-            }
-            var request = RoutingTable.Request(slot: Int(slot.rawValue))
-            (request.isWrite, request.acceptsReplica, request.isAsking) = (writes, !writes, slot == run.slot)
-            let verdict = cluster.routes.table.verdict(on: request)
-            let isServed =
-                slot == run.slot
-                ? verdict == .serve || verdict == .checkKeys
-                : verdict == .serve && !cluster.routes.waiting.contains(request.slot)
-            guard isServed else {
-                throw ScriptError("ERR Script attempted to access a non local key in a cluster node")
-            }
-            if run.slot == nil { run.slot = slot }
-        }
     }
 }

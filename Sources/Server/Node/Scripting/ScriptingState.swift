@@ -8,8 +8,8 @@ import Wire
 
 // How a script runs:
 //
-// 1. The caller's core finds the script, admits it and chooses its scope: one shard, or all (`CoreState+Eval`).
-// 2. A script on one shard runs on that shard's core (`CoreState+RunScript`), and one on all shards on the caller's, inside an
+// 1. The caller's core finds the script, admits it and chooses its scope: one shard, several or all (`CoreState+Eval`).
+// 2. A script on one shard runs on that shard's core (`CoreState+RunScript`), and any other on the caller's, inside an
 //    exclusive step (`ExclusiveState`). Each `redis.call` is dispatched like a command inside EXEC, on an internal connection:
 //    the script client (`CoreState+ScriptCalls`).
 // 3. A script on one shard takes no lock unless it has to stop, for another core's answer or because its time slice

@@ -2,6 +2,7 @@ import Commands
 import Hooks
 import Keyspace
 import Reactor
+import Scripting
 import Wire
 
 // EXEC: takes the keys, has the commands executed, lets the keys go.
@@ -57,6 +58,7 @@ extension CoreState {
             connections[slot].reply.error(Refusal.discarded)
             return .goOn
         }
+        if transaction.runsScripts, !transaction.wantsAllKeys { chooseShards(forScriptsIn: transaction) }
         let request = keysToHold(transaction)
         let call = MultiCall(
             executing: transaction, request: request, origin: id,
@@ -86,14 +88,16 @@ extension CoreState {
     }
 
     private func partsToHold(_ transaction: Transaction, _ request: RequestCopy) -> [MultiPart] {
-        if transaction.wantsAllKeys {
-            return (0..<coreCount).map { MultiPart(core: CoreID($0), keyIndices: nil) }
-        }
+        let holdsShards = transaction.wantsAllKeys || transaction.runsScripts
+        let whole = holdsShards ? transaction.shards.members(coreCount: coreCount) : []
+        var parts = whole.map { MultiPart(core: $0, keyIndices: nil) }
+        if whole.count == coreCount { return parts }
         var indices: [Int: [Int]] = [:]
         for index in request.ranges.indices {
             indices[owner(of: request.arguments[index]).index, default: []].append(index)
         }
-        let parts = indices.sorted { $0.key < $1.key }.map {
+        for core in whole { indices[core.index] = nil }
+        parts += indices.sorted { $0.key < $1.key }.map {
             MultiPart(core: CoreID($0.key), keyIndices: $0.value)
         }
         // Commands without keys: somebody has to say that all is well.

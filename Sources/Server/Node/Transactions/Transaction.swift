@@ -3,6 +3,7 @@ import Hooks
 import Keyspace
 import MemoryBudget
 import Reactor
+import Scripting
 import Wire
 
 /// What a client has queued since MULTI, and the keys it watches. Lives on the connection's core; once EXEC has been said
@@ -40,8 +41,12 @@ final class Transaction: @unchecked Sendable {
     var redirect: String?
     /// One of them may change something.
     private(set) var writes = false
-    /// One of them is a script, or changes functions: whether it writes, and which keys it uses, is not known.
+    /// One of them is a script, or changes functions: whether it writes is not known.
     var runsScripts = false
+    /// If so, the shards that it holds whole.
+    var shards = ShardSet.all
+    /// The functions that those were chosen for. Its FCALLs use these, even if a library is replaced while it waits for its locks.
+    var functions: FunctionSet?
     var hasScriptWritten = false
     /// One of them publishes a message, which replicas receive too.
     private(set) var publishes = false
@@ -137,7 +142,8 @@ final class Transaction: @unchecked Sendable {
         }
         // From a primary, that is Valkey's CLUSTER FLUSHSLOT.
         if call.command == .cluster, call.flags.contains(.replays) { wantsAllKeys = true }
-        if call.command.runsScript || call.command == .function { (runsScripts, wantsAllKeys) = (true, true) }
+        if call.command == .function { (runsScripts, wantsAllKeys) = (true, true) }
+        if call.command.runsScript { runsScripts = true }
         if let owner, owners.count == count { owners.append(owner) }
         commands.body.append(call, from: .connection(client, ticket: 0), version: version)
     }
