@@ -31,7 +31,8 @@ extension CoreState {
         if connections[slot].flags.isDisjoint(with: .spread), let owner = soleOwner(of: call, profile) {
             return owner == id ? executeInTurn(slot, call) : hop(slot, call, to: owner)
         }
-        if call.flags.contains(.holdsKeys), maySplit(slot, call, profile) {
+        let isOnLoan = hasShards(slot, for: call, profile)
+        if call.flags.contains(.holdsKeys), !isOnLoan, maySplit(slot, call, profile) {
             return split(slot, call, profile)
         }
         guard mayGoNow(slot, profile) else { return stopUntilAnswered(slot) }
@@ -44,7 +45,7 @@ extension CoreState {
         splitKeys(of: call, profile)
         defer { ordering.split.trim() }
         let locksReads = tuning.hasStrictOrder && !call.flags.contains(.holdsKeys)
-        if profile.isMultiShardCall || locksReads || connections[slot].flags.contains(.ordering) {
+        if profile.isMultiShardCall || locksReads || isOnLoan || connections[slot].flags.contains(.ordering) {
             return beginMultiCall(slot: slot, call, profile)
         }
         beginGathering(slot: slot, call, profile)

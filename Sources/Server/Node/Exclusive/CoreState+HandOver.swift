@@ -3,6 +3,7 @@ import Hooks
 import Keyspace
 import Reactor
 import Scripting
+import Service
 
 /// One core's part in handing shards over, as an owner and as the core that runs a script on several shards.
 ///
@@ -56,14 +57,21 @@ extension CoreState {
 
     /// Whether a script that holds their locks has to wait for the shards before a command. Asks for them if so.
     mutating func mustAwaitShards(_ held: ShardSet, for call: borrowing Call, _ profile: CommandProfile) -> Bool {
-        guard handOver.borrower == .idle, let core = executor(of: call, profile), core != id,
-            !handOver.declined.contains(core)
+        guard handOver.borrower == .idle, isKeyed(call, profile) else { return false }
+        let keys = call.keyIndices
+        guard keys.contains(where: { owner(of: call.arguments[$0]) != id }),
+            !keys.contains(where: { handOver.declined.contains(owner(of: call.arguments[$0])) })
         else { return false }
         if handOver.loans.isEmpty { handOver.loans = Array(repeating: nil, count: coreCount) }
         let owners = held.members(coreCount: coreCount).filter { $0 != id && !handOver.declined.contains($0) }
         for owner in owners { outbox.post(.handOver(to: id), to: owner) }
         handOver.borrower = .asking(owners.count)
         return true
+    }
+
+    /// Whether a command uses the shards of its keys and no others.
+    private func isKeyed(_ call: borrowing Call, _ profile: CommandProfile) -> Bool {
+        profile.route != .connection && !profile.isForEveryShard && !call.command.readsUndeclaredKeys(call.arguments)
     }
 
     /// An owner has answered, with its shard or without.
@@ -81,7 +89,7 @@ extension CoreState {
             handOver.loans[index] = nil
         }
         handOver.borrower = .holding
-        statistics.counters.handOvers += 1
+        if handOver.loans.contains(where: { $0 != nil }) { statistics.counters.handOvers += 1 }
     }
 
     /// Runs a command of a script on another core's shard. False if that shard is not here.
@@ -92,10 +100,62 @@ extension CoreState {
         }
         swap(&shard, &loan.shard)
         executeHere(index, call)
+        putBack(loan)
+        return true
+    }
+
+    private mutating func putBack(_ loan: ShardLoan) {
         swap(&shard, &loan.shard)
         // A client that is blocked on a key gets it before the next script can.
         if loan.shard.awaited.hasWritten { exclusive.end() }
-        return true
+    }
+
+    /// Whether a command is a script's, and the shards of all its keys are here.
+    func hasShards(_ index: Int, for call: borrowing Call, _ profile: CommandProfile) -> Bool {
+        guard handOver.borrower == .holding, index == scripting.client, handOver.isAllowed else { return false }
+        return isKeyed(call, profile) && call.keyIndices.allSatisfy {
+            let owner = owner(of: call.arguments[$0])
+            return owner == id || handOver.loans[owner.index] != nil
+        }
+    }
+
+    /// Takes all steps of a multi-shard call at once, in place of its messages (`MultiCall`).
+    mutating func executeOnLoans(_ call: MultiCall) {
+        if call.isWrite { node.multiWrites.begin(on: id) }
+        for part in call.parts { joinBlock(of: call, part) }
+        call.audience = call.parts[0].audience
+        if case .multiKey = call.route {
+            repeat { forEachPart(of: call) { $0.gather($1, of: call) } } while !combine(call)
+            call.phase = .storing
+            forEachPart(of: call) { $0.storeWrites($1, of: call) }
+            if call.parts.contains(where: \.hasFailed) { call.phase = .undoing }
+            forEachPart(of: call) { $0.settleWrites($1, of: call) }
+        } else if call.strategy == .reversible {
+            forEachPart(of: call) { $0.storePairs($1, of: call) }
+            if call.parts.contains(where: \.hasFailed) { call.phase = .undoing }
+            forEachPart(of: call) { $0.settlePairs($1, of: call) }
+        } else {
+            forEachPart(of: call) { $0.executePart($1, of: call) }
+        }
+        let began = exchange(&statistics.cyclesMark, with: Cycles.now())
+        call.parts[0].cycles = statistics.cyclesMark &- began
+        // `finish` leaves the counting of such a read to its gathering.
+        if !call.isWrite, call.route != .multiKey {
+            noteShared(StatIndex(call.command), cycles: call.parts[0].cycles, reply: RawSpan())
+        }
+        finish(call)
+    }
+
+    private mutating func forEachPart(of call: MultiCall, _ body: (inout CoreState, MultiPart) -> Void) {
+        for part in call.parts {
+            let loan = handOver.loans[part.core.index]
+            if let loan { swap(&shard, &loan.shard) }
+            chooseExpiryView(for: call.flags)
+            beginCollecting(for: part)
+            body(&self, part)
+            endCollecting(for: call)
+            if let loan { putBack(loan) }
+        }
     }
 
     /// After the turn's mail is posted, so that an owner that wakes finds the release of its lock.

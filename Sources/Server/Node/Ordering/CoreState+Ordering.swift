@@ -31,7 +31,7 @@ extension CoreState {
         } else if shared.parent == nil {
             ordering.keepRecent(shared)
         }
-        launch(shared)
+        if hasShards(slot, for: call, profile) { executeOnLoans(shared) } else { launch(shared) }
         return .goOn
     }
 
@@ -338,7 +338,7 @@ extension CoreState {
         if call.hasBlock { tell(call, .release) }
     }
 
-    private mutating func finish(_ call: MultiCall) {
+    mutating func finish(_ call: MultiCall) {
         publishBlock(of: call)
         if call.isWrite {
             node.multiWrites.end(on: id)

@@ -63,7 +63,7 @@ extension CoreState {
             if call.command.isRename, shard.changes != changes { shard.joinChanges() }
         }
         // Before the origin hears of it: from then on what has moved counts where it is.
-        if call.phase == .storing, tuning.maxMemory > 0 { memory.publish(shard) }
+        if call.phase == .storing, tuning.maxMemory > 0, part.core == id { memory.publish(shard) }
     }
 
     /// One write of the call has been taken back: what has become of its key goes to the log.
