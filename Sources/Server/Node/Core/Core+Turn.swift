@@ -15,7 +15,7 @@ extension Core where Ring: ~Copyable {
     /// 7. **Background** before the flush, so that what it produces leaves with the same enter.
     /// 8. **Flush** last: at most one send per connection per turn, with all its replies in it.
     mutating func turn() {
-        if state.handOver.owner == .home {
+        if state.handOver.isHome {
             ring.turn(until: state.deadlineOfSleep(), into: &events)
         } else if !waitForShard() {
             return

@@ -151,7 +151,7 @@ extension CoreState {
         if !flushList.isEmpty || !closeList.isEmpty || !receiveList.isEmpty || !links.queued.isEmpty {
             return true
         }
-        if handOver.owner != .home || (scripting.suspended == nil ? exclusive.isLocked : mayContinueScript) {
+        if !handOver.isHome || (scripting.suspended == nil ? exclusive.isLocked : mayContinueScript) {
             return true
         }
         for socket in resumeWhenAnswered

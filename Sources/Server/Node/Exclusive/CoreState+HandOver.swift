@@ -4,6 +4,7 @@ import Keyspace
 import Reactor
 import Scripting
 import Service
+import Synchronization
 
 /// One core's part in handing shards over, as an owner and as the core that runs a script on several shards.
 ///
@@ -15,6 +16,8 @@ import Service
 ///
 /// **Why nobody waits for long.** The runner asks only when it holds all its locks, so no earlier call still needs an owner. It keeps the
 /// shards for one turn. And an owner withdraws a shard that is not taken within `patienceMillis`, because a third core is slow.
+/// Where a call locks just one shard beside the runner's, and that is granted last, its owner hands it over unasked with `arrived`:
+/// the runner then holds all its locks too. An owner that is not the last must not, as an earlier call may still need it.
 /// Where the runner lacks a shard, it sends the command to the owner as usual.
 struct HandOverState {
     enum Borrower: Equatable {
@@ -25,9 +28,11 @@ struct HandOverState {
         case holding
     }
 
-    enum Owner: Equatable {
+    enum Owner {
         case home
         case asked(by: CoreID)
+        /// It has granted the last lock of this call, and not said so yet.
+        case completing(MultiCall)
         /// It has looked so many times whether the shard is back.
         case waiting(looks: Int)
     }
@@ -49,6 +54,7 @@ struct HandOverState {
     /// The core has a thread of its own, which may block.
     var mayBlock = false
 
+    var isHome: Bool { if case .home = owner { true } else { false } }
     var isAsking: Bool { if case .asking = borrower { true } else { false } }
 }
 
@@ -90,6 +96,14 @@ extension CoreState {
         }
         handOver.borrower = .holding
         if handOver.loans.contains(where: { $0 != nil }) { statistics.counters.handOvers += 1 }
+    }
+
+    /// All locks of a call are held: takes the shard that has come with the last of them.
+    mutating func takeShard(offeredTo holder: Transaction) {
+        guard let (loan, owner) = holder.offer.take(), loan.take() else { return }
+        if handOver.loans.isEmpty { handOver.loans = Array(repeating: nil, count: coreCount) }
+        (handOver.loans[owner.index], handOver.borrower) = (loan, .holding)
+        statistics.counters.handOvers += 1
     }
 
     /// Runs a command of a script on another core's shard. False if that shard is not here.
@@ -173,14 +187,37 @@ extension CoreState {
             && conditions.isDisjoint(with: [.region, .loading])
     }
 
-    /// Answers the core that has asked for the shard. Nothing but mail may be touched afterwards, until `restoreShard`.
-    fileprivate mutating func lendShard(to runner: CoreID) {
+    /// A call has arrived here. True if it is for scripts, and the shard goes with the `arrived` message after this turn.
+    mutating func offersShard(to call: MultiCall, _ part: MultiPart) -> Bool {
+        guard let holder = call.transaction, holder.runsScripts, call.parts.count == 2, part.keyIndices == nil,
+            holder.grants.add(1, ordering: .acquiringAndReleasing).newValue == 2, call.origin != id, mayLendShard
+        else { return false }
+        handOver.owner = .completing(call)
+        return true
+    }
+
+    /// Nil if the shard stays. Otherwise nothing but mail may be touched afterwards, until `restoreShard`.
+    private mutating func lendShard() -> ShardLoan? {
         prepareMail()
         if handOver.ownLoan == nil, mayLendShard { handOver.ownLoan = ShardLoan() }
         let loan = mayLendShard ? handOver.ownLoan : nil
         loan?.offer(&shard)
         handOver.owner = loan == nil ? .home : .waiting(looks: 0)
-        outbox.post(.handedOver(loan, by: id), to: runner)
+        return loan
+    }
+
+    /// Answers the core that waits for the shard. False if none does.
+    fileprivate mutating func answerRunner() -> Bool {
+        switch handOver.owner {
+        case .home, .waiting: return false
+        case .asked(let runner):
+            let loan = lendShard()
+            outbox.post(.handedOver(loan, by: id), to: runner)
+        case .completing(let call):
+            if let loan = lendShard() { call.transaction?.offer = (loan, id) }
+            outbox.post(.ordering(.arrived, call), to: call.origin)
+        }
+        return true
     }
 
     /// Waits for the shard. Only a core that may not block returns without it.
@@ -203,8 +240,7 @@ extension Core where Ring: ~Copyable {
     /// Takes the place of a turn's sleep while another core wants this one's shard. False if the turn cannot go on yet; its events keep.
     @inline(never)
     mutating func waitForShard() -> Bool {
-        if case .asked(let runner) = state.handOver.owner {
-            state.lendShard(to: runner)
+        if state.answerRunner() {
             postMail()
             ring.turn(until: .past, into: &events)
         }

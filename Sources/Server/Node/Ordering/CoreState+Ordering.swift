@@ -198,7 +198,7 @@ extension CoreState {
             part.isLast =
                 call.readyParts.add(1, ordering: .acquiringAndReleasing).newValue == call.parts.count
         }
-        outbox.post(.ordering(.arrived, call), to: call.origin)
+        if !offersShard(to: call, part) { outbox.post(.ordering(.arrived, call), to: call.origin) }
     }
 
     /// The call needs to know more of its keys, which it still holds.

@@ -4,6 +4,7 @@ import Keyspace
 import MemoryBudget
 import Reactor
 import Scripting
+import Synchronization
 import Wire
 
 /// What a client has queued since MULTI, and the keys it watches. Lives on the connection's core; once EXEC has been said
@@ -47,6 +48,10 @@ final class Transaction: @unchecked Sendable {
     var shards = ShardSet.all
     /// The functions that those were chosen for. Its FCALLs use these, even if a library is replaced while it waits for its locks.
     var functions: FunctionSet?
+    /// How many of those are locked for it, if there are two.
+    let grants = Atomic(0)
+    /// The shard that came with the second lock. Written by its owner before `arrived`.
+    var offer: (loan: ShardLoan, owner: CoreID)?
     var hasScriptWritten = false
     /// One of them publishes a message, which replicas receive too.
     private(set) var publishes = false
