@@ -39,8 +39,10 @@ struct LibraryAnalysisTests {
             + "redis.register_function('f', function(keys) change(keys) redis.call('get', keys[1]) end)",
         "local function g(keys) redis.call('get', 'a') end redis.register_function('g', g) "
             + "redis.register_function('f', function(keys) g(keys) end)",
-        get + "redis.register_function('g', get) redis.register_function('f', function(keys, args) get(args) end)",
-        get + "redis.register_function('g', get) redis.register_function('f', function() pcall(get, {'a'}) end)",
+        get
+            + "redis.register_function('g', get) redis.register_function('f', function(keys, args) get(args) end)",
+        get
+            + "redis.register_function('g', get) redis.register_function('f', function() pcall(get, {'a'}) end)",
     ])
     func givesUp(_ code: String) { #expect(reach(code) == .unknown) }
 

@@ -50,7 +50,9 @@ package struct CoreScripts {
             recentTexts.note(script, as: arguments[1])
             return (script, keyCount)
         case .evalsha, .evalshaRO:
-            if let found = recentDigests.find(arguments[1]) { return (found, try Self.keyCount(in: arguments)) }
+            if let found = recentDigests.find(arguments[1]) {
+                return (found, try Self.keyCount(in: arguments))
+            }
             let missing = ScriptError("NOSCRIPT No matching script. Please use EVAL.")
             guard let digest = SHA1(hexadecimal: arguments[1]) else { throw missing }
             let keyCount = try Self.keyCount(in: arguments)
@@ -58,7 +60,10 @@ package struct CoreScripts {
             recentDigests.note(found, as: arguments[1])
             return (found, keyCount)
         default:
-            guard let found = pinned == nil ? function(named: arguments[1]) : pinned?.find(arguments[1].copied()) else {
+            guard
+                let found = pinned == nil
+                    ? function(named: arguments[1]) : pinned?.find(arguments[1].copied())
+            else {
                 throw ScriptError("ERR Function not found")
             }
             guard Decimal.parse(arguments[2]) != nil else {
@@ -137,7 +142,9 @@ package struct CoreScripts {
     }
 
     /// The reach of a queued script; `unknown` if it is not cached yet.
-    package mutating func reach(of command: CommandID, named name: RawSpan, among pinned: FunctionSet) -> KeyReach {
+    package mutating func reach(of command: CommandID, named name: RawSpan, among pinned: FunctionSet)
+        -> KeyReach
+    {
         if command == .fcall || command == .fcallRO { return pinned.find(name.copied())?.reach ?? .unknown }
         let digest = command == .eval || command == .evalRO ? SHA1(of: name) : SHA1(hexadecimal: name)
         return digest.flatMap { scripts.find($0, in: shared.scripts) }?.reach ?? .unknown

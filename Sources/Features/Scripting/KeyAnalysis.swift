@@ -82,7 +82,9 @@ struct KeyAnalysis {
         }
     }
 
-    func holdsKeys(_ variable: String) -> Bool { keyLists.contains(variable) || keyVariables.contains(variable) }
+    func holdsKeys(_ variable: String) -> Bool {
+        keyLists.contains(variable) || keyVariables.contains(variable)
+    }
 
     private func isKeyList(at index: Int) -> Bool { variable(at: index).map(keyLists.contains) == true }
 

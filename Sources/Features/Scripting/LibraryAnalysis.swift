@@ -121,7 +121,9 @@ extension KeyAnalysis {
                 callback.count == 1 || closers[callback.lowerBound] == callback.upperBound - 1
             {
                 var literal: String?
-                if let name, name.count == 1, case .string(let text) = self[name.lowerBound] { literal = text }
+                if let name, name.count == 1, case .string(let text) = self[name.lowerBound] {
+                    literal = text
+                }
                 found.updateValue(literal, forKey: callback.lowerBound)
             }
             index = (self[index] == .name("function") ? closers[index] ?? index : index) + 1

@@ -32,7 +32,8 @@ package final class ScriptBatch: @unchecked Sendable {
         let (firstByte, firstRange) = (bytes.count, ranges.count)
         arguments.bytes.append(to: &bytes)
         for index in 0..<arguments.count { ranges.append(arguments.ranges[index]) }
-        entries.append(Entry(request: request, bytes: firstByte..<bytes.count, ranges: firstRange..<ranges.count))
+        entries.append(
+            Entry(request: request, bytes: firstByte..<bytes.count, ranges: firstRange..<ranges.count))
     }
 
     package func forEachScript(_ body: (ScriptRequest, Arguments) -> Void) {
@@ -40,7 +41,9 @@ package final class ScriptBatch: @unchecked Sendable {
         for entry in entries {
             body(
                 entry.request,
-                Arguments(bytes: bytes.span.raw.extracting(entry.bytes), ranges: ranges.span.extracting(entry.ranges)))
+                Arguments(
+                    bytes: bytes.span.raw.extracting(entry.bytes),
+                    ranges: ranges.span.extracting(entry.ranges)))
         }
     }
 
@@ -49,7 +52,9 @@ package final class ScriptBatch: @unchecked Sendable {
         if replies.isEmpty { replies.reserveCapacity(entries.count) }
         reply.append(to: &replyBytes)
         replies.append(
-            Reply(caller: request.caller, ticket: request.ticket, hasWritten: hasWritten, bytes: start..<replyBytes.count))
+            Reply(
+                caller: request.caller, ticket: request.ticket, hasWritten: hasWritten,
+                bytes: start..<replyBytes.count))
     }
 
     package func forEachReply(_ body: (Reply, RawSpan) -> Void) {

@@ -49,6 +49,29 @@ package struct ScriptRequest: Sendable {
 }
 
 extension ScriptRequest {
+    package func checkFlags(isInCluster: Bool) throws(ScriptError) {
+        if isInCluster, script.flags.contains(.noCluster) {
+            throw ScriptError("ERR Can not run script on cluster, 'no-cluster' flag is set.")
+        }
+        if script.flags.declaresWrites, isReadOnly {
+            throw ScriptError("ERR Can not execute a script with write flag using *_ro command.")
+        }
+    }
+
+    /// A script that does not hold all shards must stay on those that it holds.
+    /// - Parameter isHeld: whether it holds the shard of a key.
+    package static func checkOwners(
+        _ command: CommandID, _ profile: CommandProfile, _ words: Arguments, isHeld: (RawSpan) -> Bool
+    ) throws(ScriptError) {
+        var staysInside = !command.readsUndeclaredKeys(words)
+        if case .everyShard = profile.route { staysInside = false }
+        for index in command.keyIndices(in: words) where !isHeld(words[index]) { staysInside = false }
+        guard !staysInside else { return }
+        throw ScriptError(
+            "ERR Script attempted to access keys outside the hash slot of its declared keys; give it the flag allow-cross-slot-keys"
+        )
+    }
+
     /// In cluster mode: checks that this node serves the keys of a command of the script.
     /// - Parameter own: the script's hash slot; set by its first key.
     /// - Parameter isWaiting: whether requests for a slot are held back.
@@ -74,7 +97,8 @@ extension ScriptRequest {
             (request.isWrite, request.acceptsReplica, request.isAsking) = (writes, !writes, slot == own)
             let verdict = table.verdict(on: request)
             let isServed =
-                slot == own ? verdict == .serve || verdict == .checkKeys : verdict == .serve && !isWaiting(request.slot)
+                slot == own
+                ? verdict == .serve || verdict == .checkKeys : verdict == .serve && !isWaiting(request.slot)
             guard isServed else {
                 throw ScriptError("ERR Script attempted to access a non local key in a cluster node")
             }

@@ -29,5 +29,7 @@ package struct ShardSet: Sendable {
         return all
     }
 
-    package func members(coreCount: Int) -> [CoreID] { cores?.sorted { $0.index < $1.index } ?? (0..<coreCount).map { CoreID($0) } }
+    package func members(coreCount: Int) -> [CoreID] {
+        cores?.sorted { $0.index < $1.index } ?? (0..<coreCount).map { CoreID($0) }
+    }
 }

@@ -1,62 +1,12 @@
 import Reactor
 import Scripting
 
-/// The exclusive step: one core locks the shards that its clients' scripts need, and runs those scripts one after the other.
-///
-/// A script that provably uses only its declared keys needs their shards and this core's; any other needs all. While clients keep
-/// waiting, each step also takes the shards of the one before, so that a busy core runs many scripts in a step.
-///
-/// A client that needs a step only waits; its request stays in its query buffer. So the script is admitted when it runs, and nothing
-/// that was admitted earlier is left over when a step ends. Each script reaches the journal as a block of its own.
-struct ExclusiveState {
-    enum Stage: Equatable {
-        case idle
-        case locking
-        /// The shards are locked. No script starts after this count of cycles; nil until the first has ended.
-        case locked(until: UInt64?)
-        /// No more scripts start. The step ends when the last one has.
-        case ending
-    }
-
-    var stage = Stage.idle
-    /// Holds the locks.
-    var holder: Transaction?
-    /// The clients that wait for a step, oldest first, from `firstWaiting` on. Bound: each connection once.
-    private var waiting: [SocketID] = []
-    private var firstWaiting = 0
-    /// What the next step locks; nil while nobody has waited since the last one.
-    var wanted: ShardSet?
-    /// A client of `waiting` is being served: its scripts, and those of others that go on with it, may start.
-    var isServing = false
-
-    var hasWaiting: Bool { firstWaiting < waiting.count }
-    var isLocked: Bool { stage != .idle && stage != .locking }
-
-    /// Whether another script may start.
-    var isOpen: Bool {
-        guard case .locked(let until) = stage else { return false }
-        return until.map { Cycles.now() < $0 } ?? true
-    }
-
-    mutating func end() { if isLocked { stage = .ending } }
-
-    mutating func enqueue(_ client: SocketID) { waiting.append(client) }
-
-    mutating func dequeue() -> SocketID? {
-        guard hasWaiting else { return nil }
-        if firstWaiting > waiting.count / 2 {
-            waiting.removeFirst(firstWaiting)
-            firstWaiting = 0
-        }
-        firstWaiting += 1
-        return waiting[firstWaiting - 1]
-    }
-}
-
+// The exclusive step: see `ExclusiveState`.
 extension CoreState {
     /// The holder under which a script may start now; nil if it has to wait for a step.
     mutating func joinExclusiveStep(needing shards: ShardSet) -> Transaction? {
-        guard exclusive.isServing, exclusive.isOpen, scripting.suspended == nil, let holder = exclusive.holder
+        guard exclusive.isServing, exclusive.isOpen, scripting.suspended == nil,
+            let holder = scripting.stepHolder
         else { return nil }
         guard holder.shards.isSuperset(of: shards) else {
             exclusive.end()
@@ -77,7 +27,7 @@ extension CoreState {
 
     private mutating func beginExclusiveStep() {
         let call = holdShards(for: nil, on: id, shards: exclusive.wanted ?? .all)
-        (exclusive.stage, exclusive.holder) = (.locking, call.transaction)
+        (exclusive.stage, scripting.stepHolder) = (.locking, call.transaction)
         launch(call)
     }
 
@@ -92,7 +42,7 @@ extension CoreState {
     }
 
     fileprivate mutating func endExclusiveStep() {
-        if let holder = exclusive.holder.take() { letGo(holder) }
+        if let holder = scripting.stepHolder.take() { letGo(holder) }
         exclusive.stage = .idle
         if exclusive.hasWaiting { beginExclusiveStep() } else { exclusive.wanted = nil }
     }

@@ -62,7 +62,9 @@ extension CoreState {
     // MARK: The runner
 
     /// Whether a script that holds their locks has to wait for the shards before a command. Asks for them if so.
-    mutating func mustAwaitShards(_ held: ShardSet, for call: borrowing Call, _ profile: CommandProfile) -> Bool {
+    mutating func mustAwaitShards(_ held: ShardSet, for call: borrowing Call, _ profile: CommandProfile)
+        -> Bool
+    {
         guard handOver.borrower == .idle, isKeyed(call, profile) else { return false }
         let keys = call.keyIndices
         guard keys.contains(where: { owner(of: call.arguments[$0]) != id }),
@@ -77,7 +79,8 @@ extension CoreState {
 
     /// Whether a command uses the shards of its keys and no others.
     private func isKeyed(_ call: borrowing Call, _ profile: CommandProfile) -> Bool {
-        profile.route != .connection && !profile.isForEveryShard && !call.command.readsUndeclaredKeys(call.arguments)
+        profile.route != .connection && !profile.isForEveryShard
+            && !call.command.readsUndeclaredKeys(call.arguments)
     }
 
     /// An owner has answered, with its shard or without.
@@ -126,11 +129,14 @@ extension CoreState {
 
     /// Whether a command is a script's, and the shards of all its keys are here.
     func hasShards(_ index: Int, for call: borrowing Call, _ profile: CommandProfile) -> Bool {
-        guard handOver.borrower == .holding, index == scripting.client, handOver.isAllowed else { return false }
-        return isKeyed(call, profile) && call.keyIndices.allSatisfy {
-            let owner = owner(of: call.arguments[$0])
-            return owner == id || handOver.loans[owner.index] != nil
+        guard handOver.borrower == .holding, index == scripting.client, handOver.isAllowed else {
+            return false
         }
+        return isKeyed(call, profile)
+            && call.keyIndices.allSatisfy {
+                let owner = owner(of: call.arguments[$0])
+                return owner == id || handOver.loans[owner.index] != nil
+            }
     }
 
     /// Takes all steps of a multi-shard call at once, in place of its messages (`MultiCall`).
@@ -189,8 +195,10 @@ extension CoreState {
 
     /// A call has arrived here. True if it is for scripts, and the shard goes with the `arrived` message after this turn.
     mutating func offersShard(to call: MultiCall, _ part: MultiPart) -> Bool {
-        guard let holder = call.transaction, holder.runsScripts, call.parts.count == 2, part.keyIndices == nil,
-            holder.grants.add(1, ordering: .acquiringAndReleasing).newValue == 2, call.origin != id, mayLendShard
+        guard let holder = call.transaction, holder.runsScripts, call.parts.count == 2,
+            part.keyIndices == nil,
+            holder.grants.add(1, ordering: .acquiringAndReleasing).newValue == 2, call.origin != id,
+            mayLendShard
         else { return false }
         handOver.owner = .completing(call)
         return true

@@ -82,24 +82,22 @@ extension CoreState {
     private func shardsNeeded(by command: CommandID, _ arguments: Arguments, reach: KeyReach) -> ShardSet {
         guard reach == .declared else { return .all }
         var shards = ShardSet(id)
-        for key in command.keyIndices(in: arguments) { shards.insert(owner(of: arguments[key]), coreCount: coreCount) }
+        for key in command.keyIndices(in: arguments) {
+            shards.insert(owner(of: arguments[key]), coreCount: coreCount)
+        }
         return shards
     }
 
-    /// Narrows `transaction.shards` to what its scripts need.
-    mutating func chooseShards(forScriptsIn transaction: Transaction) {
-        let (functions, commands) = (scripting.code.currentFunctions(), transaction.commands)
+    /// Narrows `transaction.shards` to what the scripts among its commands need.
+    mutating func chooseShards(of transaction: Transaction, for commands: borrowing HopBatch.Body) {
+        let functions = scripting.code.currentFunctions()
         (transaction.functions, transaction.shards) = (functions, ShardSet(id))
-        for request in commands.body.requests where request.command.runsScript {
-            let needed = shardsNeeded(by: request, in: commands.body, among: functions)
+        for request in commands.requests where request.command.runsScript {
+            let arguments = commands.arguments(of: request)
+            let reach = scripting.code.reach(of: request.command, named: arguments[1], among: functions)
+            let needed = shardsNeeded(by: request.command, arguments, reach: reach)
             transaction.shards = transaction.shards.union(needed, coreCount: coreCount)
         }
-    }
-
-    private mutating func shardsNeeded(by request: HopRequest, in body: borrowing HopBatch.Body, among functions: FunctionSet) -> ShardSet {
-        let arguments = body.arguments(of: request)
-        let reach = scripting.code.reach(of: request.command, named: arguments[1], among: functions)
-        return shardsNeeded(by: request.command, arguments, reach: reach)
     }
 
     /// Whether the script needs no shard but that core's.
@@ -116,7 +114,8 @@ extension CoreState {
 
     private mutating func request(_ index: Int, _ call: borrowing Call) throws(ScriptError) -> ScriptRequest {
         let pinned = call.flags.contains(.holdsKeys) ? connections[index].transaction?.functions : nil
-        let (script, keyCount) = try scripting.code.find(call.command, call.arguments, scriptLimits, among: pinned)
+        let (script, keyCount) = try scripting.code.find(
+            call.command, call.arguments, scriptLimits, among: pinned)
         var request = ScriptRequest(
             script: script, command: call.command, keyCount: keyCount, database: call.database,
             version: connections[index].reply.version, flags: call.flags, origin: id,
@@ -166,12 +165,7 @@ extension CoreState {
         guard scripting.client != nil else { throw ScriptError("ERR this node runs no scripts") }
         let flags = request.script.flags
         let declaresWrites = flags.declaresWrites
-        if cluster.isOn, flags.contains(.noCluster) {
-            throw ScriptError("ERR Can not run script on cluster, 'no-cluster' flag is set.")
-        }
-        if declaresWrites, request.isReadOnly {
-            throw ScriptError("ERR Can not execute a script with write flag using *_ro command.")
-        }
+        try request.checkFlags(isInCluster: cluster.isOn)
         guard !conditions.isEmpty || pause.isActive || snapshots.isWalking || isOverMemory else { return nil }
         var needs: CommandFlags = declaresWrites ? .scriptWrite : .unrefused
         if !flags.contains(.allowStale) { needs.remove(.stale) }

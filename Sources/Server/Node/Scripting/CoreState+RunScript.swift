@@ -42,7 +42,8 @@ extension CoreState {
         (holder.script, holder.shards) = (script, shards)
         let call = MultiCall(
             executing: holder, origin: core, asker: .none, ticket: 0, version: .v2,
-            parts: shards.members(coreCount: coreCount).map { MultiPart(core: $0, keyIndices: nil) }, now: now)
+            parts: shards.members(coreCount: coreCount).map { MultiPart(core: $0, keyIndices: nil) }, now: now
+        )
         holder.stage = .holding(call)
         return call
     }
@@ -50,7 +51,9 @@ extension CoreState {
     /// Runs a script that needs only this shard, behind the calls that hold keys of it.
     mutating func runLocalScript(_ request: ScriptRequest, _ arguments: Arguments) {
         guard ordering.locks.isIdle else {
-            return launch(holdShards(for: (request, RequestCopy(arguments)), on: id, shards: ShardSet(id)), isDirect: true)
+            return launch(
+                holdShards(for: (request, RequestCopy(arguments)), on: id, shards: ShardSet(id)),
+                isDirect: true)
         }
         followTime(to: Cycles.now())
         runScript(request, arguments, under: nil, repliesAtOnce: false)
@@ -230,7 +233,9 @@ extension CoreState {
     }
 
     mutating func deliverScriptReplies(of batch: ScriptBatch) {
-        batch.forEachReply { deliverScriptReply($1, to: $0.caller, ticket: $0.ticket, hasWritten: $0.hasWritten) }
+        batch.forEachReply {
+            deliverScriptReply($1, to: $0.caller, ticket: $0.ticket, hasWritten: $0.hasWritten)
+        }
     }
 
     mutating func deliverScriptReply(_ reply: RawSpan, to caller: SocketID, ticket: UInt32, hasWritten: Bool)
@@ -250,7 +255,7 @@ extension CoreState {
             }
             return pubsub.deferredCommands[Int(run.request.caller.slot), default: []] += messages
         }
-        if run.holder === exclusive.holder, let call = run.holder?.call {
+        if run.holder === scripting.stepHolder, let call = run.holder?.call {
             endScriptOfStep(call)
         } else if let holder = run.holder {
             letGo(holder)

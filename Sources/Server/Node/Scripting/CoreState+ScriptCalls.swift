@@ -156,11 +156,16 @@ extension CoreState {
         }
         if cluster.isOn {
             try run.request.checkSlots(
-                command, words, writes: writes, hasWritten: run.hasWritten, slot: &run.slot, in: cluster.routes.table
+                command, words, writes: writes, hasWritten: run.hasWritten, slot: &run.slot,
+                in: cluster.routes.table
             ) { cluster.routes.waiting.contains($0) }
         }
         if coreCount > 1, run.holder?.shards.isAll != true {
-            try checkOwners(command, profile, words, held: run.holder?.shards)
+            let held = run.holder?.shards
+            try ScriptRequest.checkOwners(command, profile, words) {
+                let owner = owner(of: $0)
+                return owner == id || held?.contains(owner) == true
+            }
         }
         if publishes { run.hasPublished = true }
         // Once it has written, it goes on to its end: half a script cannot be taken back.
@@ -172,20 +177,5 @@ extension CoreState {
         }
         run.hasWritten = true
         run.holder?.hasScriptWritten = true
-    }
-
-    /// A script must stay on this core's shard and those that are held for it.
-    private func checkOwners(_ command: CommandID, _ profile: CommandProfile, _ words: Arguments, held: ShardSet?)
-        throws(ScriptError)
-    {
-        var isLocal = !profile.isForEveryShard && !command.readsUndeclaredKeys(words)
-        for index in command.keyIndices(in: words) {
-            let owner = owner(of: words[index])
-            if owner != id, held?.contains(owner) != true { isLocal = false }
-        }
-        guard !isLocal else { return }
-        throw ScriptError(
-            "ERR Script attempted to access keys outside the hash slot of its declared keys; give it the flag allow-cross-slot-keys"
-        )
     }
 }

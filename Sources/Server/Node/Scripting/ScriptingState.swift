@@ -23,6 +23,8 @@ struct ScriptingState: ~Copyable {
     /// The script client's index among the connections; nil on a core whose ring has reserved none.
     var client: Int?
     var code: CoreScripts
+    /// Holds the locks of the exclusive step.
+    var stepHolder: Transaction?
     /// A script that goes on in a later turn.
     var suspended: ScriptRun?
     /// The reply of the script that has just ended.

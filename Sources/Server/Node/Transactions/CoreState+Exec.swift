@@ -58,7 +58,9 @@ extension CoreState {
             connections[slot].reply.error(Refusal.discarded)
             return .goOn
         }
-        if transaction.runsScripts, !transaction.wantsAllKeys { chooseShards(forScriptsIn: transaction) }
+        if transaction.runsScripts, !transaction.wantsAllKeys {
+            chooseShards(of: transaction, for: transaction.commands.body)
+        }
         let request = keysToHold(transaction)
         let call = MultiCall(
             executing: transaction, request: request, origin: id,
@@ -118,7 +120,7 @@ extension CoreState {
     mutating func beginExecuting(_ call: MultiCall) {
         guard let transaction = call.transaction else { return }
         takeShard(offeredTo: transaction)
-        if transaction === exclusive.holder { return exclusive.stage = .locked(until: nil) }
+        if transaction === scripting.stepHolder { return exclusive.stage = .locked(until: nil) }
         if let (request, copy) = transaction.script.take() {
             runScript(request, copy.arguments, under: transaction, repliesAtOnce: false)
             return
