@@ -1,5 +1,6 @@
 """Scripts that compute key names run on the shards that the other cores hand over. `Tests/run races` runs this file too."""
 
+import random
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -88,3 +89,71 @@ def test_a_pause_holds_a_script_that_waits_for_a_step(start):
         assert set(ask(node, "MGET", *KEYS)) == {None}
         assert ask(node, "CLIENT", "UNPAUSE") == b"OK"
         assert parse(client.read()) == 1
+
+
+# Declared keys, and commands that span shards.
+
+TRANSFER = "redis.call('DECR', KEYS[1]) return redis.call('INCR', KEYS[2])"
+LIBRARY = """#!lua name=bank
+local function transfer(keys) redis.call('DECR', keys[1]) return redis.call('INCR', keys[2]) end
+redis.register_function('transfer', transfer)
+redis.register_function('read', function(keys) return redis.call('GET', keys[1]) end)
+redis.register_function('computed', function(keys, args) return redis.call('MGET', unpack(args)) end)"""
+
+
+def test_a_function_of_one_key_takes_no_step(start):
+    node = node_with(start)
+    assert ask(node, "FUNCTION", "LOAD", LIBRARY) == b"bank"
+    ask(node, "MSET", *(word for key in KEYS for word in (key, key)))
+    with node.connect() as client:
+        read = [client.ask("FCALL", "read", 1, key) for key in KEYS]
+        assert int(node.info("coronet")["hand_overs"]) == 0
+        assert list(client.ask("FCALL", "computed", 0, *KEYS)) == read == list(client.ask("MGET", *KEYS))
+
+
+@pytest.mark.parametrize("cores", [2, CORES])
+@pytest.mark.parametrize("setup", ["plain", "aof", "events"])
+def test_scripts_with_declared_keys_are_atomic(start, setup, cores):
+    primary = start(with_cores(cores, **{"shard-reserve": "1gb", **SETUPS[setup]}))
+    replica = follow(start(), primary)
+    keys = keys_on_each_core(cores, 2)
+    assert ask(primary, "FUNCTION", "LOAD", LIBRARY) == b"bank"
+
+    def write(seed):
+        draw = random.Random(seed)
+        with primary.connect(timeout=120) as client:
+            for _ in range(ROUNDS):
+                batch = [(*draw.choice([("EVAL", TRANSFER), ("FCALL", "transfer")]), 2, *draw.sample(keys, 2)) for _ in range(2)]
+                if draw.random() < 0.4:
+                    batch = [("MULTI",), ("INCR", draw.choice(keys)), *batch, ("DECR", draw.choice(keys)), ("EXEC",)]
+                replies = client.pipeline(batch)
+                assert all(isinstance(n, int) for n in (parse(replies[-1]) if len(batch) > 2 else map(parse, replies)))
+
+    def total(client):
+        return sum(int(value or 0) for value in client.ask("MGET", *keys))
+
+    with ThreadPoolExecutor(5) as pool, primary.connect(timeout=120) as reader:
+        work = [pool.submit(write, seed) for seed in range(5)]
+        while not all(one.done() for one in work):
+            assert total(reader) == 0
+        for one in work:
+            one.result()
+        assert total(reader) == 0
+    assert_copies(primary, replica)
+
+
+@pytest.mark.parametrize("cores", [2, CORES])
+def test_commands_that_span_shards_do_the_same_in_a_script(start, cores):
+    """The same random commands go to one node as they are, and to another through scripts."""
+    plain, scripted = (start(with_cores(cores, **{"shard-reserve": "1gb"})) for _ in range(2))
+    replica = follow(start(), scripted)
+    keys, draw = keys_on_each_core(cores, 2), random.Random(cores)
+    forms = """RPUSH k n n|SADD k n n|ZADD k n n|SET k n|MSET k n k n|MSETNX k n k n|MGET k k k|EXISTS k k k|TOUCH k k
+        |DEL k k|UNLINK k k|RENAME k k|RENAMENX k k|COPY k k REPLACE|RPOPLPUSH k k|LMOVE k k LEFT RIGHT|SMOVE k k n
+        |SUNIONSTORE k k k|SINTERCARD 2 k k|ZUNIONSTORE k 2 k k|ZRANGESTORE k k 0 -1|LMPOP 2 k k LEFT|BITOP OR k k k""".split("|")
+    with plain.connect() as direct, scripted.connect() as client:
+        for _ in range(settings.by_tier(600, 10_000)):
+            words = draw.choice(forms).split()
+            command = [draw.choice(keys) if word == "k" else draw.randrange(4) if word == "n" else word for word in words]
+            assert client.ask("EVAL", "return redis.pcall(unpack(ARGV))", 0, *command) == direct.ask(*command), command
+    assert_copies(scripted, replica)

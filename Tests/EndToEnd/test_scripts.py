@@ -423,3 +423,20 @@ def test_json_beyond_its_limit_is_refused(start):
     with start({"lua-memory-limit": "16gb"}).connect(timeout=120) as connection:
         script = "local s = (' '):rep(2^26) return cjson.decode(s..s..s..s..s..s..s..s..s..s..s..s..s..s..s..s..'1')"
         assert "longer than 1 GiB" in connection.ask("EVAL", script, 0)
+
+
+def test_long_strings_that_differ_in_one_byte_stay_apart(start):
+    script = """local seen, count = {}, 0
+        for round = 1, 2 do
+            for length = 0, 150, 5 do
+                for place = 0, length do
+                    local text = string.rep('x', place) .. 'y' .. string.rep('x', length - place)
+                    if not seen[text] then count = count + 1 end
+                    seen[text] = true
+                end
+            end
+            collectgarbage()
+        end
+        return count"""
+    with start().connect() as client:
+        assert client.ask("EVAL", script, 0) == sum(length + 1 for length in range(0, 151, 5))

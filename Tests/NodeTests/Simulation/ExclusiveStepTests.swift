@@ -84,4 +84,43 @@ import Testing
         #expect(harness.ask(peer) == ":1\r\n")
         #expect(harness.leftOvers == [])
     }
+
+    private static let transfer = "redis.call('DECR', KEYS[1]) return redis.call('INCR', KEYS[2])"
+
+    @Test(arguments: [false, true]) func declaredKeysNeedNoOtherCore(inTransaction: Bool) throws {
+        let (harness, keys) = try start(seed: 1, cores: 4)
+        let peer = harness.connect(core: 0)
+        let script = ["EVAL", Self.transfer, "2", keys[1], keys[2]]
+        #expect(harness.ask(peer, script) == ":1\r\n")
+        for request in inTransaction ? [["MULTI"], script, ["EXEC"]] : [script] {
+            peer.send(RequestText.bytes(request))
+        }
+        for _ in 0..<2000 { harness.step(except: 3) }
+        #expect(String(decoding: peer.read(), as: UTF8.self).hasSuffix(":2\r\n"))
+        #expect(harness.settle(turns: 1000))
+        #expect(harness.leftOvers == [])
+    }
+
+    @Test func aStepWidensForTheNextScriptOfAPipeline() throws {
+        let (harness, keys) = try start(seed: 1, cores: 4)
+        let peer = harness.connect(core: 0)
+        for index in 0..<30 {
+            peer.send(RequestText.bytes(["EVAL", Self.transfer, "2", keys[0], keys[1 + index % 3]]))
+        }
+        #expect(harness.ask(peer) == (0..<30).map { ":\(1 + $0 / 3)\r\n" }.joined())
+        #expect(harness.sum { $0.statistics.counters.multiShardCalls } == 3)
+        #expect(harness.leftOvers == [])
+    }
+
+    @Test func commandsThatSpanShardsRunInTheStep() throws {
+        let (harness, keys) = try start(seed: 1, cores: 4)
+        let script = """
+            redis.call('RPUSH', ARGV[2], 'job') redis.call('RPOPLPUSH', ARGV[2], ARGV[3])
+            redis.call('MSET', ARGV[1], 1, ARGV[4], 2) return redis.call('DEL', unpack(ARGV))
+            """
+        #expect(harness.ask(harness.connect(core: 0), ["EVAL", script, "0"] + keys) == ":3\r\n")
+        #expect(harness.sum { $0.statistics.counters.hops } == 0)
+        #expect(harness.sum { $0.statistics.counters.multiShardCalls } == 1)
+        #expect(harness.leftOvers == [] && harness.node.multiWrites.areDone)
+    }
 }
