@@ -292,7 +292,7 @@ extension CoreState {
             // Replicas stay until they have the last write.
             if flags.contains(.replicaLink) { uncount(slot: slot) }
             guard flags.isDisjoint(with: [.throttled, .closingAfterReply, .replicationLink]) else { continue }
-            guard !flags.contains(anyOf: [.blocked, .executing]) || flags.contains(.paused) else {
+            guard !flags.contains(anyOf: [.blocked, .executing, .resuming]) || flags.contains(.paused) else {
                 hearNoMore(slot: slot)
                 continue
             }
