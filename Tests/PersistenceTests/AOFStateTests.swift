@@ -83,7 +83,8 @@ import Testing
         wait(on: bench, replicas: 1, millis: 50)
         for expected in [[], ["*2\r\n:1\r\n:0\r\n"]] {
             bench.run(millis: 30)
-            bench.aof.endWaits(ReplicaRoster(), isReplica: false, isStopping: false, at: bench.world.now)
+            bench.aof.endWaits(
+                AcknowledgedOffsets(), isReplica: false, isStopping: false, at: bench.world.now)
             bench.run(millis: 1)
             #expect(bench.takeSeen() == expected)
         }

@@ -22,9 +22,9 @@ struct PrimarySideTests {
 
     @Test func onlyAcknowledgementsCount() throws {
         var roster = roster()
-        #expect(roster.count(reaching: 0) == 0)
+        #expect(roster.replicas.allSatisfy { $0.offset == nil })
         roster.acknowledge(2, offset: 70, now: 5000)
-        #expect(roster.count(reaching: 70) == 1 && roster.count(reaching: 71) == 0)
+        #expect(roster.replicas.compactMap(\.offset) == [70])
         #expect(roster.count(heardWithinSeconds: 2, now: 6000) == 1)
         #expect(try FailoverRequest([]).successor(in: roster, offset: 70)?.port == 2)
         #expect(try FailoverRequest(["TO", "localhost", "1"]).successor(in: roster, offset: 70) == nil)

@@ -90,13 +90,13 @@ struct PrimaryTests {
         core.write("SET", "k", "v")
         replies.ok()
         core.state.settleHeldWrites(
-            of: client(1), HeldClient(), by: core.state.shared.roster, replies: &replies)
+            of: client(1), HeldClient(), by: core.state.shared.offsets, replies: &replies)
         let blocks = core.state.blocksBehindHeldWrites(client(1), before: .write)
         #expect(blocks)
         if isAcknowledged { core.command("REPLCONF", "ACK", "\(core.journal.offset)", from: replica) }
         core.pass(millis: 50_000)
         core.state.settleHeldWrites(
-            of: client(1), HeldClient(), by: core.state.shared.roster, replies: &replies)
+            of: client(1), HeldClient(), by: core.state.shared.offsets, replies: &replies)
         core.settle()
         let text = replies.buffer.bytes.text
         #expect(text.hasPrefix(isAcknowledged ? "+OK" : "-REPLTIMEOUT"))

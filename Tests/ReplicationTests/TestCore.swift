@@ -89,7 +89,7 @@ final class TestCore {
             state.concludeLink(&links)
             state.coordinate(&links)
             settle()
-            state.settleWaits(by: state.rosterAwaitingAck())
+            state.settleWaits(by: state.offsetsAwaitingAck())
             settle()
         }
     }

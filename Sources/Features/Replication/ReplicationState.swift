@@ -140,13 +140,9 @@ package struct ReplicationState: ~Copyable {
 
 /// The part of replication that every core reads and writes. Shared.
 package final class SharedReplication: Sendable {
-    struct Acknowledgements {
-        var roster = ReplicaRoster()
-        /// Cores to wake at the next acknowledgement.
-        var waitingCores: Set<CoreID> = []
-    }
-
-    let acknowledgements = Mutex(Acknowledgements())
+    /// Changed by the cores that serve replicas, and read by INFO and FAILOVER.
+    let lockedRoster = Mutex(ReplicaRoster())
+    package let offsets = AcknowledgedOffsets()
     /// By the client ID of the replica's first connection.
     let flowGroups = Mutex<[UInt64: FlowGroup]>([:])
     /// SHUTDOWN NOW: the stop does not wait for replicas.
@@ -156,7 +152,16 @@ package final class SharedReplication: Sendable {
 
     package init() {}
 
-    package var roster: ReplicaRoster { acknowledgements.withLock { $0.roster } }
+    package var roster: ReplicaRoster { lockedRoster.withLock { $0 } }
+
+    /// Changes the roster, and shows the waiting clients of all cores the result.
+    func changeRoster(_ change: (inout ReplicaRoster) -> Void) {
+        lockedRoster.withLock { roster in
+            change(&roster)
+            let online = roster.replicas.filter { $0.stage == .online }
+            offsets.publish(applied: online.compactMap(\.offset), synced: online.compactMap(\.syncedOffset))
+        }
+    }
 
     package func noteSent(bytes: Int) { bytesSent.add(bytes, ordering: .relaxed) }
 }

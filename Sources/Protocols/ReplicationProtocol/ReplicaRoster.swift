@@ -53,11 +53,6 @@ package struct ReplicaRoster: Sendable {
         replicas[index].syncedOffset = max(syncedOffset, replicas[index].syncedOffset ?? -1)
     }
 
-    /// How many replicas have the stream up to `offset` in an AOF on their disk.
-    package func count(syncedTo offset: Int64) -> Int {
-        replicas.count { $0.stage == .online && $0.syncedOffset ?? -1 >= offset }
-    }
-
     /// The stream has grown to `offset`.
     package mutating func noteStream(at offset: Int64, now: Int64) {
         guard offset > sampledOffset else { return }
@@ -68,11 +63,6 @@ package struct ReplicaRoster: Sendable {
             samples.removeLast(samples.count / 2)
         }
         samples.append((sampledOffset, now))
-    }
-
-    /// How many replicas have applied the stream up to `offset`.
-    package func count(reaching offset: Int64) -> Int {
-        replicas.count { $0.stage == .online && $0.offset ?? -1 >= offset }
     }
 
     /// How many count for `min-replicas-to-write`.

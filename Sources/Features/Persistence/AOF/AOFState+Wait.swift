@@ -90,14 +90,14 @@ extension AOFState {
 
     /// Ends the waits that are met or whose time is over; and, when the node stops, those for replicas.
     package mutating func endWaits(
-        _ roster: ReplicaRoster, isReplica: Bool, isStopping: Bool, at now: Instant
+        _ offsets: AcknowledgedOffsets, isReplica: Bool, isStopping: Bool, at now: Instant
     ) {
         for (number, wait) in waits {
             let needsReplicas = wait.wanted.replicas > 0
             let isLate = wait.deadline.map { now >= $0 } ?? false
             let isMet =
                 (wait.isSynced || wait.wanted.local == 0)
-                && roster.count(syncedTo: wait.offset) >= wait.wanted.replicas
+                && offsets.count(syncedTo: wait.offset) >= wait.wanted.replicas
             if needsReplicas, isReplica {
                 refuseWait(number, "UNBLOCKED this node has become a replica")
             } else if isMet || isLate || isStopping && needsReplicas {

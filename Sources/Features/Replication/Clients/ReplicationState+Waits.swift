@@ -70,7 +70,7 @@ extension ReplicationState {
 
     /// The reply to a WAIT for the stream up to `offset`; nil if the client has to `beginWait`.
     package func answerAtOnce(_ command: WaitCommand, offset: Int64) -> Int? {
-        let count = shared.roster.count(reaching: offset)
+        let count = shared.offsets.count(reaching: offset)
         return count < command.replicas && command.mayBlock ? nil : count
     }
 
@@ -102,10 +102,10 @@ extension ReplicationState {
     package var hasWaits: Bool { !waits.isEmpty || !heldWrites.isEmpty }
 
     /// Answers the WAITs whose replicas have caught up or whose time is over.
-    package mutating func settleWaits(by roster: ReplicaRoster) {
+    package mutating func settleWaits(by offsets: AcknowledgedOffsets) {
         var open: [ReplicaWait] = []
         for wait in waits {
-            let count = roster.count(reaching: wait.offset)
+            let count = offsets.count(reaching: wait.offset)
             if isReplica {
                 actions.reply(to: wait.reply) {
                     $0.error("UNBLOCKED this node has become a replica" as StaticString)
@@ -142,7 +142,7 @@ extension ReplicationState {
     /// Releases a client's replies once enough replicas have its writes, or as errors after the time-out. The writes that
     /// this core has executed must be in the journal.
     package mutating func settleHeldWrites(
-        of id: ClientID, _ client: HeldClient, by roster: ReplicaRoster, replies: inout ReplyWriter
+        of id: ClientID, _ client: HeldClient, by offsets: AcknowledgedOffsets, replies: inout ReplyWriter
     ) {
         guard var held = heldWrites[id] else { return }
         (held.isSealed, held.isParked) = (true, client.isParked)
@@ -154,7 +154,7 @@ extension ReplicationState {
         }
         // A replica's offsets may be those of another history.
         let (count, wanted) = (
-            isReplica ? 0 : roster.count(reaching: held.offset ?? .max), settings.syncReplicas
+            isReplica ? 0 : offsets.count(reaching: held.offset ?? .max), settings.syncReplicas
         )
         if count < wanted, !client.dropsOutput, replies.buffer.count > held.start {
             guard clock >= held.deadline ?? 0 || isReplica else { return heldWrites[id] = held }
@@ -170,13 +170,10 @@ extension ReplicationState {
 
     // MARK: Acknowledgements
 
-    /// The current roster; the next acknowledgement wakes this core.
-    package func rosterAwaitingAck() -> ReplicaRoster {
-        let core = id
-        return shared.acknowledgements.withLock { shared in
-            shared.waitingCores.insert(core)
-            return shared.roster
-        }
+    /// The replicas' offsets; the next acknowledgement wakes this core.
+    package func offsetsAwaitingAck() -> AcknowledgedOffsets {
+        shared.offsets.wakeAtNextUpdate(id)
+        return shared.offsets
     }
 
     /// Asks the replicas for their offsets at the end of this turn.

@@ -60,8 +60,8 @@ extension ReplicationState {
         let (now, offset) = (clock, journal.offset)
         isInUse = true
         feeds.append(ReplicaFeed(request, now: now))
-        shared.acknowledgements.withLock {
-            $0.roster.add(request.clientID, address: request.address, streamOffset: offset, now: now)
+        shared.changeRoster {
+            $0.add(request.clientID, address: request.address, streamOffset: offset, now: now)
         }
         announceFeeds()
     }
@@ -86,7 +86,7 @@ extension ReplicationState {
     private mutating func set(_ feed: ReplicaFeed, to stage: ReplicaRoster.Stage) {
         let (client, now) = (feed.request.clientID, clock)
         (feed.stage, feed.progressAt) = (stage, now)
-        shared.acknowledgements.withLock { $0.roster.set(client, to: stage, now: now) }
+        shared.changeRoster { $0.set(client, to: stage, now: now) }
         if stage == .online { broadcast(.refreshConditions) }
     }
 
@@ -110,7 +110,7 @@ extension ReplicationState {
         if let snapshot = feed.snapshot.take() { snapshot.pipe.close(snapshot.reader) }
         if let cursor = feed.cursor.take() { journal.close(cursor) }
         let client = feed.request.clientID
-        shared.acknowledgements.withLock { $0.roster.remove(client) }
+        shared.changeRoster { $0.remove(client) }
         logger.notice("replication: replica \(feed.request.address) disconnected")
         announceFeeds()
         broadcast(.replicaLeft(clientID: client))
@@ -134,14 +134,12 @@ extension ReplicationState {
         )
         (feed.awaitsAck, feed.acknowledgedOffset) = (false, offset)
         feed.group?.acknowledgedOffset.store(offset, ordering: .relaxed)
-        let waiting = shared.acknowledgements.withLock { shared in
-            shared.roster.acknowledge(client, offset: offset, now: now)
-            if let synced { shared.roster.acknowledge(client, syncedOffset: min(synced, offset)) }
-            defer { shared.waitingCores.removeAll() }
-            return shared.waitingCores
+        shared.changeRoster { roster in
+            roster.acknowledge(client, offset: offset, now: now)
+            if let synced { roster.acknowledge(client, syncedOffset: min(synced, offset)) }
         }
         // They look at their waits in every turn.
-        for core in waiting.sorted(by: { $0.index < $1.index }) where core != id { send(.wake, to: core) }
+        for core in shared.offsets.takeWaitingCores() where core != id { send(.wake, to: core) }
     }
 
     mutating func checkTimeouts(of feed: ReplicaFeed) {
@@ -205,7 +203,7 @@ extension ReplicationState {
         let now = clock
         guard now != streamNotedAt || !feeds.isEmpty else { return }
         streamNotedAt = now
-        shared.acknowledgements.withLock { $0.roster.noteStream(at: offset, now: now) }
+        shared.lockedRoster.withLock { $0.noteStream(at: offset, now: now) }
     }
 
     /// A core that batches its clients' requests batches the stream too, unless somebody waits for an acknowledgement.

@@ -37,8 +37,9 @@ extension ReplicationState {
     mutating func advanceFailover(_ links: inout Links) {
         guard let failover = coordinator.failover, case .waiting(let offset) = failover.stage else { return }
         let (request, isLate) = (failover.request, clock >= failover.deadline)
+        shared.offsets.wakeAtNextUpdate(id)
         guard
-            let successor = request.successor(in: rosterAwaitingAck(), offset: offset)
+            let successor = request.successor(in: shared.roster, offset: offset)
                 ?? (isLate && request.isForced ? request.target : nil)
         else {
             return isLate ? abortFailover(because: "no replica caught up before the time-out", &links) : ()

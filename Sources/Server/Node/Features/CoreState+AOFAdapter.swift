@@ -15,8 +15,8 @@ extension CoreState {
     mutating func runAOFFeature() {
         if aof.hasReplayWork { continueReplay() }
         if !aof.waits.isEmpty {
-            let roster = aof.waitsForReplicas ? replication.rosterAwaitingAck() : ReplicaRoster()
-            aof.endWaits(roster, isReplica: replication.isReplica, isStopping: isStopping, at: instant)
+            let offsets = aof.waitsForReplicas ? replication.offsetsAwaitingAck() : node.replication.offsets
+            aof.endWaits(offsets, isReplica: replication.isReplica, isStopping: isStopping, at: instant)
         }
         if feedsAOF || aof.refusal != 0 { aof.followRefusal() }
         performAOFActions()
@@ -197,7 +197,7 @@ extension CoreState {
 
     /// How many replicas have the stream up to `offset` on their disks. A replica's own writes reach no other node.
     private func replicaCount(syncedTo offset: Int64) -> Int {
-        replication.isReplica ? 0 : node.replication.roster.count(syncedTo: offset)
+        replication.isReplica ? 0 : node.replication.offsets.count(syncedTo: offset)
     }
 
     // MARK: The node's start

@@ -277,8 +277,8 @@ extension CoreState {
     }
 
     private mutating func settleReplicaWaits() {
-        let roster = replication.rosterAwaitingAck()
-        withReplication { replication, _ in replication.settleWaits(by: roster) }
+        let offsets = replication.offsetsAwaitingAck()
+        withReplication { replication, _ in replication.settleWaits(by: offsets) }
         publishEffects()
         for client in replication.clientsWithHeldWrites {
             let (index, flags) = (Int(client.slot), connections[Int(client.slot)].flags)
@@ -288,7 +288,7 @@ extension CoreState {
             (held.isParked, held.dropsOutput) = (
                 blocking.waiters[client] != nil, connections[index].dropsOutput
             )
-            replication.settleHeldWrites(of: client, held, by: roster, replies: &connections[index].reply)
+            replication.settleHeldWrites(of: client, held, by: offsets, replies: &connections[index].reply)
             performReplicationActions()
         }
     }
