@@ -26,12 +26,13 @@ let clientDependencies: [Target.Dependency] = [
 let containers = Target.Dependency.product(name: "BasicContainers", package: "swift-collections")
 let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
 
-/// What a feature may use: the layers below it, and so neither Node nor another feature.
-let belowFeatures: [Target.Dependency] = [
+/// Enough for some features, which then compile beside Access, Configuration and Service instead of after them.
+let hooksAndBelow: [Target.Dependency] = [
     "CShims", "Wire", "Reactor", "CacheTables", "Keyspace", "Durability", "Commands", "Memcached",
-    "ReplicationProtocol", "ClusterProtocol", "Journal", "TLS", "Access", "Configuration", "Service", "Hooks",
-    containers, logging,
+    "ReplicationProtocol", "ClusterProtocol", "Journal", "Hooks", containers, logging,
 ]
+/// What a feature may use: the layers below it, and so neither Node nor another feature.
+let belowFeatures: [Target.Dependency] = hooksAndBelow + ["TLS", "Access", "Configuration", "Service"]
 let features: [Target.Dependency] = [
     "Admin", "Caching", "Cluster", "MemoryBudget", "Migration", "Persistence", "PubSub", "Regions",
     "Replication",
@@ -151,18 +152,18 @@ let package = Package(
             for: .speed),
 
         module("Features/Admin", belowFeatures, for: .size),
-        module("Features/Caching", belowFeatures, for: .speed),
+        module("Features/Caching", hooksAndBelow + ["Access", "Configuration"], for: .speed),
         module("Features/Cluster", belowFeatures, for: .speed),
         module("Features/MemoryBudget", belowFeatures, for: .speed),
-        module("Features/Migration", belowFeatures, for: .speed),
+        module("Features/Migration", hooksAndBelow, for: .speed),
         module("Features/Persistence", belowFeatures, for: .speed),
-        module("Features/PubSub", belowFeatures, for: .speed),
+        module("Features/PubSub", hooksAndBelow, for: .speed),
         module("Features/Regions", belowFeatures, for: .speed),
         module("Features/Replication", belowFeatures, for: .speed),
         module("Features/Scripting", belowFeatures + ["CLua"], for: .speed),
 
         module("Server/Node", belowFeatures + features, for: .speed),
-        module("Server/NodeProgram", belowFeatures + features + ["Monitoring", "Node"], for: .nothing),
+        module("Server/NodeProgram", belowFeatures + ["Admin", "Monitoring", "Node"], for: .nothing),
 
         module("Tools/Etcd", ["CCurl", "Wire"], for: .size),
         module(
