@@ -9,17 +9,23 @@ package struct PauseState {
     package private(set) var until = UnixMillis(rawValue: 0)
     package private(set) var extent = Extent.writes
     /// Somebody has asked for it.
-    package private(set) var isRequested = false
+    package private(set) var isRequested = false { didSet { update() } }
     /// A replica is catching up to take over. CLIENT UNPAUSE does not end this.
-    package var isForFailover = false
+    package var isForFailover = false { didSet { update() } }
     /// Nothing may change the data, not even expiry or eviction.
-    package var isTimed: Bool { isRequested || isForFailover }
+    package private(set) var isTimed = false
     /// The disk does not keep up with a snapshot or the log: writes wait for it.
-    package var isCongested = false
+    package var isCongested = false { didSet { update() } }
     /// The node stops: behind its last snapshot there are no writes, whatever clients say.
-    package var isForGood = false
+    package var isForGood = false { didSet { update() } }
 
-    package var isActive: Bool { isTimed || isCongested || isForGood }
+    /// Stored, like `isTimed`, since requests read it.
+    package private(set) var isActive = false
+
+    private mutating func update() {
+        isTimed = isRequested || isForFailover
+        isActive = isTimed || isCongested || isForGood
+    }
 
     package init() {}
 

@@ -13,22 +13,20 @@ package struct MetricsReport: Sendable {
 
 /// How the metrics thread gets a report: it calls `request`, wakes the first core, and waits. Shared by the two.
 package final class ReportExchange: Sendable {
-    private let wanted = Atomic(false)
+    /// A request has been made, and the core has not seen it. Stored, since the core looks once a millisecond.
+    package let isWanted = Atomic(false)
     private let hotKeysMax = Atomic(0)
     private let report = Mutex<MetricsReport?>(nil)
     private let delivered = Semaphore()
 
-    /// A request has been made, and the core has not seen it.
-    package var isWanted: Bool { wanted.load(ordering: .acquiring) }
-
     package func request(hotKeysMax: Int) {
         self.hotKeysMax.store(hotKeysMax, ordering: .relaxed)
-        wanted.store(true, ordering: .sequentiallyConsistent)
+        isWanted.store(true, ordering: .sequentiallyConsistent)
     }
 
     /// Returns how many hot keys each core is to report.
     package func acceptRequest() -> Int {
-        wanted.store(false, ordering: .relaxed)
+        isWanted.store(false, ordering: .relaxed)
         return hotKeysMax.load(ordering: .relaxed)
     }
 

@@ -34,12 +34,13 @@ package struct Links {
             resolved(link, NameResolver.Outcome(host: host, port: port), security)
         } else {
             resolving.append((link, resolver.lookUp(host: host, port: port), security))
+            isResolving = true
         }
         return link
     }
 
     /// While this holds, the loop calls `finishLookups` once a millisecond.
-    package var isResolving: Bool { !resolving.isEmpty }
+    package private(set) var isResolving = false
 
     /// Goes on with the links whose host names have been looked up.
     package mutating func finishLookups() {
@@ -52,6 +53,7 @@ package struct Links {
                 resolving.append(entry)
             }
         }
+        isResolving = !resolving.isEmpty
     }
 
     private mutating func resolved(

@@ -56,7 +56,7 @@ extension CoreState {
 
     /// For the metrics thread. On the first core, at most once a millisecond.
     mutating func reportIfAsked() {
-        guard node.admin.metrics.isWanted else { return }
+        guard node.admin.metrics.isWanted.load(ordering: .acquiring) else { return }
         let hotKeysMax = node.admin.metrics.acceptRequest()
         collect {
             (

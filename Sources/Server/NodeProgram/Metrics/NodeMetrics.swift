@@ -99,7 +99,7 @@ final class NodeMetrics: MetricsSource {
             !node.isStopping
         {
             // Repeated, because a core that has had a turn in this millisecond does not look.
-            if shared.isWanted { wakeFirstCore() }
+            if shared.isWanted.load(ordering: .acquiring) { wakeFirstCore() }
             if let report = shared.waitForReport() {
                 askedAt = nil
                 return report
