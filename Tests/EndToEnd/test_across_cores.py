@@ -45,6 +45,30 @@ def test_pipelined_multi_key_writes_equal_those_of_redis(start, redis, cores):
     assert_copies(node, replica)
 
 
+@pytest.mark.parametrize("cores", [2, 5])
+def test_pipelined_transactions_equal_those_of_redis(start, redis, cores):
+    node, replica = start(with_cores(cores)), start()
+    follow(replica, node)
+    chance = random.Random(cores)
+
+    def command():
+        first, second = (f"key:{chance.randrange(8)}" for _ in range(2))
+        rare = [("DEL", first, second), ("MGET", first, second), ("RENAME", first, second), ("GET",), ("DBSIZE",), ("PING",)]
+        return chance.choice(rare if chance.random() < 0.15 else [("INCR", first), ("APPEND", first, 1), ("GETDEL", first)])
+
+    def transaction():
+        before = [("WATCH", f"key:{chance.randrange(8)}"), ("MSET", "key:0", 1, "key:1", 2), ("RENAME", "key:2", "key:3"), command()]
+        queued = [command() for _ in range(chance.randrange(4))]
+        end = chance.choice(["EXEC"] * 14 + ["DISCARD", "RESET"])
+        return [*(each for each in before if chance.random() < 0.1), ("MULTI",), *queued, (end,)]
+
+    with node.connect() as ours, redis.connect() as theirs:
+        for _ in range(15):
+            commands = [each for _ in range(50) for each in transaction()]
+            assert ours.pipeline(commands) == theirs.pipeline(commands)
+    assert_copies(node, replica)
+
+
 def test_pipelined_writes_are_separate_commands_in_the_aof_and_the_slow_log(start):
     node = start(with_cores(2, appendonly="yes", appendfsync="always"))
     written = [("MSET", f"{{a}}{n}", "v", f"{{b}}{n}", "v") for n in range(5)] + [("DEL", f"{{a}}{n}", f"{{b}}{n}") for n in (1, 3)]

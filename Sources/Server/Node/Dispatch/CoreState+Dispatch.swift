@@ -196,6 +196,8 @@ extension CoreState {
         }
         if flags.contains(.executing), arguments.count == 0 { return endExecuting(slot) }
         guard flags.contains(anyOf: .spread) else { return nil }
+        // MULTI touches no shard, and EXEC decides for itself whether it may follow (`mayExecute`).
+        if request.command == .multi, isOrdered(slot), !isPrimaryLink(slot) { return nil }
         guard let command = request.command, !mayFollow(commands.profile(of: command), slot) else {
             return nil
         }
