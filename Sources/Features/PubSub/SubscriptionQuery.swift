@@ -1,7 +1,7 @@
 import Commands
 import Wire
 
-/// A PUBSUB subcommand that every core has to answer.
+/// A PUBSUB subcommand that every core with subscribers has to answer.
 package enum SubscriptionQuery: Sendable {
     /// NUMSUB, SHARDNUMSUB
     case counts(of: [[UInt8]], SubscriptionKind)

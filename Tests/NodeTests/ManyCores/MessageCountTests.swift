@@ -49,6 +49,10 @@ import Testing
             }
             #expect(count == 2 * receivers, "\(channel)")
         }
+        let count = messages(harness) {
+            #expect(harness.ask(publisher, ["PUBSUB", "NUMSUB", "news:1"]).hasSuffix(":1\r\n"))
+        }
+        #expect(count == 2 * listening.count)
     }
 
     @Test(arguments: ManyCores.sizes) func settlingWritesIsLinearInTheCores(cores: Int) throws {

@@ -49,7 +49,8 @@ extension CoreState {
         let query = SubscriptionQuery.parse(
             command, call.arguments, directory: node.subscriptions, reply: &connections[index].reply)
         guard let query else { return .goOn }
-        return askAllCores(slot: index) {
+        let cores = node.subscriptions.listeningCores.map { CoreID($0) }
+        return askAllCores(slot: index, only: cores.isEmpty ? [id] : cores) {
             query.answer(from: $0.pubsub.subscriptions)
         } finish: { _, answers, reply in
             query.write(answers, to: &reply)

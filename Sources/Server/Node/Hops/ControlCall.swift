@@ -147,7 +147,7 @@ extension CoreState {
         _ body: @escaping CoreTask<Answer>,
         finish: @escaping @Sendable (inout CoreState, [Answer], inout ReplyWriter) -> Void
     ) -> Progress {
-        if coreCount == 1 {
+        if coreCount == 1 || cores == [id] && !settlesWrites {
             let answers = [body(&self)]
             return answerAtOnce(slot) { finish(&$0, answers, &$1) }
         }
