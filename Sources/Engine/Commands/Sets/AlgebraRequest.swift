@@ -86,6 +86,12 @@ struct AlgebraRequest: Sendable {
         candidates.count(matches) { aggregate.combine($0, weighted($1, in: source)) }
     }
 
+    /// The ranks of a batch in a source of `count` members. A LIMIT is sought from the highest score down, as in Redis, so that the
+    /// same data ends the search as early.
+    func ranks(ofBatch batch: Range<Int>, count: Int) -> Range<Int> {
+        limit == .max ? batch : count - batch.upperBound..<count - batch.lowerBound
+    }
+
     /// The source at an argument index, which is empty if the key is missing.
     func open(_ call: borrowing Call, key index: Int, on shard: inout Shard, _ mode: LookupMode)
         throws(CommandError) -> CollectionRef

@@ -46,7 +46,8 @@ extension SetAlgebra {
         in ranks: Range<Int>, of sources: [Source], _ request: AlgebraRequest, on shard: borrowing Shard
     ) -> MemberList {
         var candidates = MemberList()
-        candidates.append(shard.view(of: sources[0].set), ranks: ranks)
+        candidates.append(
+            shard.view(of: sources[0].set), ranks: request.ranks(ofBatch: ranks, count: sources[0].set.count))
         request.weigh(&candidates, of: sources[0].number)
         for step in 1..<sources.count where candidates.count > 0 && sources[step].set.count > 0 {
             let view = shard.view(of: sources[step].set)

@@ -78,7 +78,8 @@ struct SetAlgebra: SpanningCommand {
         let view = shard.view(of: set)
         var piece = Piece(size: Size(of: view))
         let ranks = sizes.isEmpty ? firstRanks(of: source, piece.size) : batchRanks(of: source)
-        piece.members.append(view, ranks: ranks.clamped(to: 0..<set.count))
+        piece.members.append(
+            view, ranks: request.ranks(ofBatch: ranks.clamped(to: 0..<set.count), count: set.count))
         if candidates.count > 0, source != order[0] { piece.hits = candidates.matches(in: view) }
         return piece
     }
@@ -101,7 +102,12 @@ struct SetAlgebra: SpanningCommand {
             ? size.bytes <= batchBytes / order.count
             : size.count <= min(Self.smallCountMax, most)
                 && size.bytes <= min(32 << 10, batchBytes / order.count)
-        return 0..<(isSmall ? size.count : 0)
+        if isSmall { return 0..<size.count }
+        // A small LIMIT may be reached with the first few members.
+        guard request.limit <= Self.candidatesMin,
+            size.bytes / size.count <= batchBytes / order.count / Self.candidatesMin
+        else { return 0..<0 }
+        return 0..<min(size.count, Self.candidatesMin)
     }
 
     // MARK: Between the rounds
