@@ -150,7 +150,30 @@ struct Sort: SpanningCommand {
     mutating func decide(
         _ call: borrowing Call, _ pieces: Pieces<Piece>, reply: inout ReplyWriter
     ) throws(CommandError) -> Decision {
-        let all = try pieces.all()
+        try decide(call, on: try pieces.all(), reply: &reply)
+    }
+
+    /// Each round is one piece.
+    static func runOnOneShard(
+        _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, effects: inout EffectLog
+    ) throws(CommandError) -> [KeyWrite] {
+        var sort = try Sort(call, version: reply.version)
+        var unused = Records()
+        while true {
+            sort.replyRoom = reply.room
+            let index = sort.round == .elements ? 1 : Plan.wholeShard
+            let piece = try sort.read(call, key: index, on: &shard, journal: &unused)
+            switch try sort.decide(call, on: [piece], reply: &reply) {
+            case .done: return []
+            case .write(let writes): return writes
+            case .readAgain: continue
+            }
+        }
+    }
+
+    private mutating func decide(_ call: borrowing Call, on all: [Piece], reply: inout ReplyWriter)
+        throws(CommandError) -> Decision
+    {
         if all.contains(where: \.isCut) {
             guard destination == nil else { throw tooLarge(call) }
             reply.exceedLimit()
