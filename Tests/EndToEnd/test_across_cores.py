@@ -80,7 +80,8 @@ def test_pipelined_writes_are_separate_commands_in_the_aof_and_the_slow_log(star
         logged = [tuple(word.decode() for word in entry[3]) for entry in connection.ask("SLOWLOG", "GET", 100)]
     assert sorted(entry for entry in logged if entry[0] != "CONFIG") == sorted(commands)
     aof = b"".join(path.read_bytes() for path in node.directory.rglob("*.incr.aof"))
-    assert b"".join(encode(*command) for command in written) in aof
+    records = b"".join(line for line in aof.splitlines(keepends=True) if not line.startswith(b"#"))
+    assert b"".join(encode(*command) for command in written) in records
 
 
 def test_nobody_sees_half_of_a_pipelined_write(start):
