@@ -235,13 +235,14 @@ def test_a_stream_reader_is_retried_only_for_its_entries(node, block):
     """Each try of XREAD and XREADGROUP counts as a hit."""
     with node.connect() as control:
         control.ask("XGROUP", "CREATE", "a", "g", "$", "MKSTREAM")
+        before = int(node.info("stats")["keyspace_hits"])
         readers = [block(node, "XREAD BLOCK 0 STREAMS a 100") for _ in range(10)]
         workers = [block(node, f"XREADGROUP GROUP g {number} BLOCK 0 STREAMS a >") for number in range(10)]
         for number, worker in enumerate(workers, 1):
             control.ask("XADD", "a", number, "f", "v")
             assert reply(worker) == [[b"a", [[b"%d-0" % number, [b"f", b"v"]]]]]
             assert control.ask("XACK", "a", "g", number) == 1
-        assert int(node.info("stats")["keyspace_hits"]) == len(readers) + 2 * len(workers)
+        assert int(node.info("stats")["keyspace_hits"]) - before == len(readers) + 2 * len(workers)
         control.ask("XADD", "a", 101, "f", "v")
         assert [reply(reader) for reader in readers] == [[[b"a", [[b"101-0", [b"f", b"v"]]]]]] * len(readers)
 
