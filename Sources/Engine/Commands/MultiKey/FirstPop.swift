@@ -78,16 +78,20 @@ struct FirstPop: SpanningCommand {
         return ReplyPart(reply)
     }
 
+    func isBlank(_ piece: Piece) -> Bool { piece == nil }
+
     mutating func decide(
         _ call: borrowing Call, _ pieces: Pieces<Piece>, reply: inout ReplyWriter
     ) throws(CommandError) -> Decision {
         if let index = chosen.take() {
             // It may have expired between the rounds.
-            guard let popped = try pieces[index - keys.lowerBound] else { return .readAgain }
+            let position = index - keys.lowerBound
+            guard !pieces.isBlank(at: position), let popped = try pieces[position] else { return .readAgain }
             reply.append(popped)
             return .done
         }
-        for position in 0..<pieces.count where try pieces[position] != nil {
+        for position in 0..<pieces.count where !pieces.isBlank(at: position) {
+            guard try pieces[position] != nil else { continue }
             chosen = keys.lowerBound + position
             return .readAgain
         }

@@ -30,6 +30,9 @@ protocol SpanningCommand: Sendable {
     /// May move what a piece holds into the first piece of its shard, so that memory does not grow with the number of keys.
     func fold(_ piece: inout Piece, into first: inout Piece)
 
+    /// Whether a piece says nothing and is left out, which saves an allocation for each key. See `Pieces.isBlank`.
+    func isBlank(_ piece: Piece) -> Bool
+
     /// With all keys on one shard: writes the reply, and returns the writes that are left to do. By default it runs the rounds.
     /// - Parameter effects: is on only if the journal gets the single changes instead of the call.
     static func runOnOneShard(
@@ -52,6 +55,7 @@ extension SpanningCommand {
 
     func replyBytes(in piece: Piece) -> Int { 0 }
     func fold(_ piece: inout Piece, into first: inout Piece) {}
+    func isBlank(_ piece: Piece) -> Bool { false }
 }
 
 /// How a command goes on after a round.
@@ -74,6 +78,9 @@ struct Pieces<Piece: Sendable> {
     fileprivate let images: [KeyImage]
 
     var count: Int { images.count }
+
+    /// Whether the piece was left out. It must not be asked for then.
+    func isBlank(at position: Int) -> Bool { images[position].piece == nil && images[position].error == nil }
 
     /// The piece, or the error of reading its key.
     subscript(position: Int) -> Piece {
@@ -254,7 +261,9 @@ extension SpanningCommand {
                 command.replyRoom = room
                 var piece = try command.read(call, key: index, on: &shard, journal: &journal)
                 room = max(0, room - command.replyBytes(in: piece))
-                if var earlier = first.take() {
+                if isBlank(piece) {
+                    image.piece = nil
+                } else if var earlier = first.take() {
                     fold(&piece, into: &earlier.piece)
                     (first, image.piece) = (earlier, PieceBox(piece))
                 } else {
