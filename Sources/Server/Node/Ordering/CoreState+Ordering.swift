@@ -347,9 +347,6 @@ extension CoreState {
         replyToMultiCall(call)
     }
 
-}
-
-extension CoreState {
     // MARK: Waiting behind a call
 
     /// Whether a request of another core has to wait for a multi-shard call that holds one of its keys; if so it is set aside.
