@@ -49,6 +49,8 @@ def compare(before: Result, after: Result, server: str = "coronet") -> list:
     here, there = before.environment["machine"], after.environment["machine"]
     if here != there:
         raise Incomparable(f"they come from different machines ({here}, {there}): measure both on one")
+    if before.options.get("connections") != after.options.get("connections"):
+        raise Incomparable("they were measured with different numbers of connections")
     lines, old = [], before.by_cell()
     for (name, cell), new in after.by_cell().items():
         for metric, budget in after.scenarios[name]["budget"].items():

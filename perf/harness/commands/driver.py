@@ -12,7 +12,7 @@ from typing import Any
 
 from ..servers import ROOT, Connection, Contender
 from . import loads, requests
-from .requests import CONNECTIONS, REFILL, Batch, Requests, batch
+from .requests import CONNECTIONS_MAX, REFILL, Batch, Requests, batch
 
 # A sample may cost so many times its CPU time in restoring.
 RESTORING_MAX = 2
@@ -87,7 +87,7 @@ class Driver:
     def reconnect(self) -> None:
         """After a failure, replies may be left on the connections."""
         self.close()
-        self._pool = [self.server.connect() for _ in range(2 * CONNECTIONS + 2)]
+        self._pool = [self.server.connect() for _ in range(2 * CONNECTIONS_MAX + 2)]
         self._control, self._copier = self._pool[-2:]
         self._copier.ask("SELECT", requests.ORIGINALS)
 
@@ -169,7 +169,7 @@ class Driver:
 
         template = load.template if self.server.is_coronet else load.for_peers or load.template
         messages = [(connection, Batch(replies=count * load.pipeline)) for connection in self._subscribers]
-        self._round = Round(each(load.consumer, CONNECTIONS) + each(template) + messages)
+        self._round = Round(each(load.consumer, CONNECTIONS_MAX) + each(template) + messages)
         self._restoring = Round([(self._copier, made.copies(range(count)))] if load.restore == REFILL else each(load.restore))
         self._first = self._round.send()
         self._restoring.send()

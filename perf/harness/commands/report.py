@@ -1,5 +1,6 @@
 """The cells of perf/commands as a result file, as text, and as the manual's section and chart."""
 
+import math
 import re
 from collections.abc import Callable
 from pathlib import Path
@@ -7,7 +8,7 @@ from pathlib import Path
 from .. import machine, servers, table
 from ..results import Measurement, Result
 from . import loads
-from .requests import SIZES
+from .requests import CONNECTIONS, SIZES
 from .session import CORES, CPU, PEERS, SAMPLES, Cell, Seat, geometric_mean
 from .workloads import FAMILY as WORKLOADS
 
@@ -75,9 +76,9 @@ def growth(cells: list[Cell]) -> list[tuple[str, int, list[float]]]:
     by_size = {(cell.name, cell.size): cell for cell in cells}
     found = []
     for name in dict.fromkeys(cell.name for cell in cells):
-        if all((name, size) in by_size for size in SIZES):
+        if all((name, size) in by_size for size in (SIZES[0], SIZES[-1])):
             for cores in CORES:
-                ratios = [by_size[name, size].ratio(cores) for size in SIZES]
+                ratios = [by_size[name, size].ratio(cores) if (name, size) in by_size else math.nan for size in SIZES]
                 if ratios[-1] > max(1, GROWTH_MAX * ratios[0]):
                     found.append((name, cores, ratios))
     return sorted(found, key=lambda row: -row[2][-1])
@@ -110,7 +111,7 @@ def _listing(head: str, cells: list[Cell], name: Callable[[Cell], str] = lambda 
 
 def text(cells: list[Cell], above: float) -> str:
     slow = sorted((cell for cell in _commands(cells) if _worst(cell) > above), key=_worst, reverse=True)
-    growing = [[name, cores, *(f"{ratio:.2f}" for ratio in ratios)] for name, cores, ratios in growth(cells)]
+    growing = [[name, cores, *(f"{ratio:.2f}".replace("nan", "-") for ratio in ratios)] for name, cores, ratios in growth(cells)]
     parts = [
         "CPU time per operation over the best peer's. Means are geometric.",
         _summary(cells) if _commands(cells) else "",
@@ -131,12 +132,17 @@ def section(saved: Result) -> str:
         _listing(
             "The highest ratios", sorted(dearest.values(), key=_worst, reverse=True)[:8], lambda cell: f"`{cell.name}`, n={cell.size}"
         ),
-        f"Measured by `perf/commands` on {host['cores']} CPUs ({host['cpu']}), beside Redis {saved.programs['redis']['version']} and "
+        f"Measured by `perf/commands` with {saved.options.get('connections', CONNECTIONS)} connections "
+        f"on {host['cores']} CPUs ({host['cpu']}), beside Redis {saved.programs['redis']['version']} and "
         f"Valkey {saved.programs['valkey']['version']}.\nFor {len({name for name, _, _ in growth(cells)})} of {len(dearest)} loads, the "
         "ratio at least doubles with the size and ends above 1.",
     ]
+    if missing := set(SIZES) - {cell.size for cell in cells}:
+        parts[-1] += f" This run left out n = {', '.join(map(str, sorted(missing)))}."
     if host.get("othersShare", 0) > 0.15:
-        parts[-1] += f" Other programs used {host['othersShare'] * 100:.0f} % of the machine."
+        parts[-1] += (
+            f"\nOther programs used {host['othersShare'] * 100:.0f} % of the machine, so the ratios are rough, most of all on two cores."
+        )
     return "\n\n".join(filter(None, parts))
 
 

@@ -23,9 +23,10 @@ from dataclasses import dataclass
 
 SIZES = (10, 100, 1000)
 CONNECTIONS = 16
+CONNECTIONS_MAX = 64
 PIPELINE = 16
-# Operations share the larger keys, so that filling stays cheap.
-KEYS_BY_SIZE = {10: 256, 100: 64, 1000: 16}
+# Keys for each connection. Operations share the larger keys, so that filling stays cheap.
+KEYS_BY_SIZE = {10: 16, 100: 4, 1000: 1}
 ROLES = ("key", "other", "small")
 # The database with the originals from which each load's keys are copied.
 ORIGINALS = 1
@@ -151,11 +152,11 @@ def _original(data: str, size: int, is_shifted: bool) -> tuple[str, Batch]:
 class Requests:
     """The batches of one load at one size, by connection. All servers get the same bytes."""
 
-    def __init__(self, load: Load, size: int) -> None:
-        self.load, self.size = load, size
+    def __init__(self, load: Load, size: int, connections: int = CONNECTIONS) -> None:
+        self.load, self.size, self.connections = load, size, connections
         text = " ".join((load.template, load.prepare, load.restore, load.consumer))
         self.roles = [role for role in ROLES if load.data and f"{{{role}}}" in text]
-        self._keys = CONNECTIONS * PIPELINE if load.restore == REFILL else KEYS_BY_SIZE[size]
+        self._keys = connections * (PIPELINE if load.restore == REFILL else KEYS_BY_SIZE[size])
         self._sha = hashlib.sha1(load.script.encode()).hexdigest()
         self._batches: dict[tuple[str, int], Batch] = {}
 

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from ..servers import Contender
 from . import loads
 from .driver import Driver, LoadFailed
-from .requests import CONNECTIONS, Load, Requests
+from .requests import Load, Requests
 
 CPU = "cpuMicrosPerOperation"
 CORES = (1, 2)
@@ -67,7 +67,9 @@ def started(programs: dict[str, str]) -> Iterator[dict[Seat, Contender]]:
         yield running
 
 
-def measure(programs: dict[str, str], chosen: list[tuple[Load, int]], seconds: float, again: bool, failures: list[str]) -> list[Cell]:
+def measure(
+    programs: dict[str, str], chosen: list[tuple[Load, int]], connections: int, seconds: float, again: bool, failures: list[str]
+) -> list[Cell]:
     """`seconds` is the CPU time of a cell on each server. A cell that fails is left out and added to `failures`."""
     families = {load: family for family, members in loads.FAMILIES.items() for load in members}
     cells = {(load, size): Cell(load.name, size, families[load]) for load, size in chosen}
@@ -81,7 +83,7 @@ def measure(programs: dict[str, str], chosen: list[tuple[Load, int]], seconds: f
             if not bar:
                 failures += [f"{name} has no load" for name in loads.uncovered(drivers["coronet", 1].commands)]
             for load, size in due:
-                if failure := _visit(drivers, Requests(load, size), cells[load, size], seconds / SAMPLES):
+                if failure := _visit(drivers, Requests(load, size, connections), cells[load, size], seconds / SAMPLES):
                     failures.append(f"{cells.pop((load, size)).title}: {failure}")
         print(f"{len(due)} cells{f' above {bar}' if bar else ''} in {time.monotonic() - began:.0f} s", file=sys.stderr)
     return list(cells.values())
@@ -98,7 +100,7 @@ def _visit(drivers: dict[Seat, Driver], made: Requests, cell: Cell, seconds: flo
             costs[seat] = max(drivers[seat].prepare(made), 1e-6)
         # The same for all servers, because connections share the cost of waking up. Costly commands need few.
         peer_cost = min(cost for (name, _), cost in costs.items() if name in PEERS)
-        connections = int(min(CONNECTIONS, seconds / peer_cost, ROUND_SAMPLES_MAX * seconds / max(costs.values())))
+        connections = int(min(made.connections, seconds / peer_cost, ROUND_SAMPLES_MAX * seconds / max(costs.values())))
         for seat in seats:
             drivers[seat].widen(max(1, connections))
         for turn in range(SAMPLES):
