@@ -157,3 +157,11 @@ def test_commands_that_span_shards_do_the_same_in_a_script(start, cores):
             command = [draw.choice(keys) if word == "k" else draw.randrange(4) if word == "n" else word for word in words]
             assert client.ask("EVAL", "return redis.pcall(unpack(ARGV))", 0, *command) == direct.ask(*command), command
     assert_copies(scripted, replica)
+
+
+@pytest.mark.parametrize("read", ["MGET", "EXISTS", "TOUCH"])
+def test_a_read_that_follows_a_write_across_cores_is_counted(start, read):
+    node = node_with(start)
+    with node.connect() as client:
+        client.pipeline([("MSET", *(word for key in KEYS for word in (key, 1))), (read, *KEYS)] * 20)
+    assert node.info("commandstats")[f"cmdstat_{read.lower()}"].startswith("calls=20,")

@@ -245,3 +245,27 @@ def test_a_write_pause_holds_a_transaction_only_if_replicas_may_hear_of_it(start
         assert queued(stack, node, readers).ask("EXEC") == [1] * len(readers)
         assert ask(node, "CLIENT", "UNPAUSE") == b"OK"
         assert [parse(connection.read()) for connection in held] == [[0], [0], [1], [1]]
+
+
+LOAD_LIBRARY = ("FUNCTION", "LOAD", "#!lua name=late\nredis.register_function('late', function() return 1 end)")
+
+
+@pytest.mark.parametrize("change", [LOAD_LIBRARY, ("FUNCTION", "FLUSH"), ("XGROUP", "CREATE", "s", "g", "$", "MKSTREAM")], ids=lambda c: c[1])
+def test_exec_of_a_subcommand_that_writes_waits_for_a_pause(start, change):
+    node = start(cores=2)
+    with node.connect() as client:
+        assert client.pipeline([("MULTI",), change]) == [b"+OK\r\n", b"+QUEUED\r\n"]
+        assert ask(node, "CLIENT", "PAUSE", 600_000, "WRITE") == b"OK"
+        client.send(encode("EXEC"))
+        wait_for(lambda: any(b"cmd=exec" in line and b"multi=1" in line for line in ask(node, "CLIENT", "LIST").splitlines()))
+        assert ask(node, "CLIENT", "UNPAUSE") == b"OK"
+        assert code(parse(client.read())[0]) is None
+
+
+def test_exec_loads_no_library_on_a_full_node(start):
+    node = start(cores=2)
+    with node.connect() as client:
+        assert client.pipeline([("MULTI",), LOAD_LIBRARY]) == [b"+OK\r\n", b"+QUEUED\r\n"]
+        with setting(node, "maxmemory", 1, 0):
+            wait_for_code(node, "OOM")
+            assert code(client.ask("EXEC")) == "OOM"

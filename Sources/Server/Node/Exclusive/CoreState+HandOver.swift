@@ -159,10 +159,6 @@ extension CoreState {
         }
         let began = exchange(&statistics.cyclesMark, with: Cycles.now())
         call.parts[0].cycles = statistics.cyclesMark &- began
-        // `finish` leaves the counting of such a read to its gathering.
-        if !call.isWrite, call.route != .multiKey {
-            noteShared(StatIndex(call.command), cycles: call.parts[0].cycles, reply: RawSpan())
-        }
         finish(call)
     }
 

@@ -169,11 +169,13 @@ extension CoreState {
         let profile = commands.profile(of: request.command)
         let parts = parts(of: call, profile)
         for part in parts { part.charge(to: gathering.charge?.account) }
-        launch(
+        let repeated =
             MultiCall(
                 origin: id, asker: gathering.asker, ticket: gathering.ticket,
                 command: request.command, route: profile.route, step: Int(profile.keys.step),
                 database: request.database, flags: request.flags, version: request.version,
-                request: RequestCopy(call.arguments), parts: parts, isWrite: false, now: now))
+                request: RequestCopy(call.arguments), parts: parts, isWrite: false, now: now)
+        repeated.repeatsGathering = true
+        launch(repeated)
     }
 }

@@ -111,6 +111,8 @@ final class MultiCall: @unchecked Sendable {
     var plan: Plan?
     /// The commands that `request` was merged from, if there are several. Set before `lock`.
     var run: WriteRun?
+    /// It reads again what a gathering has read, and counted. Set before `lock`.
+    var repeatsGathering = false
     /// The blocked client whose command this is, and the key that has woken it.
     var retried: (waiter: Waiter, key: KeyHash)?
     /// The reply of `combine`; written and read by the origin only.

@@ -67,8 +67,7 @@ extension CoreState {
 
     /// A command that several cores worked on is done; `cycles` is what they spent together.
     mutating func noteMultiCall(_ call: MultiCall, reply: RawSpan) {
-        // A gathering that was repeated has been counted as a gathering.
-        guard call.isWrite || call.route == .multiKey else { return }
+        guard !call.repeatsGathering else { return }
         let cycles = call.parts.reduce(0) { $0 &+ $1.cycles }
         noteShared(StatIndex(call.command), cycles: cycles, reply: reply)
         let request = call.request

@@ -83,8 +83,9 @@ extension CoreState {
         transaction.queue(
             call, profile, owner: executor(of: call, profile), from: connections[slot].socket,
             version: connections[slot].reply.version)
-        transaction.flags = transaction.flags.including(
-            flags(of: call.command, profile, call.arguments) ?? [])
+        let flags = flags(of: call.command, profile, call.arguments) ?? []
+        transaction.flags = transaction.flags.including(flags)
+        if flags.contains(.denyOOM) { transaction.needsMemory = true }
         connections[slot].lastCommand = StatIndex(call)
         let start = beginReply(slot: slot)
         connections[slot].reply.queued()

@@ -63,7 +63,7 @@ final class Transaction: @unchecked Sendable {
     /// What decides whether the node's state refuses EXEC: its own flags, combined with those of each command.
     var flags: CommandFlags = [.loading, .stale]
     /// One of them may need memory.
-    private(set) var needsMemory = false
+    var needsMemory = false
     /// They store no more than this; nil if one of them may store far more than its arguments.
     private(set) var growthBytesMax: Int? = 0
     /// One of them concerns all keys.
