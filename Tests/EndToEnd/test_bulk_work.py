@@ -95,7 +95,7 @@ def test_a_cached_count_follows_every_change_and_is_no_write(node):
             before = client.ask("GET", "a")
             client.ask("PFCOUNT", "a")
             assert client.ask("GET", "a") == before
-            assert watcher.pipeline([("MULTI",), ("EXEC",)])[1] == []
+            assert watcher.pipeline([("MULTI",), ("EXEC",)])[1] == b"*0\r\n"
             client.ask(*change)
             # A count of several keys is never cached.
             expected = client.ask("PFCOUNT", "a", "missing")
