@@ -43,6 +43,8 @@ let features: [Target.Dependency] = [
 enum Optimization {
     /// For code that runs for each request or write.
     case speed
+    /// The same for Node, without two passes that take a third of the optimiser's time there and hardly change the code.
+    case eventLoop
     /// For code that runs on a core or handles much data, but not for each request.
     case size
     /// For start-up and the operator's tools.
@@ -51,6 +53,11 @@ enum Optimization {
     var flags: [String] {
         switch self {
         case .speed: []
+        case .eventLoop:
+            [
+                "-Xllvm", "-sil-disable-pass=release-hoisting", "-Xllvm",
+                "-sil-disable-pass=late-release-hoisting",
+            ]
         case .size: ["-Osize"]
         case .nothing: ["-Onone", "-assert-config", "Release"]
         }
@@ -162,7 +169,7 @@ let package = Package(
         module("Features/Replication", belowFeatures, for: .speed),
         module("Features/Scripting", belowFeatures + ["CLua"], for: .speed),
 
-        module("Server/Node", belowFeatures + features, for: .speed),
+        module("Server/Node", belowFeatures + features, for: .eventLoop),
         module("Server/NodeProgram", belowFeatures + ["Admin", "Monitoring", "Node"], for: .nothing),
 
         module("Tools/Etcd", ["CCurl", "Wire"], for: .size),
