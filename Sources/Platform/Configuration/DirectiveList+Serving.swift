@@ -76,8 +76,9 @@ extension Directive {
             "coalesce-usecs", .integer(0...1000), "50", .live, .honoured, .cores,
             "microseconds that a busy core may wait to batch requests; 0 disables the wait"),
         .init(
-            "core-borrowing", .flag, "yes", .live, .honoured, .cores,
-            "has no effect: a shard changes hands only by a message that its owner answers"),
+            "core-borrowing", .flag, "yes", .live,
+            .accepted("a shard changes hands only by a message that its owner answers"), .cores,
+            "run short commands on a sleeping core's shard instead of waking that core"),
         .init(
             "ring-entries", .powerOfTwo(64...32768), "1024", .atStart, .honoured, .cores,
             "size of each core's io_uring submission queue"),

@@ -104,7 +104,7 @@ import Wire
         #expect(node.commands() == "DEL b, RENAMENX a b")
     }
 
-    @Test(arguments: ["MSET a 1 b 1", "SWAPDB 1 2"])
+    @Test(arguments: ["MSET a 1 b 1, DEL a b", "SWAPDB 1 2"])
     func expiryGoesOnUnderASteadyFlowOfCalls(command: String) throws {
         let node = try Publisher()
         let peers = (0..<4).map { node.harness.connect(core: $0 % 2) }

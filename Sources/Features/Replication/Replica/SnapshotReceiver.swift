@@ -29,7 +29,7 @@ final class SnapshotReceiver {
     let pipe = SnapshotPipe()
     /// Holds the bytes that are not in the file, until the cores read them.
     var holder: Journal.Cursor
-    let path = "\(workingFolder())/\(newSyncFileName())"
+    let path = workingFolder() + "/" + newSyncFileName()
     var fileBytes = 0
     var isWritingFile = false
     /// Set once the file could not be written. The rest stays in memory, up to `memoryBytesMax`.

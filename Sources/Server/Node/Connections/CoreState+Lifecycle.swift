@@ -10,6 +10,7 @@ import Wire
 extension Core where Ring: ~Copyable {
     /// A connection came in. It is refused with a sentence when the node is full, or when it comes from elsewhere
     /// and nobody has set a password.
+    @inline(never)
     mutating func accepted(_ event: Event) {
         let origin = ListenerIndex(listener: Int(event.count))
         let descriptor = ring.descriptor(of: event.socket)
@@ -139,6 +140,7 @@ extension CoreState {
     }
 
     /// The peer sends no more. What it asked is still answered; then the connection is closed.
+    @inline(never)
     mutating func peerClosed(_ socket: SocketID) {
         let slot = Int(socket.slot)
         guard isCurrent(socket) else { return }
@@ -149,6 +151,7 @@ extension CoreState {
 
     /// The connection is broken: a client that sends, reads nothing and leaves ends like that. Every command that arrived
     /// whole is still executed, up to one that may block for ever; then the connection is closed.
+    @inline(never)
     mutating func lost(_ socket: SocketID, whileSending: Bool, errno code: Int32 = 0) {
         let slot = Int(socket.slot)
         guard isCurrent(socket),
@@ -190,6 +193,7 @@ extension CoreState {
     }
 
     /// What CLIENT PAUSE holds back is forgotten: the same client may have said something newer elsewhere.
+    @inline(never)
     private mutating func giveUp(slot: Int) {
         if endWait(of: connections[slot].socket, .clientLeft) { return }
         if cutLeaseWaitShort(slot) { return }
@@ -222,6 +226,7 @@ extension CoreState {
     }
 
     /// Closes at the end of this turn, whatever is still to be said.
+    @inline(never)
     mutating func requestClose(_ socket: SocketID) {
         guard isCurrent(socket), !connections[Int(socket.slot)].flags.contains(.closing) else { return }
         if isPrimaryLink(Int(socket.slot)) { return withReplication { $0.dropPrimaryLink(&$1) } }
@@ -241,6 +246,7 @@ extension CoreState {
     }
 
     /// The ring is done with the socket: the slot is free.
+    @inline(never)
     mutating func closed(_ socket: SocketID) {
         let slot = Int(socket.slot)
         guard isCurrent(socket) else { return }

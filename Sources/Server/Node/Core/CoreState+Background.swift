@@ -86,6 +86,7 @@ extension CoreState {
     }
 
     /// Once a second.
+    @inline(never)
     private mutating func runRound() {
         background.nextRound = instant.advanced(byNanoseconds: BackgroundState.roundNanos)
         statistics.rates.sample(

@@ -140,6 +140,7 @@ extension CoreState {
     }
 
     /// Takes all steps of a multi-shard call at once, in place of its messages (`MultiCall`).
+    @inline(never)
     mutating func executeOnLoans(_ call: MultiCall) {
         if call.isWrite { node.multiWrites.begin(on: id) }
         for part in call.parts { joinBlock(of: call, part) }

@@ -12,6 +12,7 @@ extension Core where Ring: ~Copyable {
         didWriteAOF(hasStatusChanged: hasChanged)
     }
 
+    @inline(never)
     mutating func aofFileEvent(_ event: Event) {
         state.aof.fileEvent(event, &ring, at: state.instant)
         state.performAOFActions()

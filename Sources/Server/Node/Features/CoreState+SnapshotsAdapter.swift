@@ -24,6 +24,7 @@ extension CoreState {
 
     mutating func snapshotsFeatureDeadline() -> Instant? { snapshots.deadline(at: instant) }
 
+    @inline(never)
     mutating func snapshotFileEvent(_ event: Event) {
         snapshots.handle(event, at: moment)
         performSnapshotActions()
@@ -151,6 +152,7 @@ extension CoreState {
     }
 
     /// Takes all actions first: one of them may call the feature again, and the actions of that call come before the rest.
+    @inline(never)
     private mutating func performSnapshotActions() {
         if snapshots.isInUse { active.insert(.snapshots) }
         guard !snapshots.actions.isEmpty else { return }

@@ -55,6 +55,7 @@ extension CoreState {
     }
 
     /// Launches the open run, if there is one: before any other call, and when its connection's requests have been dispatched.
+    @inline(never)
     mutating func launchRun() {
         guard let run = ordering.run.take() else { return }
         let (source, request, profile) = (run.source, run.merged, commands.profile(of: run.source.command))
