@@ -5,8 +5,6 @@ import random
 import socket
 from concurrent.futures import ThreadPoolExecutor
 
-import pytest
-
 from support import settings
 from support.awkward import Awkward
 from support.families import listed, random_command

@@ -250,7 +250,7 @@ def test_a_write_pause_holds_a_transaction_only_if_replicas_may_hear_of_it(start
 LOAD_LIBRARY = ("FUNCTION", "LOAD", "#!lua name=late\nredis.register_function('late', function() return 1 end)")
 
 
-@pytest.mark.parametrize("change", [LOAD_LIBRARY, ("FUNCTION", "FLUSH"), ("XGROUP", "CREATE", "s", "g", "$", "MKSTREAM")], ids=lambda c: c[1])
+@pytest.mark.parametrize("change", [LOAD_LIBRARY, ("FUNCTION", "FLUSH"), ("XGROUP", "CREATE", "s", "g", "$", "MKSTREAM")])
 def test_exec_of_a_subcommand_that_writes_waits_for_a_pause(start, change):
     node = start(cores=2)
     with node.connect() as client:
