@@ -4,7 +4,8 @@ import Synchronization
     import Glibc
 #endif
 
-/// A counting semaphore between threads of the process. Shared. A core waits for one only at the start.
+/// A counting semaphore between threads of the process. Shared. A core waits for one only at the start, and while its
+/// shard is handed over.
 @safe package final class Semaphore: @unchecked Sendable {
     // Unsafe because sem_t must not move: it has an address of its own for the life of this object.
     private let semaphore: UnsafeMutablePointer<sem_t>
