@@ -72,9 +72,21 @@ extension Router {
         context.wantsRefresh.store(true, ordering: .relaxed)
         let wasForReplica = request.state.prefersReplica
         guard prepareRetry(of: request) else { return }
-        if wasForReplica { return dispatch(request) }
+        if wasForReplica || request.state.suitsAnyNode && moveToNextPrimary(request) {
+            return dispatch(request)
+        }
         request.details.problem = problem
         held.append(request)
+    }
+
+    /// Returns whether that one may be asked at once. After a round of all primaries the request waits like any other.
+    private func moveToNextPrimary(_ request: Request) -> Bool {
+        let slots = map.primaries.filter { !$0.failed }.compactMap(\.slots.first?.lowerBound).sorted()
+        guard let next = slots.first(where: { $0 > request.state.slot.rawValue }) ?? slots.first else {
+            return false
+        }
+        request.state.slot = Slot(UInt16(next))
+        return request.state.retries < slots.count
     }
 
     /// Returns false, having answered the request, if it is bound to the connection that it was sent on.

@@ -28,6 +28,8 @@ final class Request {
         var kind = Kind.plain
         /// Commands without a key go to the owner of slot 0.
         var slot = Slot(0)
+        /// Any primary can answer it, so each retry goes to the next one.
+        var suitsAnyNode = false
         /// Its number of entries in `Client.accesses`.
         var accessCount = 0
         /// It has not been sent, because it conflicts with an earlier request of its client.

@@ -4,13 +4,13 @@ import Wire
 
 // Commands about the server, answered as if the cluster were one.
 extension Router {
-    /// TIME and CONFIG GET go to the owner of slot 0.
+    /// TIME and CONFIG GET go to the owner of slot 0, or else to any primary.
     func askOneNode(_ arguments: Arguments, _ spec: CommandSpec, of client: Client) -> Bool {
         let access = Access(key: nil, isWrite: false)
         guard client.admits(access) else { return false }
         let part = makeRequest(for: client)
         part.command.append(command: arguments)
-        part.state.isRepeatable = true
+        (part.state.isRepeatable, part.state.suitsAnyNode) = (true, true)
         start([part], spec.subcommand == .configGet ? .custom(writeSettings) : .first, access, of: client)
         return true
     }
