@@ -163,11 +163,13 @@ typedef uint32_t u32x8 __attribute__((vector_size(32), aligned(1), may_alias));
 
 // Eight groups a step, twelve bytes in each half of a vector. A step touches four bytes more, so the last one is scalar.
 AVX2 static void merge_dense_avx2(uint8_t *registers, const uint8_t *dense) {
-    const __m256i spread = _mm256_broadcastsi128_si256(_mm_setr_epi8(0, 1, 2, -1, 3, 4, 5, -1, 6, 7, 8, -1, 9, 10, 11, -1));
+    // Three bytes become two words. Once the first is shifted, each has its two registers at bits 4 and 10.
+    const __m256i spread = _mm256_broadcastsi128_si256(_mm_setr_epi8(0, 1, 1, 2, 3, 4, 4, 5, 6, 7, 7, 8, 9, 10, 10, 11));
+#pragma unroll 4
     for (int step = 1; step < DENSE_BYTES / 24; step++, dense += 24, registers += 32) {
         const __m256i packed = _mm256_loadu2_m128i((const __m128i_u *)(dense + 12), (const __m128i_u *)dense);
-        const u32x8 bits = (u32x8)_mm256_shuffle_epi8(packed, spread);
-        const u32x8 values = (bits & 0x3F) | (bits << 2 & 0x3F00) | (bits << 4 & 0x3F0000) | (bits << 6 & 0x3F000000);
+        const u32x8 bits = (u32x8)_mm256_mullo_epi16(_mm256_shuffle_epi8(packed, spread), _mm256_set1_epi32(0x00010010));
+        const u32x8 values = (bits >> 4 & 0x003F003F) | (bits >> 2 & 0x3F003F00);
         *(u8x32 *)registers = __builtin_elementwise_max(*(u8x32 *)registers, (u8x32)values);
     }
     merge_dense(registers, dense, 8);
@@ -175,10 +177,11 @@ AVX2 static void merge_dense_avx2(uint8_t *registers, const uint8_t *dense) {
 
 AVX2 static void pack_dense_avx2(uint8_t *dense, const uint8_t *registers) {
     const __m256i close = _mm256_broadcastsi128_si256(_mm_setr_epi8(0, 1, 2, 4, 5, 6, 8, 9, 10, 12, 13, 14, -1, -1, -1, -1));
+#pragma unroll 4
     for (int step = 1; step < DENSE_BYTES / 24; step++, dense += 24, registers += 32) {
-        const u32x8 values = *(const u32x8 *)registers;
-        const u32x8 bits = (values & 0x3F) | (values >> 2 & 0xFC0) | (values >> 4 & 0x3F000) | (values >> 6 & 0xFC0000);
-        const __m256i packed = _mm256_shuffle_epi8((__m256i)bits, close);
+        const u32x8 values = *(const u32x8 *)registers & 0x3F3F3F3F;
+        const __m256i pairs = _mm256_maddubs_epi16((__m256i)values, _mm256_set1_epi16(0x4001));
+        const __m256i packed = _mm256_shuffle_epi8(_mm256_madd_epi16(pairs, _mm256_set1_epi32(0x10000001)), close);
         _mm_storeu_si128((__m128i_u *)dense, _mm256_castsi256_si128(packed));
         _mm_storeu_si128((__m128i_u *)(dense + 12), _mm256_extracti128_si256(packed, 1));
     }
