@@ -16,14 +16,14 @@ struct ElementScan {
             return ScanRequest.finish(cursor: 0, keys: RawSpan(), found: 0, reply: &reply)
         }
         let options = try ElementScan(kind, call)
-        let pattern = options.patternIndex == 0 ? nil : KeyPattern(call.arguments[options.patternIndex])
+        let pattern = KeyPattern(at: options.patternIndex, of: call.arguments)
         let view = shard.view(of: collection)
         // Scores are bulk strings in RESP3 too.
         var items = ReplyWriter(version: .v2)
         items.limit = reply.limit - reply.buffer.count
         var found = 0
         let next = view.scan(from: cursor, count: options.count) { element in
-            guard pattern?.matches(element.key) ?? true, !view.isExpired(element.key) else { return }
+            guard pattern.matches(element.key), !view.isExpired(element.key) else { return }
             items.bulk(element.key)
             found += 1
             guard kind != .set, options.showsValues else { return }

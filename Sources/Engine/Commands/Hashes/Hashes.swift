@@ -79,8 +79,20 @@ enum Hashes {
         guard call.arguments.count % 2 == 0 else { throw .oddPairs }
         var hash = try shard.growCollection(.hash, call)
         let before = hash.count
-        for index in stride(from: 2, to: call.arguments.count, by: 2) {
-            try shard.put(call.arguments[index], value: call.arguments[index + 1], in: &hash).checked()
+        // The image is a copy, which pays only for short values.
+        if !hash.exists, call.arguments.count / 2 - 1 > shard.packingLimits.hashEntries,
+            call.arguments.bytes.byteCount < 128 * call.arguments.count
+        {
+            var image = CollectionImage(kind: .hash)
+            for index in stride(from: 2, to: call.arguments.count, by: 2) {
+                image.append(call.arguments[index], value: call.arguments[index + 1])
+            }
+            _ = shard.create(&hash, from: image)
+        }
+        if hash.count == before {
+            for index in stride(from: 2, to: call.arguments.count, by: 2) {
+                try shard.put(call.arguments[index], value: call.arguments[index + 1], in: &hash).checked()
+            }
         }
         shard.notify("hset", fields: stride(from: 2, to: call.arguments.count, by: 2), call)
         if call.command == .hmset { reply.ok() } else { reply.integer(hash.count - before) }

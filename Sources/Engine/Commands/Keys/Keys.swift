@@ -56,34 +56,17 @@ enum Keys {
 
     /// KEYS pattern
     static func keys(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter) {
-        let pattern = KeyPattern(call.arguments[1])
+        let pattern = KeyPattern(at: 1, of: call.arguments)
         let place = reply.place()
         var found = 0
-        var cursor: UInt64 = 0
-        var ids: [EntryID] = []
-        repeat {
-            ids.removeAll(keepingCapacity: true)
-            cursor = shard.scan(in: call.database, from: cursor, into: &ids)
-            for id in ids where pattern.matches(shard.key(of: id)) && shard.isListed(id, at: call.now) {
-                reply.bulk(shard.key(of: id))
-                found += 1
-            }
-        } while cursor != 0 && !reply.isOverLimit
+        _ = shard.scan(in: call.database, from: 0, count: .max, at: call.now) { key, _ in
+            guard pattern.matches(key) else { return true }
+            reply.bulk(key)
+            found += 1
+            return !reply.isOverLimit
+        }
         reply.makeArray(of: found, from: place)
     }
-}
-
-/// A pattern for keys; `*` matches every key, the empty one included.
-struct KeyPattern {
-    private let pattern: Glob
-    private let matchesAll: Bool
-
-    init(_ pattern: RawSpan) {
-        self.pattern = Glob(pattern)
-        matchesAll = pattern.spells("*")
-    }
-
-    func matches(_ key: RawSpan) -> Bool { matchesAll || pattern.matches(key) }
 }
 
 extension Call {

@@ -6,7 +6,10 @@ extension Keys {
     static func object(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter)
         throws(CommandError)
     {
-        guard case .subcommand(_, let verb) = CommandTable.resolve(call.arguments, reply: &reply) else {
+        guard
+            case .subcommand(_, let verb) = CommandTable.resolve(
+                call.arguments, of: call.command, reply: &reply)
+        else {
             return
         }
         if verb == .objectHelp { return CommandReply.help(of: .object, reply: &reply) }

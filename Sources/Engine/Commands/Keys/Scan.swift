@@ -73,28 +73,16 @@ public struct ScanRequest: BitwiseCopyable {
         _ call: borrowing Call, from cursor: UInt64, on shard: inout Shard, keys: inout ReplyWriter,
         found: inout Int
     ) -> UInt64 {
-        let pattern = patternIndex == 0 ? nil : KeyPattern(call.arguments[patternIndex])
-        var next = cursor
-        var ids: [EntryID] = []
-        ids.reserveCapacity(16)
-        var looked: Int64 = 0
-        // Empty buckets must not make one call a long walk.
-        var steps = count.multipliedReportingOverflow(by: 10).overflow ? Int64.max : count * 10
-        repeat {
-            ids.removeAll(keepingCapacity: true)
-            next = shard.scan(in: call.database, from: next, into: &ids)
-            for id in ids where shard.isListed(id, at: call.now) {
-                looked += 1
-                guard pattern?.matches(shard.key(of: id)) ?? true else { continue }
-                guard typeIndex == 0 || call.arguments[typeIndex].spells(shard.kind(of: id).name) else {
-                    continue
-                }
-                keys.bulk(shard.key(of: id))
-                found += 1
+        let pattern = KeyPattern(at: patternIndex, of: call.arguments)
+        let (arguments, typeIndex) = (call.arguments, typeIndex)
+        return shard.scan(in: call.database, from: cursor, count: Int(count), at: call.now) { key, kind in
+            guard pattern.matches(key), typeIndex == 0 || arguments[typeIndex].spells(kind.name) else {
+                return true
             }
-            steps -= 1
-        } while next != 0 && looked < count && steps > 0 && !keys.isOverLimit
-        return next
+            keys.bulk(key)
+            found += 1
+            return !keys.isOverLimit
+        }
     }
 
     /// Writes the reply: the cursor to go on with, and the keys, `found` bulks.

@@ -13,28 +13,44 @@ enum Lists {
         }
         let end: End = call.command == .lpush || call.command == .lpushx ? .front : .back
         var list = try shard.growCollection(.list, call)
-        if try pushAtOnce(call, at: end, of: &list, on: &shard)?.checked() == nil {
-            for index in 2..<call.arguments.count {
-                try shard.insert(call.arguments[index], at: end == .front ? 0 : list.count, in: &list)
-                    .checked()
+        var first = 2
+        while first < call.arguments.count {
+            // As many as a pack could hold, or one.
+            var (next, bytes) = (first + 1, call.arguments[first].byteCount + 1)
+            while next < call.arguments.count, bytes + call.arguments[next].byteCount < PackingLimits.bytesMax
+            {
+                (next, bytes) = (next + 1, bytes + call.arguments[next].byteCount + 1)
             }
+            if try pushAtOnce(first..<next, bytes: bytes, call, at: end, of: &list, on: &shard)?.checked()
+                == nil
+            {
+                for index in first..<next {
+                    try shard.insert(call.arguments[index], at: end == .front ? 0 : list.count, in: &list)
+                        .checked()
+                }
+            }
+            first = next
         }
         shard.notify(end == .front ? "lpush" : "rpush", .list, call)
         reply.integer(list.count)
     }
 
-    /// Several elements grow a packed list in one step. Nil if they have to be pushed one by one.
+    /// Pushes some arguments in one step. Nil if they have to be pushed one by one.
     private static func pushAtOnce(
-        _ call: borrowing Call, at end: End, of list: inout CollectionRef, on shard: inout Shard
+        _ indices: Range<Int>, bytes: Int, _ call: borrowing Call, at end: End, of list: inout CollectionRef,
+        on shard: inout Shard
     ) -> PutOutcome? {
-        let count = call.arguments.count - 2
-        guard count >= 6, shard.view(of: list).isPacked else { return nil }
-        var bytes = 0
-        for index in 2..<call.arguments.count { bytes &+= call.arguments[index].byteCount }
-        guard bytes + count <= PackingLimits.bytesMax else { return nil }
+        let count = indices.count
+        guard count >= 6, count >= Shard.pushedAtOnceMin || shard.view(of: list).isPacked else { return nil }
         var image = CollectionImage(kind: .list)
         image.reserve(count, textBytes: bytes)
-        for place in 0..<count { image.append(call.arguments[end == .front ? count + 1 - place : 2 + place]) }
+        image.write { writer in
+            for place in 0..<count {
+                let index = end == .front ? indices.upperBound - 1 - place : indices.lowerBound + place
+                let fits = writer.append(call.arguments[index], value: RawSpan())
+                precondition(fits, "room for the elements is reserved")
+            }
+        }
         return shard.insert(image, atFront: end == .front, in: &list)
     }
 

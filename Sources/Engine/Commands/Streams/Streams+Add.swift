@@ -17,15 +17,16 @@ extension Streams {
         var stream = try shard.growCollection(.stream, call)
         guard stream.exists || options.createsStream else { return reply.null() }
         var record = record(of: call, options)
-        if let record {
+        let prior = record == nil ? nil : shard.view(of: stream).prior(to: record)
+        if let record, let prior {
             if !call.flags.contains(.replays) {
-                if let known = shard.view(of: stream).knownID(of: record, at: call.now) {
-                    try countDuplicate(in: &stream, on: &shard)
+                if let known = prior.knownID(at: call.now) {
+                    try countDuplicate(prior, in: &stream, on: &shard)
                     return reply.bulk(known)
                 }
             } else if case .any = options.id {
                 // Redis propagates an idempotent XADD with the ID of the new entry, or with `*` if it added none.
-                try countDuplicate(in: &stream, on: &shard)
+                try countDuplicate(prior, in: &stream, on: &shard)
                 return reply.null()
             }
             try admit(record, call, to: &stream, on: &shard)
@@ -61,7 +62,9 @@ extension Streams {
             for index in first..<call.arguments.count { $0.bulk(call.arguments[index]) }
         }
         record?.id = id
-        if let record { try remember(record, in: &stream, call, on: &shard, journal: &journal) }
+        if let record, let prior {
+            try remember(record, over: prior, in: &stream, call, on: &shard, journal: &journal)
+        }
         _ = try trim(&stream, options, call, on: &shard, journal: &journal)
         reply.bulk(id)
     }

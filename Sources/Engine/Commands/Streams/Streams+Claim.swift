@@ -14,7 +14,7 @@ extension Streams {
                 // The call itself is journaled.
                 var unread = Records()
                 try apply(
-                    note, over: shard.view(of: stream).producerSettings, to: &stream, call, on: &shard,
+                    note, over: shard.view(of: stream).prior(to: note.record), to: &stream, call, on: &shard,
                     journal: &unread)
             }
             return reply.integer(0)

@@ -7,7 +7,10 @@ extension Streams {
     static func xgroup(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter)
         throws(CommandError)
     {
-        guard case .subcommand(_, let verb) = CommandTable.resolve(call.arguments, reply: &reply) else {
+        guard
+            case .subcommand(_, let verb) = CommandTable.resolve(
+                call.arguments, of: call.command, reply: &reply)
+        else {
             return
         }
         if verb == .xgroupHelp { return CommandReply.help(of: .xgroup, reply: &reply) }

@@ -14,11 +14,11 @@ extension Streams {
         var stream = try shard.growCollection(.stream, call)
         guard stream.exists else { throw .noSuchKey }
         let (seconds, count) = try producerLimits(call)
-        let old = shard.view(of: stream).producerSettings
-        var settings = old ?? ProducerSettings(limits: shard.idempotenceLimits)
+        let old = shard.view(of: stream).prior(to: nil)
+        var settings = old.settings ?? ProducerSettings(limits: shard.idempotenceLimits)
         settings.limits = IdempotenceLimits(
             seconds: seconds ?? settings.limits.seconds, count: count ?? settings.limits.count)
-        if settings != old {
+        if settings != old.settings {
             try apply(
                 ProducerNote(settings, nil), over: old, to: &stream, call, on: &shard, journal: &journal)
         }
@@ -67,14 +67,13 @@ extension Streams {
         guard shard.view(of: stream).contains(.entries.adding(record.id)) else {
             throw .message("ERR No such message in stream")
         }
-        if let known = shard.view(of: stream).knownID(of: record, at: call.now),
-            !call.flags.contains(.replays)
-        {
+        let prior = shard.view(of: stream).prior(to: record)
+        if let known = prior.knownID(at: call.now), !call.flags.contains(.replays) {
             guard known == record.id else {
                 throw .message("ERR IID already exists for this producer with a different stream ID")
             }
         } else {
-            try remember(record, in: &stream, call, on: &shard, journal: &journal)
+            try remember(record, over: prior, in: &stream, call, on: &shard, journal: &journal)
         }
         reply.ok()
     }
@@ -104,10 +103,10 @@ extension Streams {
     }
 
     /// Replicas learn the count with the next record.
-    static func countDuplicate(in stream: inout CollectionRef, on shard: inout Shard) throws(CommandError) {
-        guard var settings = shard.view(of: stream).producerSettings, settings.duplicates < .max else {
-            return
-        }
+    static func countDuplicate(_ prior: ProducerPrior, in stream: inout CollectionRef, on shard: inout Shard)
+        throws(CommandError)
+    {
+        guard var settings = prior.settings, settings.duplicates < .max else { return }
         settings.duplicates += 1
         try shard.put(.producerSettings, settings.bytes, in: &stream)
     }
@@ -125,24 +124,25 @@ extension Streams {
     }
 
     static func remember(
-        _ record: ProducerRecord, in stream: inout CollectionRef, _ call: borrowing Call,
+        _ record: ProducerRecord, over old: ProducerPrior, in stream: inout CollectionRef,
+        _ call: borrowing Call,
         on shard: inout Shard, journal: inout Records
     ) throws(CommandError) {
-        let old = shard.view(of: stream).producerSettings
-        var settings = old ?? ProducerSettings(limits: shard.idempotenceLimits)
+        var settings = old.settings ?? ProducerSettings(limits: shard.idempotenceLimits)
         if settings.added < .max { settings.added += 1 }
         try apply(ProducerNote(settings, record), over: old, to: &stream, call, on: &shard, journal: &journal)
     }
 
     /// Other limits than before make the stream forget all messages, as in Redis.
-    /// - Parameter old: the stream's present settings.
     static func apply(
-        _ note: ProducerNote, over old: ProducerSettings?, to stream: inout CollectionRef,
+        _ note: ProducerNote, over old: ProducerPrior, to stream: inout CollectionRef,
         _ call: borrowing Call,
         on shard: inout Shard, journal: inout Records
     ) throws(CommandError) {
         let limits = note.settings.limits
-        if old?.limits != limits {
+        var known = old.id
+        if old.settings?.limits != limits {
+            known = nil
             for prefix in [StreamKey.messages, .messagesByProducer, .messagesByAge] {
                 shard.removeAll(under: prefix, from: &stream)
             }
@@ -155,7 +155,6 @@ extension Streams {
             $0.bulk(StreamID.zero)
         }
         guard let record = note.record else { return }
-        let known = shard.view(of: stream).id(ofMessage: record.message, from: record.producer)
         if let known, known != record.id {
             shard.forget(
                 ProducerRecord(producer: record.producer, message: record.message, id: known), in: &stream)
@@ -163,7 +162,7 @@ extension Streams {
         // By the entry's time, so that a replica or a reload removes the same records.
         let time = UnixMillis(rawValue: min(call.now.rawValue, Int64(clamping: record.id.millis)))
         for _ in 0..<purgedMax {
-            guard let rank = shard.view(of: stream).ranks(under: .messagesByAge).first,
+            guard let rank = shard.view(of: stream).firstRank(under: .messagesByAge),
                 shard.view(of: stream).id(ofRecordAt: rank) < limits.firstKnownID(at: time)
             else { break }
             shard.forget(shard.view(of: stream).producerRecord(at: rank), in: &stream)
@@ -189,13 +188,24 @@ extension IdempotenceLimits {
     }
 }
 
-extension CollectionView {
-    /// The entry that the same message of the same producer became, unless that is too long ago.
-    func knownID(of record: ProducerRecord, at now: UnixMillis) -> StreamID? {
-        guard let id = id(ofMessage: record.message, from: record.producer),
-            let limits = producerSettings?.limits
-        else { return nil }
+/// What a stream has when a message arrives.
+struct ProducerPrior {
+    let settings: ProducerSettings?
+    /// The entry that the same message of the same producer became.
+    let id: StreamID?
+
+    /// `id`, unless that is too long ago.
+    func knownID(at now: UnixMillis) -> StreamID? {
+        guard let id, let limits = settings?.limits else { return nil }
         return id >= limits.firstKnownID(at: now) ? id : nil
+    }
+}
+
+extension CollectionView {
+    func prior(to record: ProducerRecord?) -> ProducerPrior {
+        guard let record else { return ProducerPrior(settings: producerSettings, id: nil) }
+        return ProducerPrior(
+            settings: producerSettings, id: id(ofMessage: record.message, from: record.producer))
     }
 
     /// How many producers and messages have records that have not expired.

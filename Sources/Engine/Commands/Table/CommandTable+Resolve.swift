@@ -18,6 +18,13 @@ extension CommandTable {
             unknownCommand(arguments, reply: &reply)
             return .refused
         }
+        return resolve(arguments, of: id, reply: &reply)
+    }
+
+    /// The same where the command is known.
+    package static func resolve(_ arguments: borrowing Arguments, of id: CommandID, reply: inout ReplyWriter)
+        -> Resolution
+    {
         if id.isContainer, arguments.count > 1 { return resolveSubcommand(of: id, arguments, reply: &reply) }
         guard profile(of: id).accepts(argumentCount: arguments.count) else {
             wrongArgumentCount(spec(of: id), reply: &reply)

@@ -2,7 +2,10 @@ import Keyspace
 import Wire
 
 extension DumpPayload {
-    /// Decodes a large collection into a shard's arena piece by piece, so that there is no copy of it beside the payload.
+    /// Members are sorted and merged into their trees so many bytes at a time. Fewer would be inserted one by one.
+    private static var batchBytes: Int { 2 << 20 }
+
+    /// Decodes a large collection into a shard's arena in batches, so that there is no copy of it beside the payload.
     /// - Parameter payload: one that `isWhole`.
     /// - Returns: nil if the payload holds something else or something small, and `duplicate` if it is damaged. Unless it
     ///   returns `stored`, `value` is empty.
@@ -23,6 +26,9 @@ extension DumpPayload {
                     try cursor.readDeadlines(until: min(stop, end), into: &image)
                 } else {
                     try decoder.decode(&cursor, until: stop, into: &image)
+                    if kind != .list, kind != .stream, !decoder.isComplete, image.byteCount < batchBytes {
+                        continue
+                    }
                 }
                 outcome = shard.add(&image, to: &value)
             }

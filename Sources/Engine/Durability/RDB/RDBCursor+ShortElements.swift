@@ -37,7 +37,12 @@ extension RDBCursor {
         // A local writer stays in registers.
         var writer = consume target
         var end = start
-        elements: for _ in 0..<count {
+        elements: while writer.count < count {
+            if kind != .hash {
+                end = writer.appendShort(
+                    in: bytes, from: end, atMost: count &- writer.count, isScored: kind == .sortedSet)
+                guard writer.count < count else { break }
+            }
             var next = end
             guard let place = shortString(bytes, at: &next, digits: &keyDigits) else { break }
             let key = keyDigits.text(at: place, in: bytes)

@@ -10,6 +10,11 @@ extension CollectionView {
         prefix.bytes.withBytesAndSuccessor { ranks(fromKey: $0, toKey: $1, includesEnd: false) }
     }
 
+    /// The first of those, with one search.
+    package func firstRank(under prefix: StreamKey) -> Int? {
+        prefix.bytes.withBytes { firstRank(withPrefix: $0) }
+    }
+
     /// `ranks(under: .entries)`, with one search: only the header and the shared names sort before the entries.
     package var entryRanks: Range<Int> {
         var start = 0

@@ -25,11 +25,15 @@ import Memory
         if needed > bytes.count { grow(to: needed) }
     }
 
+    /// Keeps the room.
+    mutating func removeAll() { (count, byteCount, deadlines, sortedRun) = (0, 0, [], nil) }
+
     /// Appends to an image's unused room. Its functions are inlined into other modules; each returns false if the room is too small.
     @usableFromInline @frozen package struct Writer: ~Copyable {
         @usableFromInline var next: Address
         @usableFromInline var room: Int
-        @usableFromInline var count: Int
+        /// Of the elements that it has appended.
+        @usableFromInline package internal(set) var count: Int
 
         /// Not for a sorted set. Only hashes and ordered maps have values.
         @inlinable @inline(__always) package mutating func append(_ key: RawSpan, value: RawSpan) -> Bool {
@@ -39,6 +43,34 @@ import Memory
         @inlinable @inline(__always) package mutating func append(_ key: RawSpan, score: Double) -> Bool {
             precondition(!score.isNaN, "a score is a number")
             return append(ByteRun(key), prefix: ScorePrefix.of(score))
+        }
+
+        /// Appends keys of up to 32 bytes that each follow their length in one byte. A score is the eight bytes behind its key.
+        /// Stops before anything else, a score that is no number included, and some bytes before the end of the input or the room.
+        /// - Returns: the offset behind the last element.
+        @inlinable @inline(__always) package mutating func appendShort(
+            in input: RawSpan, from start: Int, atMost most: Int, isScored: Bool
+        ) -> Int {
+            let (source, scoreBytes) = (ByteRun(input), isScored ? 8 : 0)
+            precondition(start >= 0, "an offset lies within the input")
+            var (offset, left) = (start, most)
+            while left > 0, offset <= source.count &- 48, room >= 48 {
+                let (length, key) = (Int(source.start[offset]), source.start + (offset &+ 1))
+                guard length <= 32 else { break }
+                next.store(UInt64(truncatingIfNeeded: length | scoreBytes << 32))
+                next.store(key.load(SIMD32<UInt8>.self), at: 8)
+                if isScored {
+                    let score = Double(bitPattern: key.load(UInt64.self, at: length).littleEndian)
+                    guard !score.isNaN else { break }
+                    next.store(ScorePrefix.of(score), at: 8 &+ length)
+                }
+                let size = length &+ scoreBytes
+                (next, room, offset, left) = (
+                    next + (8 &+ size), room &- 8 &- size, offset &+ 1 &+ size, left &- 1
+                )
+            }
+            count &+= most &- left
+            return offset
         }
 
         @inlinable @inline(__always) mutating func append(_ key: ByteRun, _ value: ByteRun) -> Bool {

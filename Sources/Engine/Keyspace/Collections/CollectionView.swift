@@ -132,6 +132,7 @@ import Memory
 
     /// In a sorted set its prefix is the score.
     func find(_ key: ByteRun) -> Record? {
+        if case .stream = kind { return findInMap(key) }
         if let pack {
             let position =
                 switch kind {

@@ -5,101 +5,144 @@ extension Shard {
     /// Sorting takes about 40 bytes for each element outside the arena. Larger collections are built element by element.
     static var sortedBuildCountMax: Int { 1 << 20 }
 
-    /// An element of an image, and the prefix by which a tree sorts it.
-    private struct Sorted {
-        var prefix: UInt64
-        let element: CollectionImage.Stored
-    }
-
-    /// Fills the empty trees of a collection. After a failure they are valid, and hold a part of the image.
+    /// Adds the elements of an image to trees that no snapshot shares. After a failure they are valid, and only fit to be freed.
     /// - Returns: `unchanged` where a member comes twice.
     mutating func buildSorted(_ image: CollectionImage, in trees: inout Trees) -> PutOutcome {
         // The elements point into the image.
         defer { withExtendedLifetime(image) {} }
-        if image.kind == .list { return append(list: image, to: &trees.main) ? .added : .noRoom }
-        let hasher = memberHasher
-        var elements: [Sorted] = []
-        elements.reserveCapacity(image.count)
-        image.forEachStored {
-            let prefix =
-                hasher.record($0.key, .empty, image.kind == .stream ? .map : .hashed).prefix
-            elements.append(Sorted(prefix: prefix, element: $0))
-            return true
+        guard image.count > 0 else { return .added }
+        if image.kind == .list {
+            return insert(list: image, at: trees.main.count, in: &trees.main) ? .added : .noRoom
         }
+        var elements = SortedElement.all(of: image, memberHasher)
         if image.kind == .stream {
-            // Only a file's streams need sorting.
-            if !Self.ascend(elements) {
-                elements.sort { Self.compare($0, $1) < 0 }
-                guard Self.ascend(elements) else { return .unchanged }
-            }
-            return append(elements, to: &trees.main) ? .added : .noRoom
+            return SortedElement.sort(&elements) ? merge(elements, into: &trees.main) : .unchanged
         }
-        guard let byHash = Self.sortedByHash(elements) else { return .unchanged }
-        guard image.kind == .sortedSet else { return append(byHash, to: &trees.main) ? .added : .noRoom }
-        guard append(byHash, to: &trees.byKey) else { return .noRoom }
+        guard let byHash = SortedElement.sortedByHash(elements) else { return .unchanged }
+        guard image.kind == .sortedSet else { return merge(byHash, into: &trees.main) }
+        let outcome = merge(byHash, into: &trees.byKey)
+        guard outcome == .added else { return outcome }
         for index in elements.indices {
             elements[index].prefix = elements[index].element.value.start.load(UInt64.self)
         }
-        elements.sort { Self.compare($0, $1) < 0 }
-        return append(elements, to: &trees.byScore) ? .added : .noRoom
+        return SortedElement.sort(&elements) ? merge(elements, into: &trees.byScore) : .unchanged
     }
 
-    @inline(__always) private static func compare(_ first: Sorted, _ second: Sorted) -> Int {
-        if first.prefix != second.prefix { return first.prefix < second.prefix ? -1 : 1 }
-        return first.element.key.compare(to: second.element.key)
-    }
-
-    /// Whether each one sorts behind the one before.
-    private static func ascend(_ elements: [Sorted]) -> Bool {
-        elements.indices.dropFirst().allSatisfy { compare(elements[$0 - 1], elements[$0]) < 0 }
-    }
-
-    /// Hashes are uniform, so a counting sort into as many buckets as elements leaves an insertion sort little to do. Nil where a
-    /// key comes twice.
-    private static func sortedByHash(_ elements: [Sorted]) -> [Sorted]? {
-        let count = elements.count
-        func bucket(_ element: Sorted) -> Int { (Int(element.prefix >> 32) &* count) >> 32 }
-        var starts = [UInt32](repeating: 0, count: count + 1)
-        for element in elements { starts[bucket(element) &+ 1] &+= 1 }
-        for index in 0..<count { starts[index &+ 1] &+= starts[index] }
-        var sorted = elements
-        for element in elements {
-            sorted[Int(starts[bucket(element)])] = element
-            starts[bucket(element)] &+= 1
-        }
-        for next in 0..<count {
-            var index = next
-            while index > 0 {
-                let order = compare(sorted[index &- 1], sorted[index])
-                if order == 0 { return nil }
-                if order < 0 { break }
-                sorted.swapAt(index &- 1, index)
-                index &-= 1
+    private mutating func merge(_ elements: [SortedElement], into tree: inout Tree) -> PutOutcome {
+        guard tree.count > 0 else { return append(elements, to: &tree) ? .added : .noRoom }
+        guard elements.count <= Tree.countMax - tree.count else { return .noRoom }
+        var first = 0
+        while first < elements.count {
+            var (path, isFound) = tree.path(to: elements[first].record, arena.addresses)
+            if isFound { return .unchanged }
+            let end = endOfRun(in: elements, from: first, at: path, tree.format)
+            // Writing a leaf anew costs as much as a few insertions.
+            if end - first >= 4 {
+                let outcome = merge(elements[first..<end], at: &path, in: &tree)
+                guard outcome == .added else { return outcome }
+                first = end
+            } else {
+                guard insert(elements[first].record, at: &path, in: &tree) else { return .noRoom }
+                first += 1
             }
         }
-        return sorted
+        return .added
     }
 
-    /// Appends the elements of an image to a list's tree. False where there is no room.
-    mutating func append(list image: CollectionImage, to tree: inout Tree) -> Bool {
-        let (countMax, bytesMax) = (tree.leafCountMax, tree.leafBytesMax)
+    /// The end of the short elements that belong into the path's leaf. None do if it has a long record.
+    private func endOfRun(
+        in elements: [SortedElement], from first: Int, at path: Tree.Path, _ format: RecordFormat
+    ) -> Int {
+        var level = 1
+        while level <= path.top, path[index: level] == node(path, level).count - 1 { level += 1 }
+        let next = level <= path.top ? (parent: node(path, level), index: path[index: level] + 1) : nil
+        func belongs(_ record: Record) -> Bool {
+            guard format.byteCount(of: record) <= Pack.recordBytesMax else { return false }
+            guard let (parent, index) = next else { return true }
+            guard record.prefix == parent.prefix(index) else { return record.prefix < parent.prefix(index) }
+            return format.compare(parent.child(index).firstRecord, to: record) > 0
+        }
+        guard first + 1 < elements.count, belongs(elements[first + 1].record) else { return first }
+        var (end, hasLong) = (first, false)
+        node(path, 0).forEachReferenced { _ in hasLong = true }
+        while !hasLong, end < elements.count, belongs(elements[end].record) { end &+= 1 }
+        return end
+    }
+
+    /// Replaces the path's leaf by as many as its records and the elements need. All of them are short.
+    private mutating func merge(
+        _ elements: ArraySlice<SortedElement>, at path: inout Tree.Path, in tree: inout Tree
+    ) -> PutOutcome {
+        let (format, bytesMax, leaf) = (tree.format, tree.leafBytesMax, node(path, 0))
+        let total = leaf.count + elements.count
+        let leafCount = total <= tree.leafCountMax ? 1 : (total - 1) / tree.filledLeafCount + 1
+        let countMax = (total - 1) / leafCount + 1
+        return ByteRun.withScratch(2 * bytesMax + countMax) { scratch in
+            scratch.copy(from: leaf.payload, count: leaf.payloadBytes)
+            let old = Pack(
+                base: scratch, count: leaf.count, dataBytes: leaf.pack.dataBytes, addresses: leaf.addresses)
+            let (data, lengths) = (scratch + bytesMax, scratch + 2 * bytesMax)
+            var (at, next, isFirst) = (Pack.Position(), elements.startIndex, true)
+            while at.index < old.count || next < elements.endIndex {
+                var (count, dataBytes) = (0, 0)
+                while count < countMax, at.index < old.count || next < elements.endIndex {
+                    var order = at.index < old.count ? -1 : 1
+                    if order < 0, next < elements.endIndex {
+                        order = format.compare(old.bytes(at: at), to: elements[next].record)
+                    }
+                    if order == 0 { return .unchanged }
+                    let length = order < 0 ? old.size(at.index) : format.byteCount(of: elements[next].record)
+                    guard dataBytes &+ length &+ count < bytesMax else { break }
+                    if order < 0 {
+                        (data + dataBytes).copy(short: old.bytes(at: at))
+                        at = old.next(at)
+                    } else {
+                        format.writeInline(elements[next].record, to: data + dataBytes)
+                        next &+= 1
+                    }
+                    lengths[count] = UInt8(truncatingIfNeeded: length)
+                    (count, dataBytes) = (count &+ 1, dataBytes &+ length)
+                }
+                let hasRoom =
+                    isFirst
+                    ? emptyLeaf(payload: dataBytes + count, at: &path, in: &tree)
+                    : addLeaf(payload: dataBytes + count, at: &path, in: &tree)
+                guard hasRoom else { return .noRoom }
+                node(path, 0).fill(ByteRun(data, dataBytes), lengths: ByteRun(lengths, count))
+                recount(isFirst ? count - old.count : count, above: 0, path, in: &tree)
+                (path.position, isFirst) = (node(path, 0).pack.end, false)
+            }
+            return .added
+        }
+    }
+
+    /// Puts an empty leaf in the place of the path's. The caller fills it and corrects the counts.
+    private mutating func emptyLeaf(payload: Int, at path: inout Tree.Path, in tree: inout Tree) -> Bool {
+        guard let leaf = makeNode(level: 0, payload: payload, in: &tree) else { return false }
+        drop(node(path, 0), from: &tree)
+        (path.nodes[0], path.position) = (leaf.handle, Pack.Position())
+        if path.top == 0 {
+            tree.root = leaf.handle
+        } else {
+            node(path, 1).setChild(path[index: 1], leaf.handle)
+        }
+        return true
+    }
+
+    /// Inserts the elements of an image at the start or the end of a list's tree. False where there is no room.
+    mutating func insert(list image: CollectionImage, at start: Int, in tree: inout Tree) -> Bool {
+        let (countMax, bytesMax, others) = (tree.leafCountMax, tree.leafBytesMax, tree.count - start)
+        guard image.count <= Tree.countMax - tree.count else { return false }
         // A leaf is gathered in scratch memory, because its size is known only at its end.
-        return ByteRun.withScratch(bytesMax + countMax) { data in
+        return ByteRun.withScratch(bytesMax + 32 + countMax) { data in
             image.withElements { elements in
                 var rest = elements
+                let lengths = data + (bytesMax + 32)
                 while rest.count > 0 {
-                    var (ahead, count, dataBytes) = (rest, 0, 0)
-                    while ahead.count > 0, count < countMax {
-                        let key = CollectionImage.Stored(start: ahead.start).key
-                        guard key.count <= Pack.recordBytesMax, dataBytes &+ key.count &+ count < bytesMax
-                        else { break }
-                        (data + dataBytes).copy(short: key)
-                        data[bytesMax &+ count] = UInt8(truncatingIfNeeded: key.count)
-                        (ahead, count, dataBytes) = (
-                            ahead.dropping(8 &+ key.count), count &+ 1, dataBytes &+ key.count
-                        )
-                    }
-                    var path = tree.path(toRank: tree.count, arena.addresses)
+                    var path = tree.path(behind: tree.count - others, arena.addresses)
+                    let isAtEdge = path[index: 0] == 0 || path[index: 0] == node(path, 0).count
+                    let (ahead, count, dataBytes) = Self.gather(
+                        rest, into: data, lengths, countMax: isAtEdge ? countMax : 0, bytesMax: bytesMax)
                     // A few short records between long ones do not get a leaf of their own.
                     guard count >= 8 else {
                         let key = CollectionImage.Stored(start: rest.start).key
@@ -109,12 +152,9 @@ extension Shard {
                         rest = rest.dropping(8 + key.count)
                         continue
                     }
+                    if tree.count > 0 { unshare(&path, in: &tree) }
                     guard addLeaf(payload: dataBytes + count, at: &path, in: &tree) else { return false }
-                    let leaf = node(path, 0)
-                    leaf.payload.copy(from: data, count: dataBytes)
-                    (leaf.payload + dataBytes).copy(from: data + bytesMax, count: count)
-                    leaf.pack = Pack(
-                        base: leaf.payload, count: count, dataBytes: dataBytes, addresses: leaf.addresses)
+                    node(path, 0).fill(ByteRun(data, dataBytes), lengths: ByteRun(lengths, count))
                     recount(count, above: 0, path, in: &tree)
                     rest = ahead
                 }
@@ -123,15 +163,31 @@ extension Shard {
         }
     }
 
-    /// Adds records that sort behind all that the tree has. False where there is no room.
-    private mutating func append(_ elements: [Sorted], to tree: inout Tree) -> Bool {
-        let format = tree.format
-        func record(_ index: Int) -> Record {
-            let sorted = elements[index]
-            return Record(prefix: sorted.prefix, key: sorted.element.key, value: sorted.element.value)
+    /// Copies the first elements of a list's image, as far as they are short and fit a leaf. May write 32 bytes beyond `bytesMax`.
+    @inline(never) private static func gather(
+        _ elements: ByteRun, into data: Address, _ lengths: Address, countMax: Int, bytesMax: Int
+    ) -> (rest: ByteRun, count: Int, dataBytes: Int) {
+        var (rest, count, dataBytes) = (elements, 0, 0)
+        while rest.count > 0, count < countMax {
+            let key = CollectionImage.Stored(start: rest.start).key
+            guard dataBytes &+ key.count &+ count < bytesMax else { break }
+            if key.count <= 32, rest.count >= 40 {
+                (data + dataBytes).store(key.start.load(SIMD32<UInt8>.self))
+            } else {
+                guard key.count <= Pack.recordBytesMax else { break }
+                (data + dataBytes).copy(short: key)
+            }
+            lengths[count] = UInt8(truncatingIfNeeded: key.count)
+            (rest, count, dataBytes) = (rest.dropping(8 &+ key.count), count &+ 1, dataBytes &+ key.count)
         }
-        // A leaf that is searched keeps room for insertions.
-        let countMax = tree.leafCountMax * 3 / 4
+        return (rest, count, dataBytes)
+    }
+
+    /// Adds records that sort behind all that the tree has. False where there is no room.
+    private mutating func append(_ elements: [SortedElement], to tree: inout Tree) -> Bool {
+        let format = tree.format
+        func record(_ index: Int) -> Record { elements[index].record }
+        let countMax = tree.filledLeafCount
         var first = 0
         while first < elements.count {
             var (end, dataBytes) = (first, 0)

@@ -9,21 +9,41 @@ extension Shard {
         return put(Record(key: ByteRun(element)), .insert(rank), in: &list)
     }
 
+    /// From so many elements on, a large list gets them as leaves of their own.
+    package static var pushedAtOnceMin: Int { 128 }
+
     /// Inserts the elements of an image, in their order, at one end of a list. Each counts as a change.
-    /// - Returns: nil if the list would not be packed afterwards; then nothing has changed.
+    /// - Returns: nil if they are few and the list would not be packed afterwards; then nothing has changed.
     package mutating func insert(_ image: CollectionImage, atFront: Bool, in list: inout CollectionRef)
         -> PutOutcome?
     {
         precondition(list.kind == .list && image.kind == .list && image.count > 0, "a list gets elements")
         let (encoding, added) = encoding(for: image)
-        guard encoding == .listpack, view(of: list).isPacked,
-            packingLimits.encoding(
+        let staysPacked =
+            encoding == .listpack && view(of: list).isPacked
+            && packingLimits.encoding(
                 .list, count: list.count + image.count, bytes: view(of: list).byteCount + added, longest: 0,
                 longestRecord: 0, areNumbers: false) == .listpack
-        else { return nil }
-        let outcome = change(&list) { $0.insertPacked(image, bytes: added, atFront: atFront, in: &$1) }
+        guard staysPacked || image.count >= Self.pushedAtOnceMin else { return nil }
+        let outcome = change(&list) { shard, id in
+            staysPacked
+                ? shard.insertPacked(image, bytes: added, atFront: atFront, in: &id)
+                : shard.insertLeaves(of: image, atFront: atFront, in: &id)
+        }
         if outcome == .added { changes &+= UInt64(image.count - 1) }
         return outcome
+    }
+
+    private mutating func insertLeaves(of image: CollectionImage, atFront: Bool, in id: inout EntryID)
+        -> PutOutcome
+    {
+        guard entry(id).header.hasTrees || unpack(&id) else { return .noRoom }
+        let entry = Entry(id.handle, arena.addresses)
+        let before = entry.trees.main.count
+        let start = atFront ? 0 : before
+        if insert(list: image, at: start, in: &entry.trees.main) { return .added }
+        remove(ranks: start..<start + entry.trees.main.count - before, in: &entry.trees.main)
+        return .noRoom
     }
 
     package mutating func replace(at rank: Int, with element: RawSpan, in list: inout CollectionRef)
@@ -55,7 +75,7 @@ extension Shard {
         return outcome
     }
 
-    /// Creates a set or sorted set that is not there from all of its members at once, each of which counts as a change.
+    /// Creates a hash, set or sorted set that is not there from all of its members at once, each of which counts as a change.
     /// - Returns: false where they would be packed, one comes twice or there is no room; then nothing has changed.
     package mutating func create(_ set: inout CollectionRef, from image: CollectionImage) -> Bool {
         precondition(!set.exists && set.kind == image.kind, "an image fills a new key of its kind")

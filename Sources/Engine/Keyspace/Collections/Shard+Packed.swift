@@ -100,9 +100,13 @@ extension Shard {
         let old = entry(id)
         let (kind, pack) = (old.header.kind, old.pack(arena.addresses))
         var trees = Trees(kind, heap: arena.heap(of: id.handle))
-        let isWhole = pack.forEach(in: 0..<pack.count, reversed: false) {
-            append(kind.packFormat.read($0), kind, to: &trees) == .added
-        }
+        // A few elements are not worth sorting.
+        let isWhole =
+            pack.count > 16
+            ? buildSorted(view(of: id).image(), in: &trees) == .added
+            : pack.forEach(in: 0..<pack.count, reversed: false) {
+                append(kind.packFormat.read($0), kind, to: &trees) == .added
+            }
         guard isWhole, let moved = rebuild(id, flags: old.header.flags, valueLength: MemoryLayout<Trees>.size)
         else {
             for tree in trees.all { release(tree) }

@@ -23,6 +23,24 @@ extension CollectionView {
         return start..<max(start, tree.rank(of: path, addresses) + (isFound && includesEnd ? 1 : 0))
     }
 
+    /// Of the first key that begins with some bytes.
+    package func firstRank(withPrefix prefix: RawSpan) -> Int? {
+        let rank = rank(ofKey: prefix, after: false)
+        guard rank < count, case let key = self[rank].record.key, key.count >= prefix.byteCount else {
+            return nil
+        }
+        return ByteRun(key.start, prefix.byteCount).isEqual(to: ByteRun(prefix)) ? rank : nil
+    }
+
+    @inline(__always) func findInMap(_ key: ByteRun) -> Record? {
+        guard let (tree, addresses) = map else { return nil }
+        var (wanted, path) = (Record(mapKey: key), Tree.Path())
+        guard tree.bisectMap(wanted, &path, addresses) else { return nil }
+        let stored = TreeNode(path.nodes[0], addresses).pack.bytes(at: path.position)
+        wanted.value = RecordFormat.map.keyAndValue(of: stored).value
+        return wanted
+    }
+
     /// Visits the records of some ranks, as many at a time as lie side by side, until `body` answers false.
     ///
     /// A record is `key length | key | value`, the length in seven bits a byte. `lengths` has one byte for each record, and other

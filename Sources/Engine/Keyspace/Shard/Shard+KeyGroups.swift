@@ -35,7 +35,11 @@ extension Shard {
 
     /// Whether an entry is neither expired nor hidden.
     package func isListed(_ id: EntryID, at now: UnixMillis) -> Bool {
-        !isExpired(id, at: now) && !isHidden(key(of: id)) && !(reservesKeys && Self.isReserved(key(of: id)))
+        !isExpired(id, at: now) && isListed(key(of: id))
+    }
+
+    @inline(__always) func isListed(_ key: RawSpan) -> Bool {
+        !isHidden(key) && !(reservesKeys && Self.isReserved(key))
     }
 
     package func isHidden(_ key: RawSpan) -> Bool { Self.isPartial(key) || isInHiddenGroup(key) }

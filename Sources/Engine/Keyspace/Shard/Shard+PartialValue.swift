@@ -41,17 +41,14 @@ extension Shard {
             }
             begin(&value, .collection(kind, Trees(kind, heap: databases[value.database.number].heap)))
         }
-        defer { image = CollectionImage(kind: kind) }
+        defer { image.removeAll() }
         guard case .collection(_, var trees) = value.content, !isFlushed(value) else { return .stored }
         arena.exceedsLimit = isReplaying || value.isLoad
-        var (outcome, matched) = (PutOutcome.added, 0)
-        if kind == .list {
-            if !append(list: image, to: &trees.main) { outcome = .noRoom }
-        } else {
+        var (outcome, matched) = (buildSorted(image, in: &trees), 0)
+        if kind == .hash, trees.byKey.count > 0 {
             image.forEachRecord { record in
-                outcome = append(record, kind, to: &trees)
-                if kind == .hash, holds(record.key, trees.byKey) { matched += 1 }
-                return outcome == .added
+                if holds(record.key, trees.byKey) { matched += 1 }
+                return true
             }
         }
         if outcome == .added, let run = image.sortedRun { outcome = insert(run, in: &trees.main) }

@@ -11,6 +11,36 @@ extension Shard {
         databases[index].table.scan(from: cursor, into: &ids, hasher, arena.addresses)
     }
 
+    /// Steps of a scan, until `count` keys have been visited that are neither expired nor hidden, or `body` has answered false. Empty
+    /// buckets end it early, so that it is no long walk. Returns the next cursor.
+    package func scan(
+        in index: DatabaseIndex, from cursor: UInt64, count: Int, at now: UnixMillis,
+        _ body: (_ key: RawSpan, ValueKind) -> Bool
+    ) -> UInt64 {
+        let (table, addresses) = (databases[index].table, arena.addresses)
+        var (next, left, steps) = (cursor, count, count < .max / 10 ? 10 * count : .max)
+        var ids: [EntryID] = []
+        ids.reserveCapacity(min(count, 32) + 16)
+        repeat {
+            ids.removeAll(keepingCapacity: true)
+            repeat {
+                next = table.scan(from: next, into: &ids, hasher, addresses)
+                steps -= 1
+            } while next != 0 && steps > 0 && ids.count < min(left, 32)
+            // Unsafe: any address may be prefetched, and a key is read while the shard is borrowed.
+            for id in ids { unsafe Prefetch.line(addresses.address(of: id.handle)) }
+            for id in ids {
+                let entry = Entry(id.handle, addresses)
+                let bytes = unsafe entry.keyBytes
+                let key = unsafe RawSpan(_unsafeBytes: bytes)
+                guard !isExpired(entry, at: now), isListed(key) else { continue }
+                left -= 1
+                guard body(key, entry.header.kind) else { return next }
+            }
+        } while next != 0 && steps > 0 && left > 0
+        return next
+    }
+
     /// About how many keys of a database have expired and are not removed yet, from a random sample.
     package func estimateExpiredCount(in index: DatabaseIndex, at now: UnixMillis) -> Double {
         guard isDue(at: now), expiringCount(in: index) > 0 else { return 0 }

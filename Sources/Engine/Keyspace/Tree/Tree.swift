@@ -37,6 +37,8 @@ struct Tree: BitwiseCopyable {
 
     /// A leaf that is searched is kept short. An ordered map's are longer, because it is copied, trimmed and freed by the leaf.
     var leafCountMax: Int { format == .plain ? 1024 : format == .map ? 128 : 32 }
+    /// What a leaf gets when many records are added at once. The rest is room for insertions.
+    var filledLeafCount: Int { leafCountMax * 3 / 4 }
     var leafBytesMax: Int { (format == .plain ? 4096 : 2048) - TreeNode.headerBytes }
 
     /// The way to a position in a leaf. Level 0 is the leaf.
@@ -85,6 +87,13 @@ struct Tree: BitwiseCopyable {
             (total, node) = (node.weight(index), node.child(index))
         }
         (path.nodes[0], path.position) = (node.handle, node.pack.position(rank))
+        return path
+    }
+
+    /// To the position behind so many records, in the leaf of the last of them.
+    func path(behind count: Int, _ addresses: AddressMap) -> Path {
+        var path = path(toRank: max(0, count - 1), addresses)
+        if count > 0 { path.position = TreeNode(path.nodes[0], addresses).pack.next(path.position) }
         return path
     }
 

@@ -59,6 +59,13 @@ struct TreeNode {
         }
     }
 
+    /// Gives an empty leaf its records. It has room.
+    func fill(_ records: ByteRun, lengths: ByteRun) {
+        payload.copy(from: records.start, count: records.count)
+        (payload + records.count).copy(from: lengths.start, count: lengths.count)
+        pack = Pack(base: payload, count: lengths.count, dataBytes: records.count, addresses: addresses)
+    }
+
     /// Of a block that holds one long record.
     var record: ByteRun { ByteRun(payload, Int(base.load(UInt32.self, at: 4))) }
 

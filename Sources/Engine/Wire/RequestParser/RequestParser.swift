@@ -88,6 +88,11 @@ public struct RequestParser: ~Copyable, Sendable {
     /// Whether a request has been seen in part.
     public var isAmidRequest: Bool { progress.position | progress.searched != 0 }
 
+    /// What the argument at hand lacks when so many bytes of the request are there; 0 while its length is not known.
+    package func missingBytes(after count: Int) -> Int {
+        progress.bulk < 0 ? 0 : max(0, progress.position + progress.bulk + 2 - count)
+    }
+
     /// Looks for one request at the start of `bytes`.
     public mutating func next(
         _ bytes: RawSpan, limits: Limits, appendingTo ranges: inout [ArgumentRange]
