@@ -32,6 +32,11 @@ package struct Carry: ~Copyable {
         }
     }
 
+    /// Whether `bytes` end with all that it holds.
+    package func isEnd(of bytes: RawSpan) -> Bool {
+        count <= bytes.byteCount && buffer.bytes.from(start).isEqual(to: bytes.from(bytes.byteCount - count))
+    }
+
     /// Hands over everything. Returns where in `other` it starts.
     package mutating func moveOut(to other: inout ByteBuffer) -> Int {
         swap(&buffer, &other)

@@ -25,7 +25,7 @@ package struct ReplyOrder: ~Copyable {
     /// Above this many places a connection's further requests wait in its carry buffer, whatever the window.
     package static let capacity = 4096
     private static let windowAtFirst = 16
-    /// Bytes of replies that may be under way, judged by the latest, and as many of requests.
+    /// Bytes of replies that may be under way, judged by the latest, and at least as many of requests.
     private static let windowBytes = 256 << 10
     /// As large as a single request counts.
     private static let requestBytesMax = 1 << 30
@@ -46,7 +46,7 @@ package struct ReplyOrder: ~Copyable {
     @usableFromInline var places = UniqueArray<Place>()
     @usableFromInline var head = 0
     package private(set) var headTicket: UInt32 = 0
-    /// Bytes of requests that other cores have and have not answered. One may come on top of `windowBytes`.
+    /// Bytes of requests that other cores have and have not answered. One may come on top of their limit.
     package private(set) var awaitedBytes: UInt32 = 0
     private var parked = ByteBuffer()
     /// While replies ahead of the queue are held back: the first ticket that they do not wait for.
@@ -79,10 +79,13 @@ package struct ReplyOrder: ~Copyable {
     package var nextTicket: UInt32 { headTicket &+ UInt32(count) }
 
     /// No further request may be asked for until replies have come.
-    /// - Parameter bytes: what replies of other cores have taken lately. A connection's own window knows its first ones only
-    ///   when they are there, and who asks for much and leaves would have all of it made in vain.
-    package func isFull(repliesTaking bytes: Int) -> Bool {
-        count >= window || max(count &* bytes, Int(awaitedBytes)) >= Self.windowBytes
+    /// - Parameters:
+    ///   - bytes: what replies of other cores have taken lately. A connection's own window knows its first ones only
+    ///     when they are there, and who asks for much and leaves would have all of it made in vain.
+    ///   - requestBytes: so many may be under way, if that is more than `windowBytes`.
+    package func isFull(repliesTaking bytes: Int, requestBytes: Int = 0) -> Bool {
+        count >= window || count &* bytes >= Self.windowBytes
+            || Int(awaitedBytes) >= max(requestBytes, Self.windowBytes)
     }
 
     /// Whether the replies ahead of the queue should wait for those in it, to be sent together. They wait for what had been

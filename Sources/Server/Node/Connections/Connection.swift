@@ -182,6 +182,11 @@ struct Connection: ~Copyable {
     /// Further requests wait in `carry`.
     var mustCarry: Bool { !carry.isEmpty || !flags.isDisjoint(with: .refusing) }
 
+    /// So many more bytes will probably complete the request in `carry`: its present argument, and a few short ones.
+    var bytesToEndRequest: Int {
+        flags.isDisjoint(with: .refusing) ? parser.missingBytes(after: carry.count) + 256 : .max
+    }
+
     var dropsOutput: Bool { flags.contains(.dropsOutput) }
 
     /// Nothing more is executed for it.

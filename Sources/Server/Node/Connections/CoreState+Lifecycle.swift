@@ -398,4 +398,16 @@ extension CoreState {
         }
         connections[slot].carry.append(bytes)
     }
+
+    /// Gives up the beginning of a request if it still lies at the end of `bytes`, and may be parsed there. Returns its length.
+    mutating func dropCarry(ifEndOf bytes: RawSpan, slot: Int) -> Int? {
+        guard connections[slot].flags.isDisjoint(with: .refusing), connections[slot].carry.isEnd(of: bytes)
+        else { return nil }
+        let count = connections[slot].carry.count
+        var buffer = ByteBuffer()
+        _ = connections[slot].carry.moveOut(to: &buffer)
+        if buffer.capacity > 0 { bufferPool.takeBack(buffer, bytesMax: tuning.pooledBytesMax) }
+        connections[slot].parser.reset()
+        return count
+    }
 }

@@ -1,4 +1,5 @@
 import Commands
+import Hooks
 import Keyspace
 import Reactor
 import Wire
@@ -50,7 +51,7 @@ extension Core where Ring: ~Copyable {
         guard !state.connections[slot].isLeaving else { return }
         let base =
             stopped < requests.upperBound
-            ? Int(batch.requests[stopped].base) : source.endOfRequests(in: batch)
+            ? Int(batch.requests[stopped].base) : batch.endOfRequests(of: source)
         // What was parsed ahead of the stop, the incomplete tail included, is parsed again later.
         state.connections[slot].parser = RequestParser()
         state.connections[slot].carry.removeAll()

@@ -44,8 +44,7 @@ extension Core where Ring: ~Copyable {
         } else if state.connections[slot].mustCarry {
             carry(event)
         } else {
-            batch.sources.append(BatchSource(event, firstRequest: batch.requests.count))
-            parse(slot: slot, buffer: event.buffer, count: Int(event.count))
+            parse(event, from: 0)
         }
     }
 
@@ -55,8 +54,20 @@ extension Core where Ring: ~Copyable {
         // What it asked before, in this turn, comes first; that may also block it or send it away. Blocked, it
         // begins its carry anew with what was not executed: only then may these bytes follow.
         executeBatch()
+        let (count, head) = (Int(event.count), state.connections[slot].bytesToEndRequest)
+        var taken = 0
+        if head < count - CoreTuning.carryWorthPooling {
+            // Only the end of the request is copied. What follows is parsed in place, unless the connection has to wait.
+            state.carry(ring.bytes(of: event.buffer, count: head), slot: slot)
+            executeCarried(slot: slot)
+            if let unparsed = state.dropCarry(ifEndOf: ring.bytes(of: event.buffer, count: head), slot: slot)
+            {
+                return parse(event, from: head - unparsed)
+            }
+            taken = head
+        }
         if !state.connections[slot].isLeaving {
-            state.carry(ring.bytes(of: event.buffer, count: Int(event.count)), slot: slot)
+            state.carry(ring.bytes(of: event.buffer, count: count).from(taken), slot: slot)
         }
         ring.recycle(event.buffer)
         executeCarried(slot: slot)
@@ -64,8 +75,10 @@ extension Core where Ring: ~Copyable {
 
     /// Parses a receive buffer in place. When the batch is full in the middle of it, the batch is executed and
     /// parsing goes on behind it.
-    private mutating func parse(slot: Int, buffer: BufferID, count: Int) {
-        var base = 0
+    private mutating func parse(_ event: Event, from start: Int) {
+        let (slot, buffer, count) = (Int(event.socket.slot), event.buffer, Int(event.count))
+        batch.sources.append(BatchSource(event, from: start, firstRequest: batch.requests.count))
+        var base = start
         while base < count {
             let outcome = state.parseOne(
                 slot: slot, ring.bytes(of: buffer, count: count).from(base), base: base, into: &batch)
@@ -119,10 +132,15 @@ extension Core where Ring: ~Copyable {
             switch outcome {
             case .request(let length):
                 base += length
-                let isLarge = length >= max(ByteBuffer.mappedMin, carried.count - base)
+                let isLarge = length >= max(HopBatch.adoptedBytesMin, carried.count - base)
                 guard batch.isFull || isLarge || state.mustParseSingly(slot: slot) else { continue }
+                let request = base - length..<base
+                if isLarge, carried.capacity <= min(4 * length, HopBatch.bytesMax) {
+                    state.outbox.offered = BytesIdentity(carried.bytes.extracting(request))
+                }
                 isComplete = executeCarriedBatch(slot: slot, carried, parsedTo: &base)
-                if isComplete, isLarge {
+                if state.outbox.endOffer(of: request, in: &carried) { base = 0 }
+                if isComplete, isLarge, length >= ByteBuffer.mappedMin {
                     // Before the next request, which may be the EXEC that makes another copy.
                     carried.releasePrefix(base)
                     base = 0

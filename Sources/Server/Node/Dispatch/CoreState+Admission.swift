@@ -181,7 +181,10 @@ extension CoreState {
     /// Whether the request names a subcommand that is none or has another number of arguments; if so, says so.
     mutating func refusesSubcommand(_ slot: Int, _ call: borrowing Call) -> Bool {
         let start = beginReply(slot: slot)
-        guard case .refused = CommandTable.resolve(call.arguments, reply: &connections[slot].reply) else {
+        guard
+            case .refused = CommandTable.resolve(
+                call.arguments, of: call.command, reply: &connections[slot].reply)
+        else {
             return false
         }
         noteRefused(slot, call)

@@ -1,4 +1,5 @@
 import Commands
+import Hooks
 import Keyspace
 import Reactor
 import Replication

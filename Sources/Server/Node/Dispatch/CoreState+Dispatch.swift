@@ -183,7 +183,9 @@ extension CoreState {
     }
 
     /// Whether another request of the connection may wait for its reply.
-    func mayAwaitMore(_ slot: Int) -> Bool { !connections[slot].order.isFull(repliesTaking: hopReplyBytes) }
+    func mayAwaitMore(_ slot: Int) -> Bool {
+        !connections[slot].order.isFull(repliesTaking: hopReplyBytes, requestBytes: tuning.blockedCarryLimit)
+    }
 
     /// Something is in the way of a connection's next request. Returns nil if it is not in the way of this one.
     @inline(never)

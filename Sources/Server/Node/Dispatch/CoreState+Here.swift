@@ -14,7 +14,7 @@ extension CoreState {
         var progress = Progress.goOn
         var index = StatIndex(call.command)
         let waitingBefore = control.clientCount
-        switch CommandTable.resolve(call.arguments, reply: &connections[slot].reply) {
+        switch CommandTable.resolve(call.arguments, of: call.command, reply: &connections[slot].reply) {
         case .refused:
             noteRefused(slot, call)
             noteError(slot: slot, at: start)

@@ -1,3 +1,4 @@
+import Hooks
 import Keyspace
 
 // Entries and values of a batch are fetched while the requests before them are executed; their buckets have been since parsing.

@@ -2,6 +2,7 @@ import Caching
 import Cluster
 import ClusterProtocol
 import Commands
+import Hooks
 import Keyspace
 import Service
 import Synchronization

@@ -87,11 +87,13 @@ extension CoreState {
 
     /// RANDOMKEY: begins with a shard drawn by chance, and goes on to the next while a shard is empty.
     mutating func draw(_ slot: Int, _ call: borrowing Call) -> Progress {
-        let first = UInt16.random(in: 0..<UInt16(coreCount))
+        let ticket = awaitPlace(slot: slot)
+        let bits = (statistics.chance ^ UInt64(ticket)) &* 0x9E37_79B9_7F4A_7C15
+        let first = UInt16(((bits >> 32) * UInt64(coreCount)) >> 32)
         outbox.request(
             call,
             of: .drawing(
-                connections[slot].socket, ticket: awaitPlace(slot: slot),
+                connections[slot].socket, ticket: ticket,
                 next: (first + 1) % UInt16(coreCount), empty: 0, isInSlowLog: false),
             version: connections[slot].reply.version, from: CoreID(rawValue: first))
         return waitForAnswer(slot)
@@ -143,7 +145,7 @@ extension CoreState {
         let range = [ArgumentRange(offset: 0, length: UInt32(name.count))]
         let call = Call(
             request.command, Arguments(bytes: name.span.raw, ranges: range.span), hash: .none,
-            database: request.database, now: now, flags: request.flags, random: UInt64.random(in: 0 ... .max))
+            database: request.database, now: now, flags: request.flags)
         outbox.request(
             call,
             of: .drawing(
@@ -156,18 +158,4 @@ extension CoreState {
 /// Keys of all shards, added up by them.
 private final class KeyCount: Sendable {
     let value = Atomic<Int>(0)
-}
-
-/// What a step of SCAN has found on the shards that it has come to the end of.
-struct ScanFound {
-    struct Step: FlatMapKey {
-        let socket: SocketID
-        let ticket: UInt32
-
-        var mapHash: UInt64 { UInt64(socket.slot) << 32 | UInt64(ticket) }
-    }
-
-    var count = 0
-    /// As bulks.
-    var keys: [UInt8] = []
 }

@@ -1,58 +1,7 @@
 import BasicContainers
 import Commands
-import Keyspace
-import Reactor
+import Hooks
 import Wire
-
-/// A parsed request that waits to be executed within this turn.
-struct PendingRequest {
-    /// Slot of its connection.
-    var slot: UInt32
-    /// Where it starts in the bytes of its source.
-    var base: UInt32
-    var length: UInt32
-    /// Its arguments among the batch's ranges.
-    var firstRange: UInt32
-    var rangeCount: UInt32
-    /// nil when the name is unknown.
-    var command: CommandID?
-    /// Of its first key, where it has one.
-    var hash: KeyHash
-}
-
-/// A receive buffer whose requests stand in the batch.
-struct BatchSource {
-    var buffer: BufferID
-    /// Bytes received into it.
-    var count: Int32
-    var slot: UInt32
-    /// Its requests in the batch.
-    var firstRequest: UInt32
-    var requestsEnd: UInt32
-    /// Where the bytes start that no batch has executed, nor a carry taken.
-    var parsedStart: Int32
-    /// How far it has been parsed.
-    var parsedEnd: Int32
-    /// Fully parsed: goes back to the ring after execution.
-    var isFinished: Bool
-
-    init(_ event: Event, firstRequest: Int) {
-        buffer = event.buffer
-        count = event.count
-        slot = event.socket.slot
-        self.firstRequest = UInt32(firstRequest)
-        requestsEnd = UInt32(firstRequest)
-        parsedStart = 0
-        parsedEnd = 0
-        isFinished = false
-    }
-
-    /// Where its last request in the batch ends.
-    func endOfRequests(in batch: borrowing RequestBatch) -> Int {
-        let last = batch.requests[Int(requestsEnd) - 1]
-        return Int(last.base + last.length)
-    }
-}
 
 /// The requests of a turn between parsing and execution. Lives on one core.
 ///
@@ -95,6 +44,12 @@ struct RequestBatch: ~Copyable {
     func argument(_ range: Int, in bytes: RawSpan) -> RawSpan {
         let range = ranges[range]
         return bytes.extracting(Int(range.offset)..<(Int(range.offset) + Int(range.length)))
+    }
+
+    /// Where the last request of a source ends.
+    func endOfRequests(of source: BatchSource) -> Int {
+        let last = requests[Int(source.requestsEnd) - 1]
+        return Int(last.base + last.length)
     }
 
     /// The last source is parsed to its end.

@@ -127,7 +127,9 @@ extension CoreState {
             if let next = ahead.entry(behind: index, of: count) { prefetchEntry(of: body.requests[next]) }
             if let next = ahead.value(behind: index, of: count) { prefetchValue(of: body.requests[next]) }
             let request = body.requests[index]
-            if request.isChained, body.endsChain(index - 1) {
+            if request.command == .exec || request.isQueued {
+                if !request.isQueued { serveExec(at: index, &body, of: origin, mayWait: true) }
+            } else if request.isChained, body.endsChain(index - 1) {
                 body.requests[index].isSkipped = true
             } else if !ordering.locks.isIdle,
                 mustWait(
@@ -205,6 +207,10 @@ extension CoreState {
         for charge in batch.body.charges { charge?.release() }
         deliverAll(batch.body)
         if let realTime { letTimePass(from: realTime) }
+        if batch.body.isAdopting {
+            bufferPool.takeBack(
+                exchange(&batch.body.bytes, with: ByteBuffer()), bytesMax: tuning.pooledBytesMax)
+        }
         outbox.recycle(batch)
     }
 
@@ -214,7 +220,10 @@ extension CoreState {
             case .nobody: continue
             case .connection(let socket, let ticket):
                 if body.loans.byteCount > 0, deliverLoan(index, of: body, to: socket, ticket) { continue }
-                if feedsAOF, commands.profile(of: body.requests[index].command).flags.contains(.write) {
+                if feedsAOF,
+                    body.requests[index].transaction.writes
+                        || commands.profile(of: body.requests[index].command).flags.contains(.write)
+                {
                     noteWrite(of: socket)
                 }
                 if body.requests[index].flags.contains(.mayBlock),

@@ -6,53 +6,11 @@ import MemoryBudget
 import Reactor
 import Wire
 
-/// One request on its way to the core that owns its key.
-struct HopRequest {
-    /// Where its bytes start in the batch.
-    var base: UInt32
-    var length: UInt32
-    /// Its arguments among the batch's ranges.
-    var firstRange: UInt32
-    var rangeCount: UInt32
-    /// Who asked, on the origin core.
-    var asker: Asker
-    var hash: KeyHash
-    var command: CommandID
-    var database: DatabaseIndex
-    var version: RESPVersion
-    var flags: CallFlags
-    /// A redirect names the port of the transport that the cluster bus does not use.
-    var usesOtherPort = false
-    /// Set by the owner on a part of a read that may show half of a multi-shard write. It has no reply.
-    var isTorn = false
-    /// A blocking command that may run only if the request before it has its reply.
-    var isChained = false
-    /// Set by the owner on such a command that it has not run.
-    var isSkipped = false
-}
-
-/// Where a reply goes on the core that asked.
-enum Asker {
-    /// The place `ticket` in the reply order of a connection.
-    case connection(SocketID, ticket: UInt32)
-    /// Part `part` of a gathered command (MGET, DBSIZE, ...) of the origin core, which began at that time of `MultiWrites`.
-    case gathering(id: UInt32, part: UInt16, began: UInt64)
-    /// The same for a step of SCAN on shard `shard`: the cursor in the reply is the shard's own. `goesOn`: the step has begun on
-    /// the shard before. `isInSlowLog`: and took so long there that the slow log has it.
-    case scanning(SocketID, ticket: UInt32, shard: UInt16, goesOn: Bool, isInSlowLog: Bool)
-    /// The same for RANDOMKEY, which asks shard after shard for a key until one has one; so many have none.
-    case drawing(SocketID, ticket: UInt32, next: UInt16, empty: UInt16, isInSlowLog: Bool)
-    /// The repeat of a read that waits under `stampede-prefix`.
-    case waitingRead(SocketID, number: UInt32)
-    /// The client wants no reply, or it travels elsewhere.
-    case nobody
-}
-
 /// A turn's requests from one core to another, and later their replies: one message each way.
 ///
 /// Owned by one core at a time: the origin fills it and posts it, the owner of the keys executes it and posts it
 /// back, the origin takes the replies out and puts it into its pool. Request bytes are copied (some 100 bytes
-/// each), so that no receive buffer is pinned while another core is busy.
+/// each), so that no receive buffer is pinned while another core is busy. A large request brings the buffer that it was collected in.
 final class HopBatch: @unchecked Sendable {
     /// Requests after which another batch is begun; all leave at the end of the turn.
     static let requestsMax = 256
@@ -60,6 +18,8 @@ final class HopBatch: @unchecked Sendable {
     static let bytesWorthAnother = 16 << 20
     /// More than this its offsets cannot tell.
     static let bytesMax = Int(UInt32.max)
+    /// A request of so many bytes is worth a batch of its own, to save the copy.
+    static let adoptedBytesMin = 32 << 10
 
     let origin: CoreID
     var body = Body()
@@ -84,6 +44,10 @@ final class HopBatch: @unchecked Sendable {
         /// By request, as far as any has a limit: what its reply counts against.
         var charges: [ReplyCharge?] = []
         var loans = BatchLoans()
+        /// For each EXEC: how many commands follow it, and what its client watches.
+        var transactions: [(count: Int, watched: WatchList)] = []
+        /// Its one request lies in a connection's buffer, which becomes `bytes` before the batch is posted.
+        var isAdopting = false
     }
 }
 
@@ -104,6 +68,27 @@ extension HopBatch.Body {
         bytes.append(call.arguments.bytes)
         for index in 0..<call.arguments.count { ranges.append(call.arguments.ranges[index]) }
         finish(call, base, firstRange, call.hash, asker, version)
+    }
+
+    /// Adds the only request, without its bytes.
+    mutating func append(adopting call: borrowing Call, from asker: Asker, version: RESPVersion) {
+        for index in 0..<call.arguments.count { ranges.append(call.arguments.ranges[index]) }
+        finish(call, 0, 0, call.hash, asker, version)
+        (requests[0].length, isAdopting) = (UInt32(call.arguments.bytes.byteCount), true)
+    }
+
+    /// Adds an EXEC, and copies its commands behind it.
+    mutating func append(
+        exec: HopRequest, _ queued: Range<Int>, of other: borrowing HopBatch.Body, _ watched: WatchList
+    ) {
+        requests.append(exec)
+        requests[requests.count - 1].transaction.place = UInt8(transactions.count)
+        transactions.append((queued.count, watched))
+        for index in queued {
+            var request = other.requests[index]
+            request.isQueued = true
+            append(request, of: other)
+        }
     }
 
     /// Copies a request of another batch.
@@ -217,6 +202,8 @@ extension HopBatch.Body {
     /// Makes it ready to be filled again; memory is kept up to a bound.
     mutating func reset() {
         loans.reset()
+        isAdopting = false
+        if !transactions.isEmpty { transactions.removeAll(keepingCapacity: true) }
         if !charges.isEmpty { charges.removeAll(keepingCapacity: charges.capacity <= 1 << 12) }
         bytes.removeAll(keepingCapacity: bytes.capacity <= 1 << 18)
         ranges.removeAll(keepingCapacity: ranges.capacity <= 1 << 14)

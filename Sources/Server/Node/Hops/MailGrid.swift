@@ -1,4 +1,5 @@
 import Hooks
+import Locking
 import Reactor
 
 /// The messages of one turn from one core to another. Owned by one core at a time; the recipient reuses it for its own mail.

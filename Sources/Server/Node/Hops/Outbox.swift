@@ -1,4 +1,5 @@
 import BasicContainers
+import Buffers
 import Commands
 import Hooks
 import Keyspace
@@ -22,6 +23,7 @@ struct Outbox: ~Copyable {
         var isOpen: Bool { !body.isEmpty }
         var hasRoom: Bool {
             body.requests.count < HopBatch.requestsMax && body.bytes.count < HopBatch.bytesWorthAnother
+                && !body.isAdopting
         }
     }
 
@@ -44,6 +46,10 @@ struct Outbox: ~Copyable {
     /// The other cores that got the mail that was published last, and have to be woken for it.
     private(set) var posted: [CoreID] = []
 
+    /// A large request that need not be copied, and the batch that has taken it.
+    var offered: BytesIdentity?
+    private var adopter: (batch: HopBatch, owner: CoreID)?
+
     /// Batches kept for reuse; and small ones, of which each transaction under way has its own, up to the second number.
     static let (pooledMax, smallPooledMax) = (64, 1024)
 
@@ -59,8 +65,31 @@ struct Outbox: ~Copyable {
 
     /// Adds a request to the batch for `owner`.
     mutating func request(_ call: borrowing Call, of asker: Asker, version: RESPVersion, from owner: CoreID) {
-        openBatch(for: owner, call)
+        guard offered == nil || offered != BytesIdentity(call.arguments.bytes) else {
+            beginBatch(for: owner, timeOfHolders: call.timeOfHolders)
+            (offered, adopter) = (nil, open[owner.index].batch.map { ($0, owner) })
+            return open[owner.index].body.append(adopting: call, from: asker, version: version)
+        }
+        openBatch(for: owner, timeOfHolders: call.timeOfHolders)
         open[owner.index].body.append(call, from: asker, version: version)
+    }
+
+    /// If a batch has taken the `offered` request, it gets the buffer in which that lies. What follows the request stays with the caller.
+    mutating func endOffer(of request: Range<Int>, in buffer: inout ByteBuffer) -> Bool {
+        offered = nil
+        guard let (batch, owner) = adopter.take() else { return false }
+        seal(owner)
+        batch.body.bytes.append(buffer.bytes.from(request.upperBound))
+        swap(&buffer, &batch.body.bytes)
+        batch.body.requests[0].base = UInt32(request.lowerBound)
+        return true
+    }
+
+    /// Adds a transaction whose commands all belong to `owner`.
+    mutating func request(exec: HopRequest, of transaction: Transaction, from owner: CoreID) {
+        openBatch(for: owner, timeOfHolders: nil)
+        open[owner.index].body.append(
+            exec: exec, 0..<transaction.count, of: transaction.commands.body, transaction.watched)
     }
 
     /// Adds a request with some of its keys only.
@@ -68,7 +97,7 @@ struct Outbox: ~Copyable {
         _ call: borrowing Call, keyIndices: ArraySlice<Int>, step: Int, hash: KeyHash, of asker: Asker,
         version: RESPVersion, from owner: CoreID
     ) {
-        openBatch(for: owner, call)
+        openBatch(for: owner, timeOfHolders: call.timeOfHolders)
         open[owner.index].body.append(
             call, keyIndices: keyIndices, step: step, hash: hash, from: asker, version: version)
     }
@@ -78,7 +107,7 @@ struct Outbox: ~Copyable {
         _ call: borrowing Call, replacingFirst replacement: RawSpan, of asker: Asker, version: RESPVersion,
         from owner: CoreID
     ) {
-        openBatch(for: owner, call)
+        openBatch(for: owner, timeOfHolders: call.timeOfHolders)
         open[owner.index].body.append(
             call, replacingFirst: replacement, from: asker, version: version)
     }
@@ -104,10 +133,9 @@ struct Outbox: ~Copyable {
     /// A batch to fill.
     mutating func emptyBatch() -> HopBatch { pool.popLast() ?? HopBatch(origin: id) }
 
-    /// Makes sure that the batch for `owner` can take the call, which must be added next.
+    /// Makes sure that the batch for `owner` can take a request, which must be added next.
     @inline(__always)
-    private mutating func openBatch(for owner: CoreID, _ call: borrowing Call) {
-        let timeOfHolders = call.flags.contains(.holdsKeys) ? call.now : nil
+    private mutating func openBatch(for owner: CoreID, timeOfHolders: UnixMillis?) {
         let fits =
             open[owner.index].isOpen && open[owner.index].timeOfHolders == timeOfHolders
             && open[owner.index].hasRoom
@@ -174,6 +202,7 @@ struct Outbox: ~Copyable {
     /// Posts the turn's mail, fills `posted`, and returns the number of messages for other cores. Mail to oneself stays addressed:
     /// it is worked off in the next turn, which must not sleep before.
     mutating func publish(through office: inout PostOffice) -> Int {
+        precondition(adopter == nil, "a batch has its bytes before it is posted")
         var count = 0
         for recipient in recipients where recipient != id {
             seal(recipient)
@@ -218,4 +247,8 @@ struct Outbox: ~Copyable {
         isRecipient[recipient.index] = true
         recipients.append(recipient)
     }
+}
+
+extension Call {
+    fileprivate var timeOfHolders: UnixMillis? { flags.contains(.holdsKeys) ? now : nil }
 }

@@ -1,4 +1,5 @@
 import Hooks
+import Locking
 import Reactor
 
 /// Sends and receives one core's mail. Lives on that core.
@@ -108,7 +109,7 @@ struct PostOffice: ~Copyable {
         var latest = lastFenceTime
         for core in fence.recipients { latest = max(latest, inboxes[core.index].clock) }
         lastFenceTime = fence.complete(notBefore: latest + 1)
-        fence.raiseClocks(of: inboxes, to: lastFenceTime)
+        fence.raiseClocks { inboxes[$0.index].raiseClock(to: lastFenceTime) }
         if earlierFences.count < Self.fencesKept { earlierFences.append(fence) }
     }
 
@@ -203,7 +204,7 @@ struct PostOffice: ~Copyable {
         for index in fenced.indices {
             let envelope = fenced[index]
             if let fence = envelope.fence, let time = fence.time(orPostponePast: limit), time <= limit {
-                fence.raiseClocks(of: inboxes, to: time)
+                fence.raiseClocks { inboxes[$0.index].raiseClock(to: time) }
                 due.append(Due(time: time, sender: envelope.sender, arrival: envelope.arrival))
             } else {
                 fenced.swapAt(kept, index)

@@ -1,5 +1,6 @@
 import Admin
 import Commands
+import Hooks
 import Service
 import Reactor
 import Wire

@@ -32,10 +32,16 @@ extension CoreState {
         detachTransaction(slot)
         connections[slot].lastCommand = StatIndex(.exec)
         let requestBytes = transaction.bytes
-        let parts = divide(transaction, among: cores)
         let account = replyAccount(slot)?.forTransaction()
-        for part in parts { part.charge(to: account) }
         let isOrdered = connections[slot].flags.contains(anyOf: .spread)
+        if cores.count == 1, cores[0] != id, !isOrdered, account == nil, transaction.fitsBatch,
+            !isPrimaryLink(slot)
+        {
+            hop(slot, transaction, to: cores[0])
+            return .goOn
+        }
+        let parts = divide(transaction, among: cores)
+        for part in parts { part.charge(to: account) }
         if cores == [id], !isOrdered, !mustWait(transaction) {
             executeHere(transaction, parts, slot)
             enforceLimits(slot)
@@ -91,6 +97,20 @@ extension CoreState {
         endReply(slot: slot, since: start)
     }
 
+    /// All of it is on another core: it travels among the turn's requests, and the two cores share no object.
+    private mutating func hop(_ slot: Int, _ transaction: Transaction, to owner: CoreID) {
+        let ticket = awaitPlace(slot: slot, requestBytes: transaction.usedBytes)
+        var exec = HopRequest(
+            base: 0, length: 0, firstRange: 0, rangeCount: 0,
+            asker: .connection(connections[slot].socket, ticket: ticket),
+            hash: .none, command: .exec, database: connections[slot].database,
+            version: connections[slot].reply.version, flags: [])
+        exec.transaction.writes = transaction.writes
+        statistics.counters.hops &+= UInt64(1 + transaction.count)
+        outbox.request(exec: exec, of: transaction, from: owner)
+        outbox.recycle(transaction.commands)
+    }
+
     /// Its replies have been taken out.
     mutating func recycle(_ transaction: Transaction, _ parts: [MultiPart]) {
         for part in parts { if let batch = part.commands { outbox.recycle(batch) } }
@@ -102,32 +122,73 @@ extension CoreState {
     /// Executes the commands that are here, one behind the other and all at one time, unless a watched key that is here has changed.
     mutating func executeCommands(_ part: MultiPart, at time: UnixMillis) {
         guard !part.hasChanged, let batch = part.commands else { return }
+        executeAsOne(at: time) { $0.serveAll(&batch.body, of: batch.origin) }
+    }
+
+    @inline(__always)
+    private mutating func executeAsOne(at time: UnixMillis, _ commands: (inout CoreState) -> Void) {
         let realTime = stopTime(at: time)
         let isWholeBlock = effects.isOn && !journaling.isCollecting
         if isWholeBlock {
             effects.noteRemovals(of: &shard, at: now)
             effects.beginTransaction()
         }
-        serveAll(&batch.body, of: batch.origin)
+        commands(&self)
         if isWholeBlock { effects.endTransaction() }
         letTimePass(from: realTime)
     }
 
-    /// Lists the keys of the commands that are here, and those watched. False if one of the commands concerns all there are.
-    func listLockKeys(of batch: HopBatch, _ transaction: Transaction, in list: inout [Locks.Key]) -> Bool {
-        for watch in transaction.watched.watches where watch.core == id {
-            for key in watch.keys { list.append(.init(hash: key.hash.rawValue)) }
+    /// An EXEC among the requests of another core. If a key is locked, it waits with its commands in a batch of their own.
+    @inline(never)
+    mutating func serveExec(at index: Int, _ body: inout HopBatch.Body, of origin: CoreID, mayWait: Bool) {
+        let exec = body.requests[index]
+        let (count, watched) = body.transactions[Int(exec.transaction.place)]
+        let queued = index + 1..<index + 1 + count
+        defer { for index in queued { body.requests[index].asker = .nobody } }
+        if mayWait, !ordering.locks.isIdle {
+            var list: [Locks.Key] = []
+            let keys = listLockKeys(of: queued, in: body, watched, to: &list) ? list : nil
+            if ordering.locks.areLocked(keys) {
+                let single = HopBatch(origin: origin)
+                single.body.append(exec: exec, queued, of: body, watched)
+                body.requests[index].asker = .nobody
+                return setAside(single, keys)
+            }
         }
-        return listLockKeys(of: batch.body, in: &list)
+        followTime(to: statistics.cyclesMark)
+        body.replies.version = exec.version
+        if hasChanged(watched) {
+            body.replies.nullArray()
+        } else {
+            body.replies.array(count)
+            let mayLend = exchange(&body.loans.areAllowed, with: false)
+            executeAsOne(at: now) {
+                for index in queued { $0.serveOne(body.requests[index], at: index, &body, of: origin) }
+            }
+            body.loans.areAllowed = mayLend
+        }
+        _ = statistics.noteCall(StatIndex(.exec), tracksLatency: tuning.tracksLatency)
+        if shard.awaited.hasWritten { serveWaiters() }
     }
 
-    private func listLockKeys(of requests: borrowing HopBatch.Body, in list: inout [Locks.Key]) -> Bool {
-        for request in requests.requests {
+    /// Lists the keys of the commands that are here, and those watched. False if one of the commands concerns all there are.
+    func listLockKeys(of batch: HopBatch, _ transaction: Transaction, in list: inout [Locks.Key]) -> Bool {
+        listLockKeys(of: batch.body.requests.indices, in: batch.body, transaction.watched, to: &list)
+    }
+
+    private func listLockKeys(
+        of queued: Range<Int>, in body: borrowing HopBatch.Body, _ watched: WatchList,
+        to list: inout [Locks.Key]
+    ) -> Bool {
+        for watch in watched.watches where watch.core == id {
+            for key in watch.keys { list.append(.init(hash: key.hash.rawValue)) }
+        }
+        for request in body.requests[queued] {
             if case .firstKey = commands.profile(of: request.command).route {
                 list.append(.init(hash: request.hash.rawValue))
                 continue
             }
-            guard let some = lockKeys(of: requests.call(of: request, at: now, tuning)) else { return false }
+            guard let some = lockKeys(of: body.call(of: request, at: now, tuning)) else { return false }
             list += some
         }
         return true

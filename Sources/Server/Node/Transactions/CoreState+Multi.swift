@@ -1,4 +1,5 @@
 import Commands
+import Hooks
 import Service
 import Wire
 

@@ -106,6 +106,9 @@ final class Transaction: @unchecked Sendable {
     /// Whether each command can be executed by one core.
     var isDivisible: Bool { owners.count == count && count > 0 }
 
+    /// Whether it is worth copying into a batch of requests, and needs nothing of this object where it is executed.
+    var fitsBatch: Bool { count <= 64 && commands.body.bytes.count <= 16 << 10 && routing.check == nil }
+
     /// Whether each core of `parts` can execute its commands without knowing what the others have: not if they have watched keys.
     func isIndependent(in parts: [MultiPart]) -> Bool {
         parts.allSatisfy { $0.commands != nil } && (parts.count == 1 || watched.isEmpty)

@@ -1,0 +1,62 @@
+import Commands
+import Keyspace
+import Reactor
+import Wire
+
+/// One request on its way to the core that owns its key.
+@usableFromInline
+package struct HopRequest: Sendable {
+    /// Where its bytes start in the batch.
+    @usableFromInline package var base: UInt32
+    @usableFromInline package var length: UInt32
+    /// Its arguments among the batch's ranges.
+    @usableFromInline package var firstRange: UInt32
+    @usableFromInline package var rangeCount: UInt32
+    /// Who asked, on the origin core.
+    @usableFromInline package var asker: Asker
+    @usableFromInline package var hash: KeyHash
+    @usableFromInline package var command: CommandID
+    @usableFromInline package var database: DatabaseIndex
+    @usableFromInline package var version: RESPVersion
+    @usableFromInline package var flags: CallFlags
+    /// A redirect names the port of the transport that the cluster bus does not use.
+    @usableFromInline package var usesOtherPort = false
+    /// Set by the owner on a part of a read that may show half of a multi-shard write. It has no reply.
+    @usableFromInline package var isTorn = false
+    /// A blocking command that may run only if the request before it has its reply.
+    @usableFromInline package var isChained = false
+    /// Set by the owner on such a command that it has not run.
+    @usableFromInline package var isSkipped = false
+    /// A command of the transaction whose EXEC stands before it. Its reply is a part of that one's.
+    @usableFromInline package var isQueued = false
+    /// Of an EXEC: its place among the batch's `transactions`, and whether one of its commands writes.
+    @usableFromInline package var transaction: (place: UInt8, writes: Bool) = (0, false)
+
+    @inlinable package init(
+        base: UInt32, length: UInt32, firstRange: UInt32, rangeCount: UInt32, asker: Asker, hash: KeyHash,
+        command: CommandID,
+        database: DatabaseIndex, version: RESPVersion, flags: CallFlags
+    ) {
+        (self.base, self.length, self.firstRange, self.rangeCount) = (base, length, firstRange, rangeCount)
+        (self.asker, self.hash, self.command) = (asker, hash, command)
+        (self.database, self.version, self.flags) = (database, version, flags)
+    }
+}
+
+/// Where a reply goes on the core that asked.
+@usableFromInline
+package enum Asker: Sendable {
+    /// The place `ticket` in the reply order of a connection.
+    case connection(SocketID, ticket: UInt32)
+    /// Part `part` of a gathered command (MGET, DBSIZE, ...) of the origin core, which began at that time of `MultiWrites`.
+    case gathering(id: UInt32, part: UInt16, began: UInt64)
+    /// The same for a step of SCAN on shard `shard`: the cursor in the reply is the shard's own. `goesOn`: the step has begun on
+    /// the shard before. `isInSlowLog`: and took so long there that the slow log has it.
+    case scanning(SocketID, ticket: UInt32, shard: UInt16, goesOn: Bool, isInSlowLog: Bool)
+    /// The same for RANDOMKEY, which asks shard after shard for a key until one has one; so many have none.
+    case drawing(SocketID, ticket: UInt32, next: UInt16, empty: UInt16, isInSlowLog: Bool)
+    /// The repeat of a read that waits under `stampede-prefix`.
+    case waitingRead(SocketID, number: UInt32)
+    /// The client wants no reply, or it travels elsewhere.
+    case nobody
+}
