@@ -72,6 +72,11 @@ def faults(cells: list[Cell]) -> list[Cell]:
     return [cell for cell in cells if cell.ratio(1) > BAR or cell.ratio(2) > BAR and cell.name not in atomic.names()]
 
 
+def _growing(cells: list[Cell]) -> list[tuple[str, int, list[float]]]:
+    """`growth`, without values that have to be copied between two cores."""
+    return [row for row in growth(cells) if row[1] == 1 or row[0] not in atomic.names()]
+
+
 def _worst(cell: Cell) -> float:
     return max(cell.ratio(cores) for cores in CORES)
 
@@ -101,14 +106,14 @@ def _listing(head: str, cells: list[Cell], name: Callable[[Cell], str] = lambda 
 
 def text(cells: list[Cell], above: float) -> str:
     slow = sorted((cell for cell in _commands(cells) if _worst(cell) > above), key=_worst, reverse=True)
-    growing = [[name, cores, *(f"{ratio:.2f}".replace("nan", "-") for ratio in ratios)] for name, cores, ratios in growth(cells)]
+    growing = [[name, cores, *(f"{ratio:.2f}".replace("nan", "-") for ratio in ratios)] for name, cores, ratios in _growing(cells)]
     parts = [
         "CPU time per operation over the best peer's. Means are geometric.",
         _summary(cells) if _commands(cells) else "",
         _listing("Workload", [cell for cell in cells if cell.family == WORKLOADS]),
         _listing(f"Above {above:g}" if above else "Cell", slow),
         _listing(f"Above {BAR:g}, and not for atomicity", sorted(faults(cells), key=_worst, reverse=True)),
-        table.markdown(["Grows faster than the peer", "Cores", *(f"n={size}" for size in SIZES)], growing) if growing else "",
+        table.markdown(["Grows faster than the peer, and not for atomicity", "Cores", *(f"n={size}" for size in SIZES)], growing) if growing else "",
     ]
     return "\n\n".join(filter(None, parts))
 
@@ -126,7 +131,8 @@ def section(saved: Result) -> str:
         f"Measured by `perf/commands` with {saved.options.get('connections', CONNECTIONS)} connections "
         f"on {host['cores']} CPUs ({host['cpu']}), beside Redis {saved.programs['redis']['version']} and "
         f"Valkey {saved.programs['valkey']['version']}.\nFor {len({name for name, _, _ in growth(cells)})} of {len(dearest)} loads, the "
-        "ratio at least doubles with the size and ends above 1.",
+        "ratio at least doubles with the size and ends above 1; "
+        f"for {len({name for name, _, _ in _growing(cells)})} of them, not only because their keys lie on two cores.",
     ]
     if missing := set(SIZES) - {cell.size for cell in cells}:
         parts[-1] += f" This run left out n = {', '.join(map(str, sorted(missing)))}."

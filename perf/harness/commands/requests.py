@@ -1,6 +1,6 @@
 """How a load becomes bytes.
 
-A load is a template: commands separated by `;`, with these placeholders. `n` is the size: 10, 100 or 1,000.
+A load is a template: commands separated by `;`, with these placeholders. `n` is the size: 10, 100, 1,000 or 10,000.
 
     {key} {other}   keys that hold the load's data; half of their members are the same
     {small}         a key of the same type with 10 members
@@ -22,11 +22,13 @@ import random
 from dataclasses import dataclass
 
 SIZES = (10, 100, 1000)
+# Measured only on request.
+LARGE_SIZE = 10_000
 CONNECTIONS = 16
 CONNECTIONS_MAX = 64
 PIPELINE = 16
 # Keys for each connection. Operations share the larger keys, so that filling stays cheap.
-KEYS_BY_SIZE = {10: 16, 100: 4, 1000: 1}
+KEYS_BY_SIZE = {10: 16, 100: 4, 1000: 1, LARGE_SIZE: 1}
 ROLES = ("key", "other", "small")
 # The database with the originals from which each load's keys are copied.
 ORIGINALS = 1
@@ -64,7 +66,10 @@ class Load:
 
     @property
     def sizes(self) -> tuple[int, ...]:
-        return SIZES if self.is_sized else SIZES[:1]
+        if not self.is_sized:
+            return SIZES[:1]
+        # These would need a thousand connections, or seconds for one command.
+        return SIZES if self.subscribe or self.template.startswith("LCS") else (*SIZES, LARGE_SIZE)
 
 
 @dataclass(frozen=True)
