@@ -87,7 +87,7 @@ public enum Decimal {
 
     /// The text of a value below 10^8, first digit in the lowest byte, and how many bytes it takes.
     @inlinable @inline(__always)
-    static func shortText(_ value: UInt64) -> (word: UInt64, length: Int) {
+    package static func shortText(_ value: UInt64) -> (word: UInt64, length: Int) {
         if value < 10 { return (0x30 &+ value, 1) }
         if value < 100 {
             let tens = value / 10

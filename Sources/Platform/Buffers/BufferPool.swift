@@ -12,7 +12,7 @@ import Wire
 @usableFromInline
 package struct BufferPool: ~Copyable {
     /// Buffers above this size are freed.
-    @inlinable package static var capacityMax: Int { 2 << 20 }
+    @inlinable package static var capacityMax: Int { 4 << 20 }
     /// Bytes kept at most, of a node without a limit.
     package static let bytesMax = 16 << 20
     /// Bytes that are never trimmed.

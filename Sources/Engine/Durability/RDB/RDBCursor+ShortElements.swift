@@ -82,7 +82,13 @@ extension RDBCursor {
         let width = 1 &<< (first & 3)
         let unused = 64 &- 8 &* width
         digits.truncate(to: 0)
-        Decimal.append(Int64(bitPattern: bytes.halfWord(at: offset &+ 1) &<< unused) &>> unused, to: &digits)
+        let number = Int64(bitPattern: bytes.halfWord(at: offset &+ 1) &<< unused) &>> unused
+        if 0..<100_000_000 ~= number {
+            let (word, length) = Decimal.shortText(UInt64(number))
+            digits.append(word: word, length: length)
+        } else {
+            Decimal.append(number, to: &digits)
+        }
         offset &+= 1 &+ width
         return (-1, digits.count)
     }

@@ -66,9 +66,16 @@ struct StreamDecoder: ~Copyable {
         throws(RDBError)
     {
         var text = ByteBuffer()
-        try cursor.readText(into: &text)
-        guard text.count == 16 else { throw .value("a stream node's key is no entry ID") }
-        let (first, string) = (StreamID(text.bytes, at: 0), try cursor.string())
+        let first: StreamID
+        let key = try cursor.string()
+        if case .plain(let range) = key, range.count == 16 {
+            first = StreamID(cursor.bytes, at: range.lowerBound)
+        } else {
+            guard cursor.append(key, to: &text) else { throw .compression }
+            guard text.count == 16 else { throw .value("a stream node's key is no entry ID") }
+            first = StreamID(text.bytes, at: 0)
+        }
+        let string = try cursor.string()
         if case .plain(let range) = string {
             return try nodes.read(cursor.bytes.extracting(range), from: first, into: &image)
         }

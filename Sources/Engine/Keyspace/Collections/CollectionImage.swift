@@ -9,6 +9,8 @@ import Memory
     private var bytes: [UInt8] = []
     /// The memory that the elements take here.
     package private(set) var byteCount = 0
+    /// The length of the longest key or value. Scores do not count.
+    private(set) var longest = 0
     /// Of hash fields.
     package private(set) var deadlines: [(field: [UInt8], time: UnixMillis)] = []
     /// Further elements of an ordered map, which `count`, `byteCount` and `forEach` leave out.
@@ -26,7 +28,7 @@ import Memory
     }
 
     /// Keeps the room.
-    mutating func removeAll() { (count, byteCount, deadlines, sortedRun) = (0, 0, [], nil) }
+    mutating func removeAll() { (count, byteCount, longest, deadlines, sortedRun) = (0, 0, 0, [], nil) }
 
     /// Appends to an image's unused room. Its functions are inlined into other modules; each returns false if the room is too small.
     @usableFromInline @frozen package struct Writer: ~Copyable {
@@ -34,6 +36,7 @@ import Memory
         @usableFromInline var room: Int
         /// Of the elements that it has appended.
         @usableFromInline package internal(set) var count: Int
+        @usableFromInline var longest: Int
 
         /// Not for a sorted set. Only hashes and ordered maps have values.
         @inlinable @inline(__always) package mutating func append(_ key: RawSpan, value: RawSpan) -> Bool {
@@ -65,6 +68,7 @@ import Memory
                     next.store(ScorePrefix.of(score), at: 8 &+ length)
                 }
                 let size = length &+ scoreBytes
+                longest = max(longest, length)
                 (next, room, offset, left) = (
                     next + (8 &+ size), room &- 8 &- size, offset &+ 1 &+ size, left &- 1
                 )
@@ -76,6 +80,7 @@ import Memory
         @inlinable @inline(__always) mutating func append(_ key: ByteRun, _ value: ByteRun) -> Bool {
             guard let place = open(key, valueCount: value.count) else { return false }
             place.copy(short: value)
+            longest = max(longest, value.count)
             return true
         }
 
@@ -93,21 +98,22 @@ import Memory
             start.store(UInt64(UInt32(key.count)) | UInt64(UInt32(valueCount)) << 32)
             (start + 8).copy(short: key)
             (next, room, count) = (start + size, room &- size, count &+ 1)
+            longest = max(longest, key.count)
             return start + (8 &+ key.count)
         }
     }
 
     /// Lends the room that `reserve` or earlier growth has left.
     @inline(__always) package mutating func write(_ body: (inout Writer) -> Void) {
-        let start = byteCount
+        let (start, known) = (byteCount, longest)
         // Unsafe: the writer stays within the array, and cannot leave the closure.
-        let (room, added) = unsafe bytes.withUnsafeMutableBytes { buffer in
+        let (room, added, most) = unsafe bytes.withUnsafeMutableBytes { buffer in
             let free = unsafe ByteRun(UnsafeRawBufferPointer(buffer)).dropping(start)
-            var writer = Writer(next: free.start, room: free.count, count: 0)
+            var writer = Writer(next: free.start, room: free.count, count: 0, longest: known)
             body(&writer)
-            return (writer.room, writer.count)
+            return (writer.room, writer.count, writer.longest)
         }
-        (byteCount, count) = (bytes.count - room, count + added)
+        (byteCount, count, longest) = (bytes.count - room, count + added, most)
     }
 
     package mutating func append(_ key: RawSpan) {

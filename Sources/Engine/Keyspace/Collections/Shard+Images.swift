@@ -95,6 +95,14 @@ extension Shard {
         guard mayFit, image.deadlines.isEmpty, least <= PackingLimits.bytesMax else {
             return (kind.treeEncoding, 0)
         }
+        // Short texts take one byte for each length, so their sum is known.
+        if kind == .list || kind == .hash, image.longest < 127 {
+            bytes = least + (kind == .hash ? image.count : 0)
+            let encoding = packingLimits.encoding(
+                kind, count: image.count, bytes: bytes, longest: image.longest,
+                longestRecord: 2 * image.longest + 1, areNumbers: false)
+            return (encoding, bytes)
+        }
         defer { withExtendedLifetime(image) {} }
         for element in CollectionImage.StoredElements(rest: image.withElements { $0 }) {
             let record = element.record(kind)
