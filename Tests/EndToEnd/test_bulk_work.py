@@ -149,3 +149,31 @@ def test_copied_renamed_and_moved_collections_are_whole_and_independent(node, si
             assert client.ask(read[0], "a", *read[1:]) == expected, read[0]
             client.ask("RESTORE", "b", 0, client.ask("DUMP", "a"))
             assert client.ask(read[0], "b", *read[1:]) == expected, read[0]
+
+
+def test_many_elements_in_one_command_equal_redis(node1, redis):
+    chance = random.Random(5)
+    with node1.connect() as ours, redis.connect() as theirs:
+        both = _both(ours, theirs)
+        for longest in (3, 40, 400):
+            both("DEL", "list")
+            for count in (6, 127, 128, 1, 900, 128, 9000):
+                words = [chance.randbytes(chance.randrange(longest)) for _ in range(2 * count)]
+                both(chance.choice(["LPUSH", "RPUSH"]), "list", *words[:count])
+                both("DEL", "hash")
+                both("HSET", "hash", *words)
+                both("HMGET", "hash", *words)
+            both("LRANGE", "list", 0, -1)
+
+
+def test_key_patterns_equal_redis(node, redis):
+    names = ["", "a", "ab", "abc", "abd", "ab*", "ab\\", "b", "a[b", "abcdefghij", "abcdefghiJ"]
+    patterns = ["", "*", "**", "a", "a*", "ab*", "ab**", "abc*", "ab?", "ab\\*", "ab\\", "a[b]*", "a[b", "*b", "a*c", "abcdefghij*", "x*"]
+    with node.connect() as ours, redis.connect() as theirs:
+        _both(ours, theirs)("MSET", *(word for name in names for word in (name, 1)))
+        _both(ours, theirs)("SADD", "set", *names)
+        for pattern in patterns:
+            assert sorted(ours.ask("KEYS", pattern)) == sorted(theirs.ask("KEYS", pattern)), pattern
+            for scan in [("SCAN", 0), ("SSCAN", "set", 0)]:
+                found, expected = (client.ask(*scan, "MATCH", pattern, "COUNT", 1000) for client in (ours, theirs))
+                assert (found[0], sorted(found[1])) == (expected[0], sorted(expected[1])), pattern

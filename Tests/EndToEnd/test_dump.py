@@ -156,6 +156,27 @@ def test_elements_of_every_form_survive_a_round_trip(node1, redis, count, longes
             assert ours.ask("OBJECT", "ENCODING", "new") == ours.ask("OBJECT", "ENCODING", "k")
 
 
+@pytest.mark.parametrize("kind", ["set", "hash", "zset"])
+def test_a_payload_of_several_batches_is_restored_whole(node1, redis, kind):
+    members = [b"%030d" % number for number in range(120_000)]
+    write, read, words = {
+        "set": ("SADD", "SMISMEMBER", lambda number: (members[number],)),
+        "hash": ("HSET", "HMGET", lambda number: (members[number], number)),
+        "zset": ("ZADD", "ZMSCORE", lambda number: (number % 977, members[number])),
+    }[kind]
+    with node1.connect(timeout=60) as ours, redis.connect(timeout=60) as theirs:
+        theirs.ask(write, "k", *(word for number in range(len(members)) for word in words(number)))
+        expected = theirs.ask(read, "k", *members)
+        # The second payload is in the order of this node's own trees.
+        for source in (theirs, ours):
+            assert ours.ask("RESTORE", "k", 0, source.ask("DUMP", "k"), "REPLACE") == b"OK"
+            is_equal = ours.ask(read, "k", *members) == expected
+            assert is_equal
+        if kind == "zset":
+            is_in_order = ours.ask("ZRANGE", "k", 0, -1) == theirs.ask("ZRANGE", "k", 0, -1)
+            assert is_in_order
+
+
 def with_footer(body: bytes) -> bytes:
     payload = body + b"\x0a\x00"
     return payload + crc64(payload).to_bytes(8, "little")

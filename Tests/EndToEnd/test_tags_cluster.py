@@ -96,10 +96,19 @@ def test_through_the_proxy_and_its_copies(cluster):
         heat(client, nodes[2], "a")
         invalidate(nodes[0], "t")
         eventually(lambda: client.ask("GET", "a") is None, "the copy stays")
-        nodes[1].kill()
-        # The error comes from the node that passes it on, or from the proxy if that is the dead one.
-        error = client.ask("TAG.INVALIDATE", "t")
-        assert nodes[1].id in error or error.startswith("CLUSTERDOWN") and f"{nodes[1]}:" in error
+
+
+@pytest.mark.parametrize("dead", [0, 1])
+def test_the_proxy_asks_another_primary_when_its_choice_has_died(cluster, dead):
+    nodes = cluster.start(2, PATIENT)
+    cluster.form(primaries=2)
+    with Proxy("--cluster", nodes[0]) as proxy, proxy.connect(timeout=20) as client:
+        assert [client.ask("TAG.SET", key, "v", "TAGS", "t") for key in "ba"] == [b"OK", b"OK"]
+        nodes[dead].kill()
+        assert nodes[dead].id in client.ask("TAG.INVALIDATE", "t")
+        assert client.ask("GET", "ab"[dead]) is None
+        assert len(client.ask("TIME")) == 2
+        assert client.ask("CONFIG", "GET", "databases") == [b"databases", b"1"]
 
 
 def test_invalidations_while_a_slot_moves_atomically(cluster):
