@@ -406,8 +406,14 @@ extension CoreState {
         let count = connections[slot].carry.count
         var buffer = ByteBuffer()
         _ = connections[slot].carry.moveOut(to: &buffer)
-        if buffer.capacity > 0 { bufferPool.takeBack(buffer, bytesMax: tuning.pooledBytesMax) }
+        recycle(carried: buffer)
         connections[slot].parser.reset()
         return count
+    }
+
+    /// A small buffer has not come from the pool, which would fill up with its like.
+    mutating func recycle(carried buffer: consuming ByteBuffer) {
+        guard buffer.capacity >= CoreTuning.carryWorthPooling else { return }
+        bufferPool.takeBack(buffer, bytesMax: tuning.pooledBytesMax)
     }
 }

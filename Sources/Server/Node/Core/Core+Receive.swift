@@ -188,7 +188,7 @@ extension Core where Ring: ~Copyable {
     /// Puts back what is left of the carried bytes.
     private mutating func keepCarried(slot: Int, _ carried: consuming ByteBuffer, from base: Int) {
         if state.connections[slot].isLeaving || base == carried.count {
-            state.bufferPool.takeBack(carried, bytesMax: state.tuning.pooledBytesMax)
+            state.recycle(carried: carried)
         } else {
             state.connections[slot].carry = Carry(carried, from: base)
         }

@@ -207,10 +207,7 @@ extension CoreState {
         for charge in batch.body.charges { charge?.release() }
         deliverAll(batch.body)
         if let realTime { letTimePass(from: realTime) }
-        if batch.body.isAdopting {
-            bufferPool.takeBack(
-                exchange(&batch.body.bytes, with: ByteBuffer()), bytesMax: tuning.pooledBytesMax)
-        }
+        if batch.body.isAdopting { recycle(carried: exchange(&batch.body.bytes, with: ByteBuffer())) }
         outbox.recycle(batch)
     }
 
