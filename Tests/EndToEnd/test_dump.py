@@ -177,6 +177,25 @@ def test_a_payload_of_several_batches_is_restored_whole(node1, redis, kind):
             assert is_in_order
 
 
+@pytest.mark.parametrize("count", [300, 380, 420, 5000])
+@pytest.mark.parametrize("odd_every", [3, 11, 10**6])
+def test_long_lists_keep_their_order_and_encoding_and_refuse_damage(node1, count, odd_every):
+    """Runs of short elements go straight into leaves; numbers and long elements lie between them."""
+    dice = random.Random(count)
+    odd = [b"7", b"-40000", b"", dice.randbytes(63), dice.randbytes(64), b"a" * 300]
+    words = [dice.choice(odd) if number % odd_every == 1 else dice.randbytes(dice.randrange(1, 40)) for number in range(count)]
+    with node1.connect() as ours:
+        ours.ask("RPUSH", "k", *words)
+        payload = ours.ask("DUMP", "k")
+        assert ours.ask("RESTORE", "new", 0, payload) == b"OK"
+        assert ours.ask("OBJECT", "ENCODING", "new") == ours.ask("OBJECT", "ENCODING", "k")
+        body = payload[:-10]
+        recounted = [b"\x01" + (0x4000 | stated).to_bytes(2, "big") + body[3:] for stated in (0, 9, count - 1, count + 1)]
+        for bad in (*recounted, *(body[:-cut] for cut in (1, 2, 33, 70))):
+            assert ours.ask("RESTORE", "new", 0, with_footer(bad), "REPLACE") == "ERR Bad data format"
+        assert ours.ask("LRANGE", "new", 0, -1) == words
+
+
 def with_footer(body: bytes) -> bytes:
     payload = body + b"\x0a\x00"
     return payload + crc64(payload).to_bytes(8, "little")

@@ -13,14 +13,24 @@ extension DumpPayload {
         -> LoadOutcome?
     {
         let (type, end) = (payload.byte(at: 0), payload.byteCount - footerLength)
-        guard end > 8 * RDBSplitter.pieceBytes, RDBLayout.hasParts(type), let kind = RDB.kind(ofType: type)
-        else { return nil }
+        guard end > RDBSplitter.pieceBytes, RDBLayout.hasParts(type), let kind = RDB.kind(ofType: type) else {
+            return nil
+        }
+        // An element takes at most one byte more here than in a pack, and only if it has 64.
+        let isLongList = type == 1 && shard.isTooLargeToPack(listBytes: end - end / 64 - 16)
+        guard isLongList || kind == .stream || end > 8 * RDBSplitter.pieceBytes else { return nil }
         var cursor = RDBCursor(payload.extracting(0..<end), at: 1)
         var decoder = CollectionDecoder(type: type, version: version(of: payload))
         var image = CollectionImage(kind: kind)
         var outcome = LoadOutcome.stored
         do throws(RDBError) {
+            // Just the number of elements.
+            if isLongList { try decoder.decode(&cursor, until: 2, into: &image) }
             while outcome == .stored, !decoder.isComplete || cursor.offset < end {
+                if isLongList, !decoder.moveShortElements(&cursor, to: &value, in: &shard) {
+                    outcome = .noRoom
+                    break
+                }
                 let stop = cursor.offset + RDBSplitter.pieceBytes
                 if decoder.isComplete {
                     try cursor.readDeadlines(until: min(stop, end), into: &image)

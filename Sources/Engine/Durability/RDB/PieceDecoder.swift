@@ -35,6 +35,19 @@ struct CollectionDecoder: ~Copyable {
         if layout.isComplete { try stream.finishGroup() }
     }
 
+    /// Of a list of type 1 that needs trees, before its next element: moves short elements straight into them. False where there is no room.
+    mutating func moveShortElements(
+        _ cursor: inout RDBCursor, to value: inout PartialValue, in shard: inout Shard
+    ) -> Bool {
+        guard layout.type == 1, let left = layout.shortElementsLeft else { return true }
+        guard
+            let taken = shard.append(prefixed: cursor.bytes.from(cursor.offset), atMost: left, toList: &value)
+        else { return false }
+        cursor.offset += taken.bytes
+        if taken.elements > 0 { layout.pass(shortElements: taken.elements) }
+        return true
+    }
+
     /// False if the next part is no such element, or does not end before `end`.
     private mutating func readShortElements(
         _ cursor: inout RDBCursor, until end: Int, into image: inout CollectionImage

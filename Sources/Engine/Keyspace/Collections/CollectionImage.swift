@@ -28,7 +28,10 @@ import Memory
     }
 
     /// Keeps the room.
-    mutating func removeAll() { (count, byteCount, longest, deadlines, sortedRun) = (0, 0, 0, [], nil) }
+    mutating func removeAll() {
+        (count, byteCount, longest, deadlines) = (0, 0, 0, [])
+        sortedRun?.removeAll()
+    }
 
     /// Appends to an image's unused room. Its functions are inlined into other modules; each returns false if the room is too small.
     @usableFromInline @frozen package struct Writer: ~Copyable {

@@ -129,60 +129,6 @@ extension Shard {
         return true
     }
 
-    /// Inserts the elements of an image at the start or the end of a list's tree. False where there is no room.
-    mutating func insert(list image: CollectionImage, at start: Int, in tree: inout Tree) -> Bool {
-        let (countMax, bytesMax, others) = (tree.leafCountMax, tree.leafBytesMax, tree.count - start)
-        guard image.count <= Tree.countMax - tree.count else { return false }
-        // A leaf is gathered in scratch memory, because its size is known only at its end.
-        return ByteRun.withScratch(bytesMax + 32 + countMax) { data in
-            image.withElements { elements in
-                var rest = elements
-                let lengths = data + (bytesMax + 32)
-                while rest.count > 0 {
-                    var path = tree.path(behind: tree.count - others, arena.addresses)
-                    let isAtEdge = path[index: 0] == 0 || path[index: 0] == node(path, 0).count
-                    let (ahead, count, dataBytes) = Self.gather(
-                        rest, into: data, lengths, countMax: isAtEdge ? countMax : 0, bytesMax: bytesMax)
-                    // A few short records between long ones do not get a leaf of their own.
-                    guard count >= 8 else {
-                        let key = CollectionImage.Stored(start: rest.start).key
-                        guard insert(Record(key: key), at: &path, in: &tree, isEdge: true) else {
-                            return false
-                        }
-                        rest = rest.dropping(8 + key.count)
-                        continue
-                    }
-                    if tree.count > 0 { unshare(&path, in: &tree) }
-                    guard addLeaf(payload: dataBytes + count, at: &path, in: &tree) else { return false }
-                    node(path, 0).fill(ByteRun(data, dataBytes), lengths: ByteRun(lengths, count))
-                    recount(count, above: 0, path, in: &tree)
-                    rest = ahead
-                }
-                return true
-            }
-        }
-    }
-
-    /// Copies the first elements of a list's image, as far as they are short and fit a leaf. May write 32 bytes beyond `bytesMax`.
-    @inline(never) private static func gather(
-        _ elements: ByteRun, into data: Address, _ lengths: Address, countMax: Int, bytesMax: Int
-    ) -> (rest: ByteRun, count: Int, dataBytes: Int) {
-        var (rest, count, dataBytes) = (elements, 0, 0)
-        while rest.count > 0, count < countMax {
-            let key = CollectionImage.Stored(start: rest.start).key
-            guard dataBytes &+ key.count &+ count < bytesMax else { break }
-            if key.count <= 32, rest.count >= 40 {
-                (data + dataBytes).store(key.start.load(SIMD32<UInt8>.self))
-            } else {
-                guard key.count <= Pack.recordBytesMax else { break }
-                (data + dataBytes).copy(short: key)
-            }
-            lengths[count] = UInt8(truncatingIfNeeded: key.count)
-            (rest, count, dataBytes) = (rest.dropping(8 &+ key.count), count &+ 1, dataBytes &+ key.count)
-        }
-        return (rest, count, dataBytes)
-    }
-
     /// Adds records that sort behind all that the tree has. False where there is no room.
     private mutating func append(_ elements: [SortedElement], to tree: inout Tree) -> Bool {
         let format = tree.format

@@ -7,6 +7,12 @@ struct SortedRun: Sendable {
     /// One for each record; `Pack.outside` stands for the next of `longLengths`.
     fileprivate var lengths: [UInt8] = []
     fileprivate var longLengths: [Int] = []
+
+    mutating func removeAll() {
+        records.removeAll(keepingCapacity: true)
+        lengths.removeAll(keepingCapacity: true)
+        longLengths = []
+    }
 }
 
 extension CollectionImage {

@@ -66,6 +66,28 @@ extension Shard {
         return outcome == .added ? .stored : outcome == .noRoom ? .noRoom : .duplicate
     }
 
+    /// Whether a list whose elements have at least so many bytes, with one more for each, needs trees.
+    package func isTooLargeToPack(listBytes bytes: Int) -> Bool {
+        packingLimits.encoding(.list, count: 0, bytes: bytes, longest: 0, longestRecord: 0, areNumbers: false)
+            != .listpack
+    }
+
+    /// Appends elements to a list without an image, while they are many and each follows its length in one byte below 64.
+    /// - Returns: how many elements and bytes it has taken; nil where there is no room.
+    package mutating func append(prefixed input: RawSpan, atMost count: Int, toList value: inout PartialValue)
+        -> (elements: Int, bytes: Int)?
+    {
+        if value.isEmpty {
+            begin(&value, .collection(.list, Trees(.list, heap: databases[value.database.number].heap)))
+        }
+        guard case .collection(.list, var trees) = value.content, !isFlushed(value) else { return (0, 0) }
+        arena.exceedsLimit = isReplaying || value.isLoad
+        let before = trees.main.count
+        let rest = append(prefixed: ByteRun(input), atMost: count, to: &trees.main)
+        (arena.exceedsLimit, value.content) = (isReplaying, .collection(.list, trees))
+        return rest.map { (trees.main.count - before, input.byteCount - $0.count) }
+    }
+
     private func holds(_ field: ByteRun, _ tree: Tree) -> Bool {
         tree.count > 0 && tree.find(memberHasher.record(field, .empty, .hashedPair), arena.addresses) != nil
     }
