@@ -107,13 +107,14 @@ def _listing(head: str, cells: list[Cell], name: Callable[[Cell], str] = lambda 
 def text(cells: list[Cell], above: float) -> str:
     slow = sorted((cell for cell in _commands(cells) if _worst(cell) > above), key=_worst, reverse=True)
     growing = [[name, cores, *(f"{ratio:.2f}".replace("nan", "-") for ratio in ratios)] for name, cores, ratios in _growing(cells)]
+    heads = ["Grows faster than the peer, and not for atomicity", "Cores", *(f"n={size}" for size in SIZES)]
     parts = [
         "CPU time per operation over the best peer's. Means are geometric.",
         _summary(cells) if _commands(cells) else "",
         _listing("Workload", [cell for cell in cells if cell.family == WORKLOADS]),
         _listing(f"Above {above:g}" if above else "Cell", slow),
         _listing(f"Above {BAR:g}, and not for atomicity", sorted(faults(cells), key=_worst, reverse=True)),
-        table.markdown(["Grows faster than the peer, and not for atomicity", "Cores", *(f"n={size}" for size in SIZES)], growing) if growing else "",
+        table.markdown(heads, growing) if growing else "",
     ]
     return "\n\n".join(filter(None, parts))
 
