@@ -51,11 +51,11 @@ extension GroupWriter {
             let id = shard.view(of: stream).id(at: rank)
             var entry = shard.view(of: stream).pendingEntry(at: rank)
             entry.isIndexed = true
-            try shard.put(.pending(of: name).adding(id), entry.bytes, in: &stream)
+            try shard.put(.pending(id, of: name), entry.bytes, in: &stream)
             try shard.put(.delivery(of: id, at: entry.deliveredMillis, in: name), ShortBytes(), in: &stream)
         }
         group.indexesDeliveries = true
-        try shard.put(.groups.adding(name), group.bytes, in: &stream)
+        try shard.put(.group(name), group.bytes, in: &stream)
     }
 }
 

@@ -31,7 +31,7 @@ struct GroupWriter {
     )
         throws(CommandError)
     {
-        let key = StreamKey.consumers(of: name).adding(consumer)
+        let key = StreamKey.consumer(consumer, of: name)
         let (old, now) = (shard.view(of: stream).times(of: key), call.now.rawValue)
         let new = ConsumerTimes(seenMillis: now, activeMillis: isActive ? now : old?.activeMillis ?? -1)
         guard new != old else { return }
@@ -43,7 +43,7 @@ struct GroupWriter {
 
     /// In place of `touchConsumer`, for entries that are given back.
     mutating func addPlaceholder(on shard: inout Shard) throws(CommandError) {
-        let key = StreamKey.consumers(of: name).adding(consumer)
+        let key = StreamKey.consumer(consumer, of: name)
         if !shard.view(of: stream).contains(key) {
             try shard.put(key, ConsumerTimes.placeholder.bytes, in: &stream)
         }
@@ -61,7 +61,7 @@ struct GroupWriter {
         guard shard.admit(bytes: 6 * (name.count + consumer.count) + 96, elements: 3, to: &stream) else {
             throw .outOfMemory
         }
-        try shard.put(.pending(of: name).adding(id), entry.bytes, in: &stream)
+        try shard.put(.pending(id, of: name), entry.bytes, in: &stream)
         if let old, old.isIndexed {
             shard.remove(.delivery(of: id, at: old.deliveredMillis, in: name), from: &stream)
         }
@@ -69,9 +69,8 @@ struct GroupWriter {
             try shard.put(.delivery(of: id, at: deliveredMillis, in: name), ShortBytes(), in: &stream)
         }
         if old?.consumer != consumer {
-            let indexes = StreamKey.indexes(of: name)
-            if let old { shard.remove(indexes.adding(old.consumer).adding(id), from: &stream) }
-            try shard.put(indexes.adding(consumer).adding(id), ShortBytes(), in: &stream)
+            if let old { shard.remove(.index(id, of: old.consumer, in: name), from: &stream) }
+            try shard.put(.index(id, of: consumer, in: name), ShortBytes(), in: &stream)
         }
         record("XCLAIM", adding: 9, call, &journal) { words in
             words.bulk(name: consumer)
@@ -97,7 +96,7 @@ struct GroupWriter {
     mutating func saveGroup(_ call: borrowing Call, on shard: inout Shard, journal: inout Records)
         throws(CommandError)
     {
-        try shard.put(.groups.adding(name), group.bytes, in: &stream)
+        try shard.put(.group(name), group.bytes, in: &stream)
         record("XGROUP", "SETID", adding: 3, call, &journal) { words in
             words.bulk(group.lastID)
             words.bulk("ENTRIESREAD" as StaticString)
@@ -126,8 +125,8 @@ extension Shard {
     mutating func acknowledge(_ id: StreamID, group: [UInt8], in stream: inout CollectionRef) -> Bool {
         guard let entry = view(of: stream).pendingEntry(id, of: group) else { return false }
         if entry.isIndexed { remove(.delivery(of: id, at: entry.deliveredMillis, in: group), from: &stream) }
-        remove(.indexes(of: group).adding(entry.consumer).adding(id), from: &stream)
-        return remove(.pending(of: group).adding(id), from: &stream)
+        remove(.index(id, of: entry.consumer, in: group), from: &stream)
+        return remove(.pending(id, of: group), from: &stream)
     }
 }
 

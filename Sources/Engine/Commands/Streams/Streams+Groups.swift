@@ -41,13 +41,13 @@ extension Streams {
             var group = StreamGroup(
                 lastID: id, entriesRead: min(options.entriesRead, shard.view(of: stream).header.entriesAdded))
             group.indexesDeliveries = old?.indexesDeliveries == true
-            try shard.put(.groups.adding(name), group.bytes, in: &stream)
+            try shard.put(.group(name), group.bytes, in: &stream)
             shard.notify(isNew ? "xgroup-create" : "xgroup-setid", .stream, call, key: 2)
             reply.ok()
         case .xgroupDestroy:
             guard exists else { return reply.integer(0) }
             for prefix in [
-                .groups.adding(name), .pending(of: name), .consumers(of: name), StreamKey.indexes(of: name),
+                .group(name), .pending(of: name), .consumers(of: name), StreamKey.indexes(of: name),
                 .deliveries(of: name),
             ] {
                 shard.removeAll(under: prefix, from: &stream)
@@ -65,7 +65,7 @@ extension Streams {
             reply.integer(1)
         default:
             let consumer = call.arguments[4].copied()
-            let key = StreamKey.consumers(of: name).adding(consumer)
+            let key = StreamKey.consumer(consumer, of: name)
             guard shard.view(of: stream).times(of: key) ?? .placeholder != .placeholder else {
                 return reply.integer(0)
             }

@@ -119,7 +119,7 @@ struct EntryRemoval {
     /// Whether the policy forbids removing an entry.
     func keeps(_ id: StreamID, in stream: CollectionView) -> Bool {
         guard policy == .acknowledged else { return false }
-        for group in groups where stream.contains(.pending(of: group).adding(id)) { return true }
+        for group in groups where stream.contains(.pending(id, of: group)) { return true }
         return id > readByAll
     }
 

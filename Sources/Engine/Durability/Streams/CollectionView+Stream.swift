@@ -73,12 +73,12 @@ extension CollectionView {
     }
 
     package func group(at rank: Int) -> StreamGroup { StreamGroup(self[rank].value) }
-    package func group(_ name: [UInt8]) -> StreamGroup? { read(.groups.adding(name)) { StreamGroup($0) } }
+    package func group(_ name: [UInt8]) -> StreamGroup? { read(.group(name)) { StreamGroup($0) } }
 
     package func pendingEntry(at rank: Int) -> PendingEntry { PendingEntry(self[rank].value) }
 
     package func pendingEntry(_ id: StreamID, of group: [UInt8]) -> PendingEntry? {
-        read(.pending(of: group).adding(id)) { PendingEntry($0) }
+        read(.pending(id, of: group)) { PendingEntry($0) }
     }
 
     package func consumerTimes(at rank: Int) -> ConsumerTimes { ConsumerTimes(self[rank].value) }

@@ -28,7 +28,7 @@ struct StreamDecoder: ~Copyable {
             let read =
                 type > 15
                 ? Int64(bitPattern: try cursor.length()) : summary.entriesAdded(through: lastID) ?? -1
-            image.append(.groups.adding(name), StreamGroup(lastID: lastID, entriesRead: read).bytes)
+            image.append(.group(name), StreamGroup(lastID: lastID, entriesRead: read).bytes)
             (group, hasUnnamedConsumer) = (name, false)
         case .pendingEntry:
             let id = try cursor.rawStreamID()
@@ -41,7 +41,7 @@ struct StreamDecoder: ~Copyable {
             let seen = Int64(bitPattern: try cursor.littleEndian(8))
             let active = type >= 21 ? Int64(bitPattern: try cursor.littleEndian(8)) : seen
             image.append(
-                .consumers(of: group).adding(consumer),
+                .consumer(consumer, of: group),
                 ConsumerTimes(seenMillis: seen, activeMillis: active).bytes)
             if consumer.isEmpty { hasUnnamedConsumer = true }
         case .heldID: try readIndexEntry(&cursor, into: &image)
@@ -114,7 +114,7 @@ struct StreamDecoder: ~Copyable {
         }
         let entry = PendingEntry(
             consumer: consumer, deliveredMillis: found.deliveredMillis, deliveries: found.deliveries)
-        image.append(.pending(of: group).adding(id), entry.bytes)
+        image.append(.pending(id, of: group), entry.bytes)
         image.append(.indexes(of: group).adding(consumer).adding(id), ShortBytes())
     }
 }

@@ -55,7 +55,7 @@ package struct ShortBytes: Sendable {
     }
 
     /// Sixteen bytes that sort as the IDs do.
-    mutating func append(_ id: StreamID) {
+    @inline(__always) mutating func append(_ id: StreamID) {
         append(word: id.millis)
         append(word: id.sequence)
     }

@@ -47,6 +47,29 @@ package struct StreamKey: Sendable {
     /// The prefix of the indexes of all the group's consumers.
     package static func indexes(of group: [UInt8]) -> StreamKey { StreamKey(tag: 5, name: group) }
 
+    // These build a whole key in place, where each `adding` would copy it.
+
+    package static func pending(_ id: StreamID, of group: [UInt8]) -> StreamKey {
+        var key = StreamKey(tag: 3, name: group)
+        key.bytes.append(id)
+        return key
+    }
+
+    package static func consumer(_ name: [UInt8], of group: [UInt8]) -> StreamKey {
+        var key = StreamKey(tag: 4, name: group)
+        key.bytes.append(name: name.span.raw)
+        return key
+    }
+
+    package static func index(_ id: StreamID, of consumer: [UInt8], in group: [UInt8]) -> StreamKey {
+        var key = StreamKey(tag: 5, name: group)
+        key.bytes.append(name: consumer.span.raw)
+        key.bytes.append(id)
+        return key
+    }
+
+    package static func group(_ name: [UInt8]) -> StreamKey { StreamKey(tag: 2, name: name) }
+
     package static func deliveries(of group: [UInt8]) -> StreamKey { StreamKey(tag: 10, name: group) }
 
     package static func delivery(of id: StreamID, at millis: Int64, in group: [UInt8]) -> StreamKey {
