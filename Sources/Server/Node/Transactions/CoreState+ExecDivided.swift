@@ -31,7 +31,6 @@ extension CoreState {
     mutating func execDivided(_ slot: Int, _ transaction: Transaction, on cores: [CoreID]) -> Progress {
         detachTransaction(slot)
         connections[slot].lastCommand = StatIndex(.exec)
-        let requestBytes = transaction.bytes
         let account = replyAccount(slot)?.forTransaction()
         let isOrdered = connections[slot].flags.contains(anyOf: .spread)
         if cores.count == 1, cores[0] != id, !isOrdered, account == nil, transaction.fitsBatch,
@@ -40,12 +39,13 @@ extension CoreState {
             hop(slot, transaction, to: cores[0])
             return .goOn
         }
-        let parts = divide(transaction, among: cores)
-        for part in parts { part.charge(to: account) }
-        if cores == [id], !isOrdered, !mustWait(transaction) {
-            executeHere(transaction, parts, slot)
+        if cores.count == 1, cores[0] == id, !isOrdered, !mustWait(transaction) {
+            executeHere(transaction, slot, account)
             enforceLimits(slot)
         } else {
+            let requestBytes = transaction.bytes
+            let parts = divide(transaction, among: cores)
+            for part in parts { part.charge(to: account) }
             let call = MultiCall(
                 executing: transaction, origin: id, asker: connections[slot].socket,
                 ticket: awaitPlace(slot: slot, requestBytes: requestBytes),
@@ -84,15 +84,21 @@ extension CoreState {
     }
 
     /// All of it is here, and nobody holds a key of it: no other core hears of it.
-    private mutating func executeHere(_ transaction: Transaction, _ parts: [MultiPart], _ slot: Int) {
-        let before = effects.count
+    private mutating func executeHere(_ transaction: Transaction, _ slot: Int, _ account: OutputAccount?) {
+        let (before, batch, count) = (effects.count, transaction.commands, transaction.count)
+        if account != nil { batch.body.charge(last: count, to: account) }
         followTime(to: Cycles.now())
-        parts[0].hasChanged = hasChanged(transaction.watched) || isRedirected(transaction)
-        executeCommands(parts[0], at: now)
+        let isAborted = hasChanged(transaction.watched) || isRedirected(transaction)
+        if !isAborted { executeAsOne(at: now) { $0.serveAll(&batch.body, of: batch.origin) } }
         if effects.count != before { noteWrite(slot: slot) }
         let start = beginReply(slot: slot)
-        transaction.write(parts, to: &connections[slot].reply)
-        recycle(transaction, parts)
+        if isAborted {
+            transaction.writeAbort(to: &connections[slot].reply)
+        } else {
+            connections[slot].reply.array(count)
+            batch.body.writeReplies(to: &connections[slot].reply)
+        }
+        outbox.recycle(batch)
         _ = statistics.noteCall(StatIndex(.exec), tracksLatency: tuning.tracksLatency)
         endReply(slot: slot, since: start)
     }

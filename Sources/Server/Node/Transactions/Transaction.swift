@@ -135,7 +135,10 @@ final class Transaction: @unchecked Sendable {
         if call.command == .cluster, call.flags.contains(.replays) { wantsAllKeys = true }
         if call.command == .function { (runsScripts, wantsAllKeys) = (true, true) }
         if call.command.runsScript { runsScripts = true }
-        if let owner, owners.count == count { owners.append(owner) }
+        if let owner, owners.count == count {
+            if owners.isEmpty { owners.reserveCapacity(8) }
+            owners.append(owner)
+        }
         commands.body.append(call, from: .connection(client, ticket: 0), version: version)
     }
 
