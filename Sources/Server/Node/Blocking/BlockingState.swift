@@ -14,23 +14,9 @@ import Reactor
 ///
 /// Bound: one waiter for each connection.
 struct BlockingState {
-    /// A blocking command whose first reply has not come back.
-    struct Attempt {
-        let command: CommandID
-        let request: RequestCopy
-        let flags: CallFlags
-        /// False under CLIENT REPLY OFF and SKIP.
-        let wantsReply: Bool
-
-        init(_ call: borrowing Call, wantsReply: Bool) {
-            (command, request) = (call.command, RequestCopy(call.arguments))
-            (flags, self.wantsReply) = (call.flags.intersection([.noTouch, .tracksFrequency]), wantsReply)
-        }
-    }
-
     // MARK: As the client's core
 
-    var attempts: [SocketID: Attempt] = [:]
+    var attempts: [SocketID: Waiter.Attempt] = [:]
     var waiters: [SocketID: Waiter] = [:]
     /// Why waits end whose waiters another core had claimed at that moment.
     var endings: [SocketID: Waiter.Ending] = [:]

@@ -47,7 +47,7 @@ extension CoreState {
         let wait = isAnswered ? Wait(reply: repliesSince(start, index).span.raw) : nil
         if wait != nil || !wantsReply { connections[index].reply.buffer.truncate(to: start) }
         if isAnswered, wait == nil { return .goOn }
-        let attempt = BlockingState.Attempt(call, wantsReply: wantsReply)
+        let attempt = Waiter.Attempt(call, wantsReply: wantsReply)
         if let wait {
             park(index, attempt, wait)
         } else {
@@ -131,7 +131,7 @@ extension CoreState {
         fulfil(socket, ticket: ticket, with: wait == nil ? body.reply(position) : RawSpan())
         if let wait {
             park(
-                index, BlockingState.Attempt(body.call(of: request, at: now, tuning), wantsReply: true), wait)
+                index, Waiter.Attempt(body.call(of: request, at: now, tuning), wantsReply: true), wait)
             enforceLimits(index)
         }
         guard connections[index].order.isEmpty else { return true }
@@ -140,14 +140,17 @@ extension CoreState {
         return true
     }
 
-    private mutating func park(_ index: Int, _ attempt: BlockingState.Attempt, _ wait: Wait) {
+    private mutating func park(_ index: Int, _ attempt: Waiter.Attempt, _ wait: Wait) {
         guard !connections[index].isLeaving else { return }
         var cores: [CoreID] = []
         for key in wait.keys where cores.count < coreCount {
             let core = owner(of: attempt.request.arguments[key])
             if !cores.contains(core) { cores.append(core) }
         }
-        let waiter = Waiter(attempt, wait, of: connections[index], origin: id, cores: cores, at: instant)
+        let waiter = Waiter(
+            attempt, wait, socket: connections[index].socket, descriptor: connections[index].descriptor,
+            database: connections[index].database, version: connections[index].reply.version,
+            account: connections[index].account, origin: id, cores: cores, at: instant)
         if blocking.waiters.isEmpty { blocking.wasReplica = replication.isReplica }
         blocking.waiters[waiter.socket] = waiter
         active.insert(.blocking)

@@ -1,5 +1,6 @@
 import BasicContainers
 import Commands
+import Hooks
 import Wire
 
 extension CoreState {

@@ -1,6 +1,7 @@
 import BasicContainers
 import Commands
 import Configuration
+import Hooks
 import MemoryBudget
 import PubSub
 import Service

@@ -1,4 +1,5 @@
 import BasicContainers
+import Hooks
 import MemoryBudget
 
 // `HELLO SHARED`: a proxy sends the commands of many clients over this connection, so one large reply must not close it.

@@ -1,7 +1,5 @@
 import Commands
-import Hooks
 import Keyspace
-import MemoryBudget
 import Reactor
 import Synchronization
 import Wire
@@ -10,9 +8,23 @@ import Wire
 ///
 /// A core claims the waiter before it runs the command, and the client's core cannot end a claimed waiter. So a wait ends
 /// either with the command's reply or without the command having run: no element is taken for a client that timed out.
-final class Waiter: Sendable {
+package final class Waiter: Sendable {
+    /// A blocking command whose first reply has not come back.
+    package struct Attempt {
+        package let command: CommandID
+        package let request: RequestCopy
+        package let flags: CallFlags
+        /// False under CLIENT REPLY OFF and SKIP.
+        package let wantsReply: Bool
+
+        package init(_ call: borrowing Call, wantsReply: Bool) {
+            (command, request) = (call.command, RequestCopy(call.arguments))
+            (flags, self.wantsReply) = (call.flags.intersection([.noTouch, .tracksFrequency]), wantsReply)
+        }
+    }
+
     /// Why a wait ends without the command's reply.
-    enum Ending: Sendable {
+    package enum Ending: Sendable {
         case timeout
         case error(String)
         case clientLeft
@@ -29,7 +41,7 @@ final class Waiter: Sendable {
     }
 
     /// What becomes of a claimed waiter whose command would still block.
-    enum Release {
+    package enum Release {
         case waits
         /// Its keys have to be looked at again.
         case wasMissed
@@ -39,34 +51,34 @@ final class Waiter: Sendable {
     private static let count = Atomic<UInt64>(0)
 
     /// Its place among all waiters of the node.
-    let number = count.add(1, ordering: .relaxed).newValue
-    let origin: CoreID
-    let socket: SocketID
-    let descriptor: Int32
-    let command: CommandID
+    package let number = count.add(1, ordering: .relaxed).newValue
+    package let origin: CoreID
+    package let socket: SocketID
+    package let descriptor: Int32
+    package let command: CommandID
     /// As it is retried.
-    let request: RequestCopy
-    let database: DatabaseIndex
-    let flags: CallFlags
-    let version: RESPVersion
-    let wantsReply: Bool
-    let wait: Wait
-    let deadline: Instant?
+    package let request: RequestCopy
+    package let database: DatabaseIndex
+    package let flags: CallFlags
+    package let version: RESPVersion
+    package let wantsReply: Bool
+    package let wait: Wait
+    package let deadline: Instant?
     /// The cores of the keys that it waits for.
-    let cores: [CoreID]
+    package let cores: [CoreID]
     /// What its reply counts against.
-    let account: OutputAccount?
+    package let account: OutputAccount?
     private let state = Atomic(State.waiting)
 
-    init(
-        _ attempt: BlockingState.Attempt, _ wait: Wait, of connection: borrowing Connection, origin: CoreID,
-        cores: [CoreID], at instant: Instant
+    package init(
+        _ attempt: Attempt, _ wait: Wait, socket: SocketID, descriptor: Int32, database: DatabaseIndex,
+        version: RESPVersion, account: OutputAccount?, origin: CoreID, cores: [CoreID], at instant: Instant
     ) {
         (self.origin, self.cores, self.wait) = (origin, cores, wait)
-        (socket, descriptor) = (connection.socket, connection.descriptor)
-        (database, version) = (connection.database, connection.reply.version)
+        (self.socket, self.descriptor) = (socket, descriptor)
+        (self.database, self.version) = (database, version)
         (command, wantsReply) = (attempt.command, attempt.wantsReply)
-        account = attempt.wantsReply ? connection.account : .discarding
+        self.account = attempt.wantsReply ? account : .discarding
         flags = attempt.flags.union([.mayBlock, .retries])
         deadline =
             wait.timeoutMillis == 0
@@ -80,20 +92,20 @@ final class Waiter: Sendable {
     }
 
     /// Memory that it takes on all cores, about: its request, and a place in the queue of each key.
-    var byteCount: Int {
+    package var byteCount: Int {
         512 + request.bytes.count + request.ranges.count * MemoryLayout<ArgumentRange>.stride + wait.keys
             .count * 180
     }
 
-    var isWrite: Bool { CommandTable.profile(of: command).flags.contains(.write) }
+    package var isWrite: Bool { CommandTable.profile(of: command).flags.contains(.write) }
 
     /// Whether the caller may run the command now. It must then call `release` or send the reply.
-    func claim() -> Bool {
+    package func claim() -> Bool {
         change { $0 == .waiting ? .claimed : $0 == .claimed ? .missed : $0 } == .waiting
     }
 
     /// The command would still block.
-    func release() -> Release {
+    package func release() -> Release {
         switch change({ $0 == .ending ? .over : .waiting }) {
         case .ending: .ended
         case .missed: .wasMissed
@@ -102,7 +114,7 @@ final class Waiter: Sendable {
     }
 
     /// Ends the wait. False if it is claimed or over: then the core that claimed it reports the outcome.
-    func end() -> Bool { change { $0 == .waiting || $0 == .over ? .over : .ending } == .waiting }
+    package func end() -> Bool { change { $0 == .waiting || $0 == .over ? .over : .ending } == .waiting }
 
     /// Returns the state that it has replaced.
     private func change(_ next: (State) -> State) -> State {
