@@ -139,4 +139,4 @@ def test_a_workload_completes_without_errors(workload):
     if not shutil.which(workload.command[0]):
         pytest.skip("run tuning/setup perf")
     with servers.Contender("coronet", settings.CORONET, cores=2) as server:
-        assert len(workloads.samples(workload, server)) == 3
+        assert len(workloads.samples(workload, [server])[0]) == 3

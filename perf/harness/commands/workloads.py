@@ -8,15 +8,18 @@ import os
 import select
 import signal
 import subprocess
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 from ..servers import ROOT, Contender
 from .driver import Clock, LoadFailed
-from .session import AGAIN_ABOVE, CORES, CPU, SAMPLES, Cell, started
+from .session import CPU, SAMPLES, Cell, started
 
 FAMILY = "Workloads"
 PYTHON = str(ROOT / ".build-perf/venv/bin/python")
 WAIT_SECONDS = 120
+# A program has few connections, and its cost depends on the cores that the kernel gives them. Each start draws those anew.
+STARTS = 9
 
 
 @dataclass(frozen=True)
@@ -41,21 +44,34 @@ def measure(programs: dict[str, str], chosen: list[Workload], again: bool, failu
     for workload in chosen:
         cell = Cell(workload.name, 0, FAMILY)
         try:
-            for bar in (0, *AGAIN_ABOVE) if again else (0,):
-                if bar and max(map(cell.ratio, CORES)) <= bar:
-                    break
+            for _ in range(STARTS if again else 1):
                 with started(programs) as servers:
-                    for seat, server in servers.items():
-                        cell.samples.setdefault(seat, []).extend(samples(workload, server))
+                    for seat, found in zip(servers, samples(workload, list(servers.values())), strict=True):
+                        cell.samples.setdefault(seat, []).extend(found)
             cells.append(cell)
         except (LoadFailed, FileNotFoundError) as failure:
             failures.append(f"{workload.name}: {failure}; `tuning/setup perf` installs the workloads")
     return cells
 
 
-def samples(workload: Workload, server: Contender) -> list[dict[str, float]]:
+def samples(workload: Workload, servers: list[Contender]) -> list[list[dict[str, float]]]:
+    """By server. They take turns, so that a slow spell of the host hits all alike."""
+    found: list[list[dict[str, float]]] = [[] for _ in servers]
+    with contextlib.ExitStack() as stack:
+        running = [stack.enter_context(_running(workload, server)) for server in servers]
+        for _ in range(SAMPLES):
+            for program, clock, own in zip(running, map(Clock, servers), found, strict=True):
+                began = clock.seconds()
+                _complete(program, workload.jobs)
+                own.append({CPU: (clock.seconds() - began) * 1e6 / workload.jobs})
+    return found
+
+
+@contextlib.contextmanager
+def _running(workload: Workload, server: Contender) -> Iterator[subprocess.Popen[bytes]]:
+    """The program, warmed up."""
     environment = {**os.environ, "REDIS_URL": f"redis://127.0.0.1:{server.port}/0", "PYTHONWARNINGS": "ignore"}
-    pipe, clock, found = subprocess.PIPE, Clock(server), []
+    pipe = subprocess.PIPE
     with subprocess.Popen(
         workload.command, cwd=ROOT / "perf/workloads", env=environment, stdin=pipe, stdout=pipe, bufsize=0, process_group=0
     ) as program:
@@ -63,16 +79,12 @@ def samples(workload: Workload, server: Contender) -> list[dict[str, float]]:
             # Libraries probe for features at first, which gives errors.
             _complete(program, workload.jobs // 5)
             errors = _errors(server)
-            for _ in range(SAMPLES):
-                began = clock.seconds()
-                _complete(program, workload.jobs)
-                found.append({CPU: (clock.seconds() - began) * 1e6 / workload.jobs})
+            yield program
             if _errors(server) != errors:
                 raise LoadFailed(f"{server.name} replied with errors: {_errors(server)}")
         finally:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(program.pid, signal.SIGKILL)
-    return found
 
 
 def _errors(server: Contender) -> dict[str, str]:
