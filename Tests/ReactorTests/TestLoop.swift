@@ -17,6 +17,8 @@ final class TestLoop {
     /// Whether accepted sockets receive, and whether received buffers are given back at once.
     var startsReceiving = true
     var recyclesAtOnce = true
+    /// After each `.received`, so many bytes are asked for directly.
+    var directBytes = 0
     /// Buffers not given back.
     var held: [BufferID] = []
 
@@ -44,9 +46,20 @@ final class TestLoop {
                 received[event.socket, default: []] += copy(
                     ring.bytes(of: event.buffer, count: Int(event.count)))
                 if recyclesAtOnce { ring.recycle(event.buffer) } else { held.append(event.buffer) }
+                if directBytes > 0 { _ = receiveDirectly(event.socket, upTo: directBytes) }
             default: break
             }
         }
+    }
+
+    func receiveDirectly(_ socket: SocketID, upTo count: Int) -> Int {
+        var bytes = [UInt8](repeating: 0, count: count)
+        let result = unsafe bytes.withUnsafeMutableBytes { memory in
+            var room = unsafe MutableRawSpan(_unsafeBytes: memory)
+            return ring.receive(socket, into: &room)
+        }
+        received[socket, default: []] += bytes.prefix(max(0, result))
+        return result
     }
 
     /// Turns until `done`. Whether that came to pass within `millis`.

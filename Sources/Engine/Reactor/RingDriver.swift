@@ -47,6 +47,12 @@ public protocol RingDriver: FileDriver, ~Copyable {
     /// handed over still arrive: a few `.received` may follow.
     mutating func pauseReceiving(_ socket: SocketID)
 
+    /// Receives what follows the `.received` event at hand straight into `room`, without waiting. For bulk input.
+    ///
+    /// Returns the number of bytes, or a negative errno value, which no event repeats. Returns 0 if no bytes can be had this way
+    /// now: they come as events then, and so does the end of the stream. Like `submit`, it may start what has been asked for.
+    mutating func receive(_ socket: SocketID, into room: inout MutableRawSpan) -> Int
+
     /// The first `count` bytes of a buffer that a `.received` event handed over.
     @_lifetime(borrow self)
     func bytes(of buffer: BufferID, count: Int) -> RawSpan
@@ -82,4 +88,9 @@ public protocol RingDriver: FileDriver, ~Copyable {
 
     /// Submits everything asked for since the last turn, without waiting. Events stay for the next turn.
     mutating func submit()
+}
+
+extension RingDriver where Self: ~Copyable {
+    /// All bytes come as events.
+    public mutating func receive(_ socket: SocketID, into room: inout MutableRawSpan) -> Int { 0 }
 }

@@ -44,6 +44,15 @@ package struct BufferPool: ~Copyable {
         return buffer
     }
 
+    /// A buffer with room for so many bytes, if one of the most recent has it.
+    package mutating func lend(holding byteCount: Int) -> ByteBuffer? {
+        for index in buffers.indices.suffix(32).reversed() where buffers[index].capacity >= byteCount {
+            buffers.swapAt(index, buffers.count - 1)
+            return lend()
+        }
+        return nil
+    }
+
     /// Keeps a buffer for reuse, as long as there are no more than `bytesMax` of all, or frees it.
     @inlinable @inline(__always)
     package mutating func takeBack(_ buffer: consuming ByteBuffer, bytesMax: Int) {

@@ -47,6 +47,30 @@ import Testing
         #expect(harness.settle() && harness.leftOvers == [])
     }
 
+    @Test func requestsThatCannotRunYetStayInTheSocket() throws {
+        let harness = try NodeHarness(seed: 1, cores: 2, bufferSize: 16 << 10, cutsStreams: false)
+        let peer = harness.connect(core: 0)
+        let request = RequestText.bytes(["SET", harness.tag(of: 1), String(repeating: "v", count: 100_000)])
+        for _ in 0..<25 { peer.send(request) }
+        while harness.step(except: 1) {}
+        let waiting = harness.cores[0].state.connections[0].carry.count
+        #expect(waiting > 0 && waiting < 2 * request.count)
+        #expect(harness.ask(peer) == String(repeating: "+OK\r\n", count: 25))
+    }
+
+    @Test(arguments: [0, 1], [40_000, 1_200_000]) func aClientThatBlocksAmidLargeRequestsIsSeenToLeave(
+        core: Int, length: Int
+    ) throws {
+        let harness = try NodeHarness(seed: 1, cores: 2, bufferSize: 16 << 10, cutsStreams: false)
+        let peer = harness.connect(core: 0)
+        let large = RequestText.bytes(["SET", harness.tag(of: 0), String(repeating: "v", count: length)])
+        peer.send(large + RequestText.bytes(["BLPOP", harness.tag(of: core) + "queue", "0"]) + large)
+        while harness.step(except: 1) {}
+        #expect(harness.ask(peer) == "+OK\r\n")
+        peer.finish()
+        #expect(harness.settle() && peer.isClosed)
+    }
+
     @Test func aLargeRequestTravelsInTheBufferThatCollectedIt() throws {
         let harness = try NodeHarness(seed: 1, cores: 2, bufferSize: 16 << 10, cutsStreams: false)
         let (peer, key) = (harness.connect(core: 0), harness.tag(of: 1))

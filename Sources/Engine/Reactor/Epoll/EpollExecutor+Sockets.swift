@@ -1,7 +1,7 @@
 import CShims
 import Glibc
 
-// Socket operations with io_uring's results: accepts and receives are multishot, and a send continues until all is sent.
+// Socket operations with io_uring's results: accepts and most receives are multishot, and a send continues until all is sent.
 // Every `unsafe` here passes memory that the submission or the buffer ring lends, with its length.
 extension EpollExecutor {
     enum Status {
@@ -16,6 +16,11 @@ extension EpollExecutor {
     private static var acceptsMax: Int { 64 }
 
     func receive(_ submission: Submission) -> Status {
+        if let memory = unsafe submission.memory {
+            let count = unsafe recv(submission.descriptor, memory, submission.length, Int32(MSG_DONTWAIT))
+            return finish(submission, completionResult(count))
+        }
+        let more = submission.isMultishot ? IORING_CQE_F_MORE : 0
         for _ in 0..<Self.receivesMax {
             guard let buffer = queues.nextBuffer else { return finish(submission, -ENOBUFS) }
             let memory = unsafe UnsafeMutableRawPointer(bitPattern: UInt(buffer.addr))
@@ -25,7 +30,8 @@ extension EpollExecutor {
             guard count > 0 else { return finish(submission, count) }
             queues.consumeBuffer()
             let chosen = UInt32(buffer.bid) << UInt32(IORING_CQE_BUFFER_SHIFT)
-            queues.post(submission.token, count, flags: chosen | IORING_CQE_F_BUFFER | IORING_CQE_F_MORE)
+            queues.post(submission.token, count, flags: chosen | IORING_CQE_F_BUFFER | more)
+            guard submission.isMultishot else { return .done }
             if count < buffer.len { break }
         }
         return .blocked

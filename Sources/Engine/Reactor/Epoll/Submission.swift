@@ -16,6 +16,8 @@ struct Submission: Sendable {
     let skipsSuccess: Bool
     /// Must not run on the submitting thread.
     let isAsync: Bool
+    /// A receive that goes on after its first bytes.
+    let isMultishot: Bool
     /// Progress of a send.
     var sentBytes = 0
 
@@ -29,6 +31,7 @@ struct Submission: Sendable {
         callFlags = unsafe Int32(bitPattern: entry.pointee.open_flags)
         let flags = unsafe entry.pointee.flags
         skipsSuccess = flags & UInt8(coronet_submit_skip_success) != 0
+        isMultishot = unsafe UInt32(entry.pointee.ioprio) & IORING_RECV_MULTISHOT != 0
         isAsync = flags & UInt8(coronet_submit_async) != 0
     }
 

@@ -8,6 +8,8 @@ import Glibc
 //     armed --ENOBUFS--> starved --a buffer is free--> armed
 //     armed --pause--> cancelling --end--> idle (or armed again, if it was resumed meanwhile)
 //     armed --end of stream, error--> idle for good
+//
+// A single-shot receive (`IORing+DirectReceive`) is armed again only by the next turn.
 extension IORing {
     /// Lets received bytes flow, at first or again.
     public mutating func startReceiving(_ socket: SocketID) {
@@ -48,13 +50,18 @@ extension IORing {
         zeroCopy?.trim()
     }
 
-    /// Queues the multishot receive.
+    /// Queues the receive.
     mutating func armReceive(_ slot: UInt32) {
         let entry = unsafe nextSubmission()
-        // Length 0: as much as the chosen buffer holds. Kernels before 6.10 accept nothing else.
-        unsafe io_uring_prep_recv_multishot(entry, sockets[slot].descriptor, nil, 0, 0)
+        if sockets[slot].singleReceives > 0 {
+            unsafe prepareSingleReceive(slot, in: entry)
+        } else {
+            // Length 0: as much as the chosen buffer holds. Kernels before 6.10 accept nothing else.
+            unsafe io_uring_prep_recv_multishot(entry, sockets[slot].descriptor, nil, 0, 0)
+            if buffers.tracksOrder { unsafe entry.pointee.ioprio |= UInt16(coronet_receive_bundle) }
+            sockets[slot].flags.remove(.singleShot)
+        }
         unsafe coronet_select_buffer_group(entry, ReceiveBuffers.group)
-        if buffers.tracksOrder { unsafe entry.pointee.ioprio |= UInt16(coronet_receive_bundle) }
         unsafe entry.pointee.user_data = Self.token(
             .receive, slot: slot, generation: sockets[slot].generation)
         sockets[slot].flags.insert(.receiveArmed)
@@ -121,6 +128,7 @@ extension IORing {
             counters.starvations &+= 1
             buffers.grow()
             if wanted { sockets.appendStarved(slot: slot) }
+        case 1... where sockets[slot].flags.contains(.singleShot): endedSingles.append(slot)
         case 1..., -ECANCELED, -EINTR, -EAGAIN:
             // Ended with bytes (queue overrun), by our own cancellation, or by nothing that concerns the stream.
             if wanted {

@@ -22,6 +22,7 @@ extension IORing {
     mutating func turnRaw(until deadline: Instant?, into events: inout EventBatch) {
         counters.turns &+= 1
         rearmStarved()
+        if !endedSingles.isEmpty { endDirectReceives() }
         let deadline = hasUnsettledSends ? .past : resumeListeners(orWaitUntil: deadline)
 
         let queued = unsafe submissionNext &- queues.submissionHead.pointee.load(ordering: .relaxed)
@@ -52,7 +53,7 @@ extension IORing {
     ///
     /// It waits for one completion, or for some more if `coalescing` says so; sends that nobody awaits have none, so it is
     /// news from outside.
-    private mutating func enter(submitting queued: UInt32, waitUntil deadline: Instant?) {
+    mutating func enter(submitting queued: UInt32, waitUntil deadline: Instant?) {
         var wait = features.minimumWaits ? coalescing.completions : 1
         var timeout: Int64 = -1
         var flags = queues.enterFlags
@@ -167,7 +168,7 @@ extension IORing {
         case .close: closeEnded(slot, generation, result, &events)
         case .connect: connectEnded(slot, generation, result, &events)
         case .cancelReceive, .cancelSend, .cancelConnect: cancelFailed(slot, generation)
-        case .cancelAccept: break
+        case .cancelAccept, .directReceive: break
         case .wake:
             counters.wakesReceived &+= 1
             events.append(Event(.woken))

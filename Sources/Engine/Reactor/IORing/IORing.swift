@@ -26,6 +26,8 @@ public struct IORing: RingDriver, ~Copyable {
         case file
         /// `slot` is a region of `ZeroCopyBuffers`.
         case zeroCopySend
+        /// Its result is read where it is submitted.
+        case directReceive
     }
 
     let queues: RingQueues
@@ -50,6 +52,8 @@ public struct IORing: RingDriver, ~Copyable {
     var silentSends = UniqueArray<UInt32>()
     /// Some of them could not be told in the last turn.
     var hasUnsettledSends = false
+    /// Sockets whose single-shot receive has brought bytes in this turn.
+    var endedSingles = UniqueArray<UInt32>()
     /// The sends of several pieces that are in flight, by socket index.
     var gatheredSends: [UInt32: GatheredSend] = [:]
     /// The longest single send. More goes in pieces, like short sends: so it shows that somebody reads. (Tests change it.)
@@ -161,6 +165,8 @@ public struct RingCounters: Sendable {
     package var registeredSockets: UInt64 = 0
     /// Receive buffers that were filled without a completion of their own.
     package var bundledBuffers: UInt64 = 0
+    /// Bytes that were received straight into their owner's memory.
+    package var directBytes: UInt64 = 0
     /// Sends from registered buffers.
     package var zeroCopySends: UInt64 = 0
     /// Those that the kernel copied anyway, as it does on loopback.

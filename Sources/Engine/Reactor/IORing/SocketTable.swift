@@ -1,7 +1,7 @@
 /// What a ring knows about one socket: 40 bytes in a dense array, found by slot.
 ///
 ///      0           8          16   20       24      28      32      34       36          40
-///      | unsent    | its size | fd | gen/24 | next  | prev  | flags | region | sendCount |
+///      | unsent    | its size | fd | gen/24 | next  | prev  | flags | region | counts    |
 ///
 /// `next` and `previous` link the sockets that wait for a receive buffer.
 @safe
@@ -36,6 +36,8 @@ struct SocketEntry {
         static let zeroCopy = Flags(rawValue: 1 << 12)
         /// The send in flight is in `gatheredSends`.
         static let gathered = Flags(rawValue: 1 << 13)
+        /// Its latest receive is not multishot.
+        static let singleShot = Flags(rawValue: 1 << 14)
     }
 
     /// The first byte not yet sent, while a send is in flight. Borrowed from the loop until the send ends.
@@ -51,6 +53,8 @@ struct SocketEntry {
     var region: UInt16 = 0
     /// Sends before it was registered.
     var sendCount: UInt8 = 0
+    /// So many of the next receives are single-shot.
+    var singleReceives: UInt8 = 0
 
     /// The end of a list.
     static var end: UInt32 { .max }
@@ -142,6 +146,7 @@ struct SocketTable: ~Copyable {
         self[slot].descriptor = descriptor
         self[slot].flags = .open
         self[slot].sendCount = 0
+        self[slot].singleReceives = 0
         self[slot].next = SocketEntry.end
         self[slot].previous = SocketEntry.end
         openCount += 1

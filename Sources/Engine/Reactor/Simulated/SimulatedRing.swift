@@ -117,6 +117,20 @@ public struct SimulatedRing: RingDriver, ~Copyable {
         world.cores[core].sockets[slot]?.lastPiece = false
     }
 
+    /// Receives some of what has arrived; where streams are cut, sometimes nothing.
+    public mutating func receive(_ socket: SocketID, into room: inout MutableRawSpan) -> Int {
+        guard let found = world.cores[core].sockets[Int(socket.slot)], found.id == socket, found.receiving,
+            !found.closing
+        else { return 0 }
+        var count = min(found.peer.outgoing.count, room.byteCount)
+        if world.configuration.cutsStreams {
+            count = min(count, world.random.below(3) * world.random.below(count + 1))
+        }
+        unsafe room.withUnsafeMutableBytes { unsafe $0.copyBytes(from: found.peer.outgoing.prefix(count)) }
+        found.peer.outgoing.removeFirst(count)
+        return count
+    }
+
     /// The bytes of a received buffer.
     @_lifetime(borrow self)
     public func bytes(of buffer: BufferID, count: Int) -> RawSpan {

@@ -88,6 +88,9 @@ public struct RequestParser: ~Copyable, Sendable {
     /// Whether a request has been seen in part.
     public var isAmidRequest: Bool { progress.position | progress.searched != 0 }
 
+    /// The length of the argument whose bytes are awaited; negative if there is none.
+    package var awaitedLength: Int { progress.bulk }
+
     /// What the argument at hand lacks when so many bytes of the request are there; 0 while its length is not known.
     package func missingBytes(after count: Int) -> Int {
         progress.bulk < 0 ? 0 : max(0, progress.position + progress.bulk + 2 - count)

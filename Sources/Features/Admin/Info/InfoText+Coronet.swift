@@ -56,6 +56,7 @@ extension InfoText {
         field("ring_short_sends", report.sum(\.ring.shortSends))
         field("ring_fixed_writes", report.sum(\.ring.fixedWrites))
         field("ring_registered_sockets", report.sum(\.ring.registeredSockets))
+        field("ring_direct_receive_bytes", report.sum(\.ring.directBytes))
         field("ring_bundled_buffers", report.sum(\.ring.bundledBuffers))
         field("ring_zero_copy_sends", report.sum(\.ring.zeroCopySends))
         field("ring_zero_copy_copied", report.sum(\.ring.zeroCopySendsCopied))

@@ -75,6 +75,8 @@ struct Connection: ~Copyable {
         static let waiting: Flags = [.blocked, .throttled, .resuming]
         /// Receiving is stopped because too much waits in `carry`.
         static let receivePaused = Flags(rawValue: 1 << 18)
+        /// Its `carry` was received straight from the socket, so pausing and resuming cost nothing.
+        static let receivesBulk = Flags(rawValue: 1 << 57)
         /// It does not read what it asked for: later requests wait in `carry` until it does.
         static let throttled = Flags(rawValue: 1 << 19)
         /// Something is to be done as soon as the replies have left.
@@ -185,6 +187,12 @@ struct Connection: ~Copyable {
     /// So many more bytes will probably complete the request in `carry`: its present argument, and a few short ones.
     var bytesToEndRequest: Int {
         flags.isDisjoint(with: .refusing) ? parser.missingBytes(after: carry.count) + 256 : .max
+    }
+
+    /// Its next request can run as soon as the rest of a large argument has come.
+    var awaitsLargeArgument: Bool {
+        parser.awaitedLength >= BulkInput.bytesMin && !carry.isEmpty
+            && flags.isDisjoint(with: [.refusing, .executing, .peerClosed, .tls])
     }
 
     var dropsOutput: Bool { flags.contains(.dropsOutput) }

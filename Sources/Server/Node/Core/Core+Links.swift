@@ -1,3 +1,4 @@
+import Buffers
 import Hooks
 import Reactor
 import Wire
@@ -17,6 +18,7 @@ extension Core where Ring: ~Copyable {
             if !link.isClosed { link.input.append(ring.bytes(of: event.buffer, count: Int(event.count))) }
             link.receivedBytes += Int(event.count)
             ring.recycle(event.buffer)
+            if event.count >= BulkInput.bytesMin, !link.isClosed { receiveMore(on: link, event.socket) }
         case .sent:
             link.inFlight.removeAll(keepingCapacity: link.inFlight.capacity <= 64 << 10)
             if !link.output.isEmpty { state.links.queue(link) }
@@ -32,6 +34,16 @@ extension Core where Ring: ~Copyable {
         }
         state.links.noteEvent(on: link)
         return true
+    }
+
+    /// Bulk input comes in bounded pieces, so that its reader can pause the link in time.
+    private mutating func receiveMore(on link: Link, _ socket: SocketID) {
+        for _ in 0..<BulkInput.turnBytesMax / BulkInput.receiveBytesMax {
+            let count = link.input.receive(upTo: BulkInput.receiveBytesMax, from: socket, &ring)
+            guard count >= 0 else { return state.links.close(link, reason: errorName(Int32(-count))) }
+            link.receivedBytes += count
+            if count < BulkInput.receiveBytesMax { return }
+        }
     }
 
     /// Has the ring connect, send and close as the links' owners have asked in this turn.

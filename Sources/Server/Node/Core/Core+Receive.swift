@@ -40,11 +40,32 @@ extension Core where Ring: ~Copyable {
             return
         }
         if state.connections[slot].flags.contains(.memcached) {
-            receiveMemcached(event)
+            return receiveMemcached(event)
         } else if state.connections[slot].mustCarry {
             carry(event)
         } else {
             parse(event, from: 0)
+        }
+        if !state.connections[slot].carry.isEmpty { receiveLargeArguments(event.socket) }
+    }
+
+    /// While a connection is in the middle of a large argument, receives the rest straight into its query buffer and runs the request.
+    /// So a pipeline of large requests passes through one warm buffer, and what cannot run yet stays in the socket.
+    @inline(never)
+    private mutating func receiveLargeArguments(_ socket: SocketID) {
+        let index = Int(socket.slot)
+        guard state.connections[index].awaitsLargeArgument else { return }
+        executeBatch()
+        var total = 0
+        while state.connections[index].awaitsLargeArgument, total < BulkInput.turnBytesMax {
+            let wanted = min(state.connections[index].bytesToEndRequest, BulkInput.receiveBytesMax)
+            let count = state.receive(upTo: wanted, from: socket, &ring)
+            if count < 0 { state.lost(socket, whileSending: false, errno: Int32(-count)) }
+            guard count > 0, state.noteReceived(socket, bytes: count) else { return }
+            state.connections[index].flags.insert(.receivesBulk)
+            executeCarried(slot: index)
+            if count < wanted || state.slice.isOver { return }
+            total += count
         }
     }
 

@@ -1,0 +1,34 @@
+import Reactor
+import Wire
+
+/// Sizes for input that is received straight into the buffer of its connection.
+package enum BulkInput {
+    /// An argument of so many bytes is worth a receive of its own.
+    package static let bytesMin = 32 << 10
+    /// A buffer grows by no more than this ahead of the bytes that have come.
+    package static let receiveBytesMax = 256 << 10
+    /// A connection stops receiving for the turn after so many bytes.
+    package static let turnBytesMax = 1 << 20
+}
+
+extension ByteBuffer {
+    /// Appends up to `count` bytes of a socket. Returns what `RingDriver.receive` does.
+    package mutating func receive(
+        upTo count: Int, from socket: SocketID, _ ring: inout some RingDriver & ~Copyable
+    ) -> Int {
+        append(upTo: count) { ring.receive(socket, into: &$0) }
+    }
+}
+
+extension Carry {
+    /// The same. A small buffer is exchanged for one of the pool first.
+    package mutating func receive(
+        upTo count: Int, from socket: SocketID, _ ring: inout some RingDriver & ~Copyable,
+        pool: inout BufferPool
+    ) -> Int {
+        if capacity < BulkInput.bytesMin, let pooled = pool.lend(holding: self.count + count) {
+            move(into: pooled)
+        }
+        return buffer.receive(upTo: count, from: socket, &ring)
+    }
+}
