@@ -272,5 +272,5 @@ def test_a_key_of_300_mb_takes_little_extra_memory(start, kind, is_filled):
     follow(replica, primary)
     assert primary.peak_rss() - before < size // 10
     # Its receive buffers, the snapshot pipe and the cores' load queues are bounded, whatever the key's size.
-    assert replica.peak_rss() - empty - int(replica.info("memory")["used_memory_dataset"]) < 64 << 20
+    assert replica.peak_rss() - empty - int(replica.info("memory")["used_memory_dataset"]) < 48 << 20
     assert_copies(primary, replica)

@@ -141,3 +141,23 @@ def test_a_reader_of_the_last_entry_waits_for_the_first(node):
         writer.ask("XGROUP", "CREATE", "b", "g", 0, "MKSTREAM")
         writer.ask("XADD", "b", 1, "f", "v")
         assert parse(reader.read()) == [[b"b", [[b"1-0", [b"f", b"v"]]]]]
+
+
+@pytest.mark.parametrize("between", [
+    [],
+    [("XGROUP", "CREATECONSUMER", "s", "g", ""), ("XGROUP", "DELCONSUMER", "s", "g", "")],
+    [("XGROUP", "SETID", "s", "g", 300)],
+    [("XGROUP", "DESTROY", "s", "g"), ("XGROUP", "CREATE", "s", "g", 0), ("XREADGROUP", "GROUP", "g", "reader", "STREAMS", "s", ">")],
+    [("XREADGROUP", "GROUP", "g", "r", "CLAIM", HOUR, "STREAMS", "s", ">")],
+])  # fmt: skip
+def test_entries_that_are_given_back_again_survive_a_dump(node, between):
+    with node.connect() as client:
+        client.pipeline([("XADD", "s", number, "f", "v") for number in range(1, 301)])
+        client.pipeline([("XGROUP", "CREATE", "s", "g", 0), ("XREADGROUP", "GROUP", "g", "reader", "STREAMS", "s", ">")])
+        assert client.ask("XNACK", "s", "g", "FAIL", "IDS", 1, 1) == 1
+        assert not any(reply.startswith(b"-") for reply in client.pipeline(between))
+        assert client.ask("XNACK", "s", "g", "FAIL", "IDS", 150, *range(2, 301, 2)) == 150
+        assert client.ask("RESTORE", "copy", 0, client.ask("DUMP", "s")) == b"OK"
+        for key in "s", "copy":
+            owners = [(entry[0], entry[1]) for entry in client.ask("XPENDING", key, "g", 2, "+", 1000)]
+            assert owners == [(b"%d-0" % number, b"reader" if number % 2 else b"") for number in range(2, 301)]

@@ -43,10 +43,13 @@ struct GroupWriter {
 
     /// In place of `touchConsumer`, for entries that are given back.
     mutating func addPlaceholder(on shard: inout Shard) throws(CommandError) {
+        guard !group.hasUnnamedConsumer else { return }
         let key = StreamKey.consumer(consumer, of: name)
         if !shard.view(of: stream).contains(key) {
             try shard.put(key, ConsumerTimes.placeholder.bytes, in: &stream)
         }
+        group.hasUnnamedConsumer = true
+        try shard.put(.group(name), group.bytes, in: &stream)
     }
 
     /// Makes an entry pending for the consumer.

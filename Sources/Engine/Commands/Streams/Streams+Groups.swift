@@ -69,6 +69,10 @@ extension Streams {
             guard shard.view(of: stream).times(of: key) ?? .placeholder != .placeholder else {
                 return reply.integer(0)
             }
+            if consumer.isEmpty, var group = old, group.hasUnnamedConsumer {
+                group.hasUnnamedConsumer = false
+                try shard.put(.group(name), group.bytes, in: &stream)
+            }
             shard.remove(key, from: &stream)
             let count = removePending(of: consumer, group: name, from: &stream, on: &shard)
             shard.notify("xgroup-delconsumer", .stream, call, key: 2)

@@ -134,6 +134,8 @@ package struct StreamGroup: Sendable {
     package var entriesRead: Int64?
     /// `StreamKey.deliveries` has all of its pending entries that can be claimed.
     package var indexesDeliveries = false
+    /// The consumer with the empty name is known to exist, which saves XNACK a search.
+    package var hasUnnamedConsumer = false
 
     /// A negative `entriesRead` is unknown.
     package init(lastID: StreamID, entriesRead: Int64) {
@@ -143,14 +145,16 @@ package struct StreamGroup: Sendable {
 
     init(_ bytes: RawSpan) {
         self.init(lastID: StreamID(bytes, at: 0), entriesRead: Int64(bitPattern: bytes.bigEndian(at: 16)))
-        indexesDeliveries = bytes.byteCount > 24
+        let flags = bytes.byteCount > 24 ? bytes.byte(at: 24) : 0
+        (indexesDeliveries, hasUnnamedConsumer) = (flags & 1 != 0, flags & 2 != 0)
     }
 
     package var bytes: ShortBytes {
         var bytes = ShortBytes()
         bytes.append(lastID)
         bytes.append(word: UInt64(bitPattern: entriesRead ?? -1))
-        if indexesDeliveries { bytes.append(1) }
+        let flags: UInt8 = (indexesDeliveries ? 1 : 0) | (hasUnnamedConsumer ? 2 : 0)
+        if flags != 0 { bytes.append(flags) }
         return bytes
     }
 }

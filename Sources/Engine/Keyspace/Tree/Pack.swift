@@ -205,6 +205,14 @@ struct Pack {
         return gap
     }
 
+    /// Cuts off the end of a record that lies inside the pack.
+    mutating func shorten(at position: Position, to length: UInt8) {
+        let (oldEnd, newEnd) = (position.offset &+ size(position.index), position.offset &+ Int(length))
+        (base + newEnd).copy(from: base + oldEnd, count: dataBytes &+ count &- oldEnd)
+        dataBytes &-= oldEnd &- newEnd
+        (base + dataBytes)[position.index] = length
+    }
+
     mutating func remove(at position: Position, count removed: Int) {
         let end = position.index &+ removed
         let size = size(from: position.index, to: end)

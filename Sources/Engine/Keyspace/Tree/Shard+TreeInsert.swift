@@ -28,8 +28,11 @@ extension Shard {
     /// Replaces the record that the path points at by one that sorts the same. False where there is no room.
     mutating func replace(at path: inout Tree.Path, with record: Record, in tree: inout Tree) -> Bool {
         let length = tree.format.byteCount(of: record)
-        if length <= Pack.recordBytesMax, length == Int(node(path, 0).pack.length(path[index: 0])) {
+        let old = Int(node(path, 0).pack.length(path[index: 0]))
+        // A stream's small records shrink only by a name, which is no reason to merge leaves.
+        if old <= Pack.recordBytesMax, length == old || length < old && tree.format == .map {
             unshare(&path, in: &tree)
+            if length < old { node(path, 0).pack.shorten(at: path.position, to: UInt8(length)) }
             tree.format.write(record, to: node(path, 0).payload + path.offset)
             return true
         }
