@@ -32,7 +32,8 @@ class Workload:
 
 WORKLOADS = [
     Workload("BullMQ", (PYTHON, "bullmq_jobs.py"), 150),
-    Workload("Sidekiq", ("ruby", "sidekiq_jobs.rb"), 200),
+    Workload("Sidekiq, one queue", ("ruby", "sidekiq_jobs.rb", "default"), 200),
+    Workload("Sidekiq, three queues", ("ruby", "sidekiq_jobs.rb", "urgent", "default", "low"), 200),
     Workload("Celery", ("/usr/bin/python3", "celery_tasks.py"), 50),
     Workload("Rate limiter (limits)", (PYTHON, "rate_limiter.py"), 450),
     Workload("Session store (Django)", (PYTHON, "session_store.py"), 150),
