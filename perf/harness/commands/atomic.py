@@ -4,7 +4,7 @@ import functools
 import re
 
 from ..servers import ROOT
-from . import loads
+from . import loads, workloads
 from .requests import Load, command_names
 
 PAGE, HEADING = "docs/limits.md", "## The cost of atomicity across cores"
@@ -29,7 +29,7 @@ def spans_cores(load: Load) -> bool:
 
 @functools.cache
 def names() -> frozenset[str]:
-    """The names of the loads that are atomic across cores."""
+    """The names of the loads and workloads that are atomic across cores."""
     return frozenset(
         load.name for load in loads.LOADS if spans_cores(load) and command_names(load.consumer or load.template) & named_commands()
-    )
+    ) | {workload.name for workload in workloads.WORKLOADS if workload.spans_with in named_commands()}

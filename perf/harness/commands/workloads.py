@@ -28,12 +28,14 @@ class Workload:
     command: tuple[str, ...]
     # In one sample.
     jobs: int
+    # A command on several cores' keys, which is all that sets it apart from another workload.
+    spans_with: str = ""
 
 
 WORKLOADS = [
     Workload("BullMQ", (PYTHON, "bullmq_jobs.py"), 150),
     Workload("Sidekiq, one queue", ("ruby", "sidekiq_jobs.rb", "default"), 200),
-    Workload("Sidekiq, three queues", ("ruby", "sidekiq_jobs.rb", "urgent", "default", "low"), 200),
+    Workload("Sidekiq, three queues", ("ruby", "sidekiq_jobs.rb", "urgent", "default", "low"), 200, spans_with="brpop"),
     Workload("Celery", ("/usr/bin/python3", "celery_tasks.py"), 50),
     Workload("Rate limiter (limits)", (PYTHON, "rate_limiter.py"), 450),
     Workload("Session store (Django)", (PYTHON, "session_store.py"), 150),
