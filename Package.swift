@@ -37,7 +37,8 @@ let hooksAndBelow: [Target.Dependency] = [
 /// What a feature may use: the layers below it, and so neither Node nor another feature.
 let belowFeatures: [Target.Dependency] = hooksAndBelow + ["TLS", "Access", "Configuration", "Service"]
 let features: [Target.Dependency] = [
-    "Admin", "Caching", "Cluster", "MemoryBudget", "Migration", "Persistence", "PubSub", "Regions",
+    "Admin", "Caching", "Cluster", "MemoryBudget", "Migration", "Persistence", "Placement", "PubSub",
+    "Regions",
     "Replication",
     "Scripting",
 ]
@@ -177,6 +178,7 @@ let package = Package(
         module("Features/MemoryBudget", belowFeatures, for: .speed),
         module("Features/Migration", hooksAndBelow, for: .speed),
         module("Features/Persistence", belowFeatures, for: .speed),
+        module("Features/Placement", ["Hooks", "Reactor"], for: .speed),
         module("Features/PubSub", hooksAndBelow, for: .speed),
         module("Features/Regions", belowFeatures, for: .speed),
         module("Features/Replication", belowFeatures, for: .speed),
@@ -271,7 +273,8 @@ let package = Package(
         tests("Journal"), tests("Keyspace"), tests("Locking"), tests("Memcached"), tests("Memory"),
         tests("MemoryBudget"),
         tests("Migration"), tests("Monitoring"), tests("Node"), tests("NodeProgram"), tests("Persistence"),
-        tests("Proxy"), tests("PubSub"), tests("Reactor"), tests("Regions"), tests("Replication"),
+        tests("Placement"), tests("Proxy"), tests("PubSub"), tests("Reactor"), tests("Regions"),
+        tests("Replication"),
         tests("ReplicationProtocol"), tests("Scripting"), tests("Service"), tests("Wire"),
         .testTarget(name: "TidyTests", swiftSettings: house),
     ]

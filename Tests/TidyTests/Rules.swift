@@ -9,7 +9,8 @@ enum Rules {
         "Logging", "Glibc", "Synchronization",
     ]
     private static let features: Set<String> = [
-        "Admin", "Caching", "Cluster", "MemoryBudget", "Migration", "Persistence", "PubSub", "Regions",
+        "Admin", "Caching", "Cluster", "MemoryBudget", "Migration", "Persistence", "Placement", "PubSub",
+        "Regions",
         "Replication", "Scripting",
     ]
 
@@ -143,6 +144,7 @@ enum Rules {
         "Buffers/BytesIdentity.swift": "the address of a span, which is only compared",
         "Locking/Fence.swift": "read by other cores while it does not change",
         "Locking/MultiWrites.swift": "counters on cache lines of their own",
+        "Node/Features/CoreState+PlacementAdapter.swift": "handed from core to core, owned by one at a time",
         "Node/Hops/HopBatch.swift": "handed from core to core, owned by one at a time",
         "Node/Ordering/MultiCall.swift": "handed from core to core, owned by one at a time",
         "Node/Transactions/Transaction.swift": "read by other cores while it does not change",

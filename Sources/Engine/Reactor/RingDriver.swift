@@ -36,6 +36,10 @@ public protocol RingDriver: FileDriver, ~Copyable {
     /// Takes over a connected socket. Accepted sockets are adopted already.
     mutating func adopt(_ descriptor: Int32) -> SocketID
 
+    /// Gives up the socket of the `.received` event at hand, and returns the descriptor for another ring to `adopt`. No `.closed`
+    /// follows. Nil while anything is in flight or another event has bytes of it; a later event may succeed.
+    mutating func release(_ socket: SocketID) -> Int32?
+
     /// Opens a connection, TCP or Unix: `.connected` or `.connectFailed` comes in a later turn, and until then the socket can
     /// only be closed. Throws when there is no descriptor left for it.
     mutating func connect(to address: RemoteAddress) throws(RemoteAddress.Failure) -> SocketID
@@ -93,4 +97,7 @@ public protocol RingDriver: FileDriver, ~Copyable {
 extension RingDriver where Self: ~Copyable {
     /// All bytes come as events.
     public mutating func receive(_ socket: SocketID, into room: inout MutableRawSpan) -> Int { 0 }
+
+    /// Sockets stay with their ring.
+    public mutating func release(_ socket: SocketID) -> Int32? { nil }
 }

@@ -18,6 +18,9 @@ extension Directive {
             "prefer-busy-poll", .flag, "no", .atStart, .honoured, .cores,
             "with busy-poll-usecs, keep a polled NIC queue's interrupt masked; the NIC must defer interrupts"),
         .init(
+            "connection-migration", .flag, "yes", .live, .honoured, .cores,
+            "move a connection to the core whose keys it keeps writing, while that core has time to spare"),
+        .init(
             "connection-steering", .choice(IOSettings.Steering.allCases.map(\.rawValue)), "no", .atStart,
             .honoured, .cores,
             "give a connection to the core whose CPU (cpu) or whose SMT sibling (sibling) receives its packets"

@@ -13,6 +13,7 @@ package struct IOSettings: Sendable, Equatable {
     package var busyPollMicros: UInt32
     package var prefersBusyPoll: Bool
     package var steering: Steering
+    package var migratesConnections: Bool
 
     package init(_ store: SettingsStore = SettingsStore()) {
         registeredFiles = store.flag("registered-files")
@@ -20,6 +21,7 @@ package struct IOSettings: Sendable, Equatable {
         zeroCopyBytesMin = store.integer("zero-copy-send-min-size")
         busyPollMicros = store.integer("busy-poll-usecs")
         prefersBusyPoll = store.flag("prefer-busy-poll")
+        migratesConnections = store.flag("connection-migration")
         steering = Steering(rawValue: store["connection-steering"]) ?? .no
     }
 }

@@ -14,6 +14,17 @@ extension IORing {
         return sockets.insert(descriptor)
     }
 
+    /// Gives up a socket without closing it; see the protocol.
+    public mutating func release(_ socket: SocketID) -> Int32? {
+        guard disarm(socket), !sockets[socket.slot].flags.contains(.sending) else { return nil }
+        if sockets[socket.slot].flags.contains(.registered) {
+            guard setFile(socket.slot, to: -1) else { return nil }
+            counters.registeredSockets -= 1
+        }
+        defer { sockets.remove(slot: socket.slot) }
+        return sockets[socket.slot].descriptor
+    }
+
     /// Cancels what is in flight and closes.
     public mutating func close(_ socket: SocketID) {
         requireOpen(socket)

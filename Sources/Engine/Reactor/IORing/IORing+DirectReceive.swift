@@ -12,21 +12,23 @@ extension IORing {
 
     /// Receives without waiting; see the protocol.
     public mutating func receive(_ socket: SocketID, into room: inout MutableRawSpan) -> Int {
-        let index = socket.slot
-        guard sockets.holds(slot: index, generation: socket.generation), !room.isEmpty,
-            sockets[index].flags.intersection([.receiveWanted, .secure]) == .receiveWanted
-        else { return 0 }
-        sockets[index].singleReceives = Self.singleReceivesMax
-        guard sockets[index].flags.contains(.singleShot) else {
-            cancelReceive(index)
-            return 0
-        }
-        guard !sockets[index].flags.contains(.receiveArmed) else { return 0 }
+        guard !room.isEmpty, disarm(socket) else { return 0 }
         submit()
         guard hasRoomForCompletions else { return 0 }
-        let result = unsafe room.withUnsafeMutableBytes { unsafe receiveNow(index, into: $0) }
+        let result = unsafe room.withUnsafeMutableBytes { unsafe receiveNow(socket.slot, into: $0) }
         if result > 0 { counters.directBytes &+= UInt64(result) }
         return result == -EAGAIN || result == -EINTR ? 0 : Int(result)
+    }
+
+    /// Keeps a socket single-shot, or begins the change. Returns whether its receive has ended with the event at hand.
+    mutating func disarm(_ socket: SocketID) -> Bool {
+        let index = socket.slot
+        guard sockets.holds(slot: index, generation: socket.generation),
+            sockets[index].flags.intersection([.receiveWanted, .secure]) == .receiveWanted
+        else { return false }
+        sockets[index].singleReceives = Self.singleReceivesMax
+        if !sockets[index].flags.contains(.singleShot) { cancelReceive(index) }
+        return sockets[index].flags.intersection([.singleShot, .receiveArmed, .starved]) == .singleShot
     }
 
     /// With half of the queue free, the completion does not end up in the kernel's overflow list.

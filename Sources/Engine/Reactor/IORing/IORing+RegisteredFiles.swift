@@ -54,7 +54,7 @@ extension IORing {
         if !setFile(index, to: -1) { _ = Glibc.shutdown(sockets[index].descriptor, Int32(SHUT_RDWR)) }
     }
 
-    private mutating func setFile(_ index: UInt32, to descriptor: Int32) -> Bool {
+    mutating func setFile(_ index: UInt32, to descriptor: Int32) -> Bool {
         var ring = unsafe queues.ring
         var descriptor = descriptor
         return unsafe io_uring_register_files_update(&ring, index, &descriptor, 1) == 1

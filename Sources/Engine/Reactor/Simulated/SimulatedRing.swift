@@ -88,8 +88,22 @@ public struct SimulatedRing: RingDriver, ~Copyable {
     /// Accepts no more there.
     public mutating func stopListening(index: Int) { world.cores[core].listeners[index] = false }
 
-    /// Not for descriptors: a simulated connection comes from `SimulatedWorld.connect`.
-    public mutating func adopt(_ descriptor: Int32) -> SocketID { adopt(SimulatedPeer()) }
+    /// Not for descriptors: a simulated connection comes from `SimulatedWorld.connect` or from `release`.
+    public mutating func adopt(_ descriptor: Int32) -> SocketID {
+        adopt(world.released.removeValue(forKey: descriptor) ?? SimulatedPeer())
+    }
+
+    /// Gives up a socket, for another ring of the world.
+    public mutating func release(_ socket: SocketID) -> Int32? {
+        let index = open(socket)
+        guard let found = world.cores[core].sockets[index], !found.sendPending else { return nil }
+        let descriptor = (world.released.keys.min() ?? -1) - 1
+        world.released[descriptor] = found.peer
+        generations[index] = nextGeneration(generations[index])
+        freeSlots.append(socket.slot)
+        world.cores[core].sockets[index] = nil
+        return descriptor
+    }
 
     /// Connects to a peer of the test's, which finds it in `SimulatedWorld.dialled`.
     public mutating func connect(to address: RemoteAddress) throws(RemoteAddress.Failure) -> SocketID {

@@ -39,6 +39,9 @@ public final class SimulatedWorld {
     /// By `SharedFile.number`; nil once the file's own ring has closed it.
     var sharedFiles: [SimulatedDisk.Handle?] = []
 
+    /// Connections between two rings, by the negative number that stands for their descriptor.
+    var released: [Int32: SimulatedPeer] = [:]
+
     var cores: [SimulatedCore]
 
     /// A world at one second past the origin of its clock, on 1 January 2026.

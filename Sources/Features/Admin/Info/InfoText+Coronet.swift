@@ -26,6 +26,7 @@ extension InfoText {
         field("core_messages", report.sum(\.counters.messagesSent))
         field("multi_shard_calls", report.sum(\.counters.multiShardCalls))
         field("hand_overs", report.sum(\.counters.handOvers))
+        field("connections_migrated", report.sum(\.counters.connectionsMigrated))
         field("gatherings_repeated", report.sum(\.counters.gatheringsRepeated))
         field("requests_delayed_by_calls", report.sum(\.counters.requestsDelayedByCalls))
         field("wakes_sent", report.sum(\.counters.wakesSent))

@@ -28,6 +28,7 @@ package struct CoreCounters: Sendable {
     package var multiShardCalls: UInt64 = 0
     /// Turns in which the core ran scripts on the shards of others.
     package var handOvers: UInt64 = 0
+    package var connectionsMigrated: UInt64 = 0
     package var gatheringsRepeated: UInt64 = 0
     package var requestsDelayedByCalls: UInt64 = 0
     /// The most cycles of the processor's clock between a core's hearing of news and its next question for more. What the kernel does

@@ -28,6 +28,7 @@ extension CoreState {
         if coreCount > 1, wantsReply, checkedOwner == nil, let owner = executor(of: call, profile),
             owner != id
         {
+            notePlace(index, owner, isWrite: profile.flags.contains(.write))
             connections[index].flags.formUnion([.chaining, .awaitsAnswers])
             block(slot: index)
             return hop(index, call, to: owner)
@@ -273,4 +274,13 @@ extension CoreState {
         guard let deadline = blocking.timed.last?.deadline else { return retry }
         return min(deadline, retry ?? deadline)
     }
+}
+
+extension Connection.Flags {
+    /// The next reply that arrives for it is that of a blocking command's first attempt.
+    static var attempting: Self { Self(rawValue: 1 << 48) }
+    /// It has sent one or more blocking commands to one other core, which runs them until one would block.
+    static var chaining: Self { Self(rawValue: 1 << 47) }
+    /// Has a `Waiter`.
+    static var awaitsKeys: Self { Self(rawValue: 1 << 49) }
 }

@@ -32,6 +32,7 @@ extension CoreState {
     }
 
     private mutating func list(_ index: Int, _ selection: ClientFilter) -> Progress {
+        guard node.placement.beginSearch() else { return postpone(index) }
         let spared = selection.sparesAsker ? connections[index].id : nil
         return askAllCores(slot: index) { state -> Listing in
             let chosen = state.shownClients.filter {
@@ -42,7 +43,8 @@ extension CoreState {
         } then: { answers in
             guard let question = Listing.question(after: answers) else { return nil }
             return { Listing(ids: $0.answer(question)) }
-        } finish: { answers, reply in
+        } finish: { [node] answers, reply in
+            node.placement.endSearch()
             Listing.write(answers, of: selection, to: &reply)
         }
     }
@@ -67,6 +69,7 @@ extension CoreState {
     /// CLIENT KILL
     mutating func clientKill(_ index: Int, _ call: borrowing Call) -> Progress {
         guard let filter = filter(index, call) else { return .goOn }
+        guard node.placement.beginSearch() else { return postpone(index) }
         let (asker, origin) = (connections[index].socket, id)
         // Inside EXEC the client holds keys, so waiting for all writes would deadlock.
         let isExecuting = connections[index].flags.contains(.executing)
@@ -78,6 +81,7 @@ extension CoreState {
             for socket in killed { state.requestClose(socket) }
             return killed.count
         } finish: { state, counts, reply in
+            state.node.placement.endSearch()
             // The asker is closed last, after its reply.
             let dies =
                 !filter.sparesAsker && state.isCurrent(asker) && state.passes(index, filter)

@@ -203,6 +203,7 @@ extension CoreState {
         if connections[slot].flags.contains(.monitor) { forgetMonitor(socket) }
         abandonWait(of: socket)
         aof.clientClosed(socket)
+        placement.clientClosed(slot)
         endSubscriptions(of: slot)
         endCaching(slot, isClosed: true)
         if replication.isInUse { replication.clientClosed(socket) }

@@ -39,6 +39,7 @@ extension Core where Ring: ~Copyable {
             ring.recycle(event.buffer)
             return
         }
+        if state.connections[slot].flags.contains(.mayMigrate), migrate(at: event) { return }
         if state.connections[slot].flags.contains(.memcached) {
             return receiveMemcached(event)
         } else if state.connections[slot].mustCarry {

@@ -38,6 +38,7 @@ extension Core where Ring: ~Copyable {
         receive()
         executeBatch()
         state.drainMail()
+        if state.arrival != nil { adoptArrival() }
         if state.active.contains(.replication) { state.advancePrimaryLink() }
         if state.scripting.suspended != nil { state.continueScript() }
         resume()
@@ -66,6 +67,7 @@ extension Core where Ring: ~Copyable {
             wakeUps: state.statistics.counters.wakeUps, commands: state.statistics.counters.commands,
             microsMax: waitsForDisk ? 0 : state.tuning.coalesceMicros)
         ring.coalescing = state.pacing.chosen
+        state.placement.noteLoad(usedNanos: usedNanos, at: state.instant)
         state.choosePriority(usedNanos: usedNanos)
     }
 }

@@ -10,6 +10,7 @@ import Hooks
 import Keyspace
 import MemoryBudget
 import Migration
+import Placement
 import PubSub
 import Reactor
 import Replication
@@ -49,6 +50,8 @@ struct CoreState: ~Copyable {
     var regions = RegionState()
     var cluster: ClusterState
     var migration: MigrationState
+    var placement: CorePlacement
+    var arrival: MigratingConnection?
 
     /// Set once per turn, right after the wait, and followed where something took milliseconds (`followTime`).
     var now = UnixMillis(rawValue: 0)
@@ -159,6 +162,7 @@ struct CoreState: ~Copyable {
             core: id, coreCount: node.coreCount, settings: tuning.log, latencyCyclesMin: tuning.latencyCycles,
             shared: node.aof, snapshots: node.persistence, journal: node.journal,
             logger: node.sink.logger(core: id.index))
+        placement = CorePlacement(id: id, node: node.placement)
         outbox = Outbox(id: id, coreCount: node.coreCount)
         monitors = MonitorState(core: id, coreCount: node.coreCount)
         office = PostOffice(id: id, grid: node.mail)

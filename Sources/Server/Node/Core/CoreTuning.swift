@@ -32,6 +32,7 @@ struct CoreTuning: Sendable {
     /// The circumstances that every call has.
     var callFlags: CallFlags = []
     var isProtected = true
+    var migratesConnections = false
     /// Cycles that a millisecond has; the largest number where time goes by turns only.
     var milliCycles = UInt64.max
     /// Cycles from which on a command is worth a second look: a small part of a millisecond, or less if one of the next two is.

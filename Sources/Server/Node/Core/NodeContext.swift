@@ -12,6 +12,7 @@ import Locking
 import Logging
 import MemoryBudget
 import Persistence
+import Placement
 import PubSub
 import Reactor
 import Regions
@@ -29,6 +30,7 @@ final class NodeContext: Sendable {
     let renames: CommandRenames
     let multiWrites: MultiWrites
     let memory: NodeMemory
+    let placement: NodePlacement
     let clientMemory = ClientMemory()
     let journal = Journal()
     let replication = SharedReplication()
@@ -89,6 +91,7 @@ final class NodeContext: Sendable {
         renames = store.renames
         mail = MailGrid(coreCount: coreCount)
         memory = NodeMemory(coreCount: coreCount)
+        placement = NodePlacement(coreCount: coreCount)
         multiWrites = MultiWrites(coreCount: coreCount)
         cores = (0..<coreCount).map { _ in CorePanel() }
     }

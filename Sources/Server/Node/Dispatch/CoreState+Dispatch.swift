@@ -113,6 +113,7 @@ extension CoreState {
         if profile.keys.first > 1, refusesSubcommand(slot, call) { return .goOn }
         if coreCount > 1, Int(profile.keys.first) < call.arguments.count {
             let owner = owner(of: call.arguments[Int(profile.keys.first)])
+            notePlace(slot, owner, isWrite: profile.flags.contains(.write))
             if owner != id { return hop(slot, call, to: owner) }
         }
         return executeInTurn(slot, call)

@@ -29,6 +29,7 @@ extension CoreState {
             return .goOn
         }
         if connections[slot].flags.isDisjoint(with: .spread), let owner = soleOwner(of: call, profile) {
+            notePlace(slot, owner, isWrite: profile.flags.contains(.write))
             let mayLead =
                 call.flags.isDisjoint(with: [.holdsKeys, .mayBlock, .replays]) && mayBeginCall(slot)
             let progress = owner == id ? executeInTurn(slot, call) : hop(slot, call, to: owner)

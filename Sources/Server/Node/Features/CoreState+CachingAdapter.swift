@@ -189,9 +189,11 @@ extension CoreState {
             connections[index].reply.ok()
             return .goOn
         }
+        guard node.placement.beginSearch() else { return postpone(index) }
         return askAllCores(slot: index) {
             $0.addresses(ofClient: UInt64(options.redirect))
         } finish: { state, found, reply in
+            state.node.placement.endSearch()
             guard let target = found.joined().first else {
                 return reply.error(TrackingOptions.missingTarget.text)
             }
@@ -200,11 +202,12 @@ extension CoreState {
         }
     }
 
-    private func addresses(ofClient wanted: UInt64) -> [ClientAddress] {
+    private mutating func addresses(ofClient wanted: UInt64) -> [ClientAddress] {
         for index in 0..<connections.count
         where connections[index].id == wanted && connections[index].flags.contains(.open)
             && connections[index].flags.isDisjoint(with: [.closing, .replicationLink, .memcached])
         {
+            connections[index].flags.insert(.pinned)
             return [ClientAddress(connections[index].socket, on: id)]
         }
         return []

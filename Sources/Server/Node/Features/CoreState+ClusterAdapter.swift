@@ -106,6 +106,9 @@ extension CoreState {
             isOnCorePort: flags.contains(.corePort), usesOtherPort: usesOtherPort(index))
         let pending = awaitClusterReply(index)
         cluster.submit(query, from: client, for: pending)
+        if cluster.importConnections[connections[index].id] != nil {
+            connections[index].flags.insert(.pinned)
+        }
         performClusterActions()
         return .stopAfter
     }

@@ -3,38 +3,6 @@ import Hooks
 import MemoryBudget
 import Synchronization
 
-/// What one core's clients take of `maxmemory-clients`. Lives on one core.
-struct ClientBudget {
-    /// The sum of `Connection.countedBytes`.
-    var bytes = 0
-    /// What `ClientMemory.buffered` includes of it.
-    var publishedBytes = 0
-    /// No client that may be evicted is larger.
-    var largestBytes = 0
-    /// The connection whose command is writing its reply at this moment.
-    var replying: Int?
-    /// By connection index: pipelined input that waits for the node and is left out of `bytes`.
-    private var backlogs: [Int: Int] = [:]
-    /// Their sum.
-    private(set) var backlogBytes = 0
-
-    /// As much as a core's receive buffers hold by default, which can arrive before receiving is paused.
-    static var backlogBytesMax: Int { 32 << 20 }
-
-    /// Notes how much input of a connection waits for the node, and returns how much of that is exempt from the limit.
-    ///
-    /// The client is not to blame for it: the node reads ahead, and stops doing so by itself. A publisher's backlog would
-    /// otherwise make it larger than each of the subscribers that fill the memory.
-    mutating func exemptBacklog(_ bytes: Int, of index: Int) -> Int {
-        if backlogBytes > 0, let old = backlogs.removeValue(forKey: index) { backlogBytes -= old }
-        let exempt = min(bytes, Self.backlogBytesMax - backlogBytes)
-        guard exempt >= OutputAccount.granularity else { return 0 }
-        backlogs[index] = exempt
-        backlogBytes += exempt
-        return exempt
-    }
-}
-
 // `maxmemory-clients`: as soon as the buffers of all clients together take more, the node's largest clients are disconnected.
 extension CoreState {
     /// Counts a connection again. The node's total follows in steps that add up to a 64th of the limit.

@@ -45,6 +45,9 @@ extension CoreState {
         }
         connections[index].flags.remove(.asking)
         connections[index].lastCommand = StatIndex(call.command)
+        // Scripts that hold all shards run one at a time anyway. On one core they share their steps.
+        let holdsAll = request.isExclusive && request.script.reach != .declared
+        notePlace(index, holdsAll ? .first : core, isWrite: holdsAll || !request.isReadOnly)
         if !monitors.isEmpty {
             showMonitors(call.command, arguments, in: call.database, from: peerAddress(index))
         }

@@ -30,6 +30,7 @@ extension CoreState {
     /// EXEC on these cores.
     mutating func execDivided(_ slot: Int, _ transaction: Transaction, on cores: [CoreID]) -> Progress {
         detachTransaction(slot)
+        notePlace(slot, cores.count == 1 ? cores[0] : id, isWrite: transaction.writes)
         connections[slot].lastCommand = StatIndex(.exec)
         let account = replyAccount(slot)?.forTransaction()
         let isOrdered = connections[slot].flags.contains(anyOf: .spread)

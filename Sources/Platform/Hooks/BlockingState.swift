@@ -1,6 +1,4 @@
 import CacheTables
-import Commands
-import Hooks
 import Keyspace
 import Reactor
 
@@ -13,41 +11,34 @@ import Reactor
 ///     replies, unblocks ◀──────────────────  the reply
 ///
 /// Bound: one waiter for each connection.
-struct BlockingState {
+package struct BlockingState {
     // MARK: As the client's core
 
-    var attempts: [SocketID: Waiter.Attempt] = [:]
-    var waiters: [SocketID: Waiter] = [:]
+    package var attempts: [SocketID: Waiter.Attempt] = [:]
+    package var waiters: [SocketID: Waiter] = [:]
     /// Why waits end whose waiters another core had claimed at that moment.
-    var endings: [SocketID: Waiter.Ending] = [:]
+    package var endings: [SocketID: Waiter.Ending] = [:]
     /// Those with a time-out, the latest first.
-    var timed: [Waiter] = []
+    package var timed: [Waiter] = []
     /// The role and the routes that the waiters were last checked against.
-    var wasReplica = false
-    var routesVersion: UInt64 = 0
+    package var wasReplica = false
+    package var routesVersion: UInt64 = 0
 
     // MARK: As the keys' core
 
     /// The waiters in the queues of `Shard.awaited`, by their numbers.
-    var queued = FlatMap<UInt64, Waiter>()
+    package var queued = FlatMap<UInt64, Waiter>()
     /// Written keys whose waiters could not be served yet: a lock, a pause or a slot migration is in the way.
-    var deferred: Set<KeyHash> = []
+    package var deferred: Set<KeyHash> = []
     /// When all waiters are tried again, for keys that expired or were evicted or loaded.
-    var nextSweep = Instant(nanoseconds: 0)
+    package var nextSweep = Instant(nanoseconds: 0)
 
-    var isInUse: Bool { !waiters.isEmpty || !queued.isEmpty }
+    package init() {}
+
+    package var isInUse: Bool { !waiters.isEmpty || !queued.isEmpty }
 
     /// Brings the next sweep forward, but keeps sweeps 20 ms apart.
-    mutating func sweep(inMillis millis: UInt64, from now: Instant) {
+    package mutating func sweep(inMillis millis: UInt64, from now: Instant) {
         nextSweep = min(nextSweep, now.advanced(byMillis: min(max(millis, 20), 1000)))
     }
-}
-
-extension Connection.Flags {
-    /// The next reply that arrives for it is that of a blocking command's first attempt.
-    static var attempting: Self { Self(rawValue: 1 << 48) }
-    /// It has sent one or more blocking commands to one other core, which runs them until one would block.
-    static var chaining: Self { Self(rawValue: 1 << 47) }
-    /// Has a `Waiter`.
-    static var awaitsKeys: Self { Self(rawValue: 1 << 49) }
 }
