@@ -18,6 +18,7 @@ import Testing
             seed: seed, cores: 2, bufferSize: 1 << 16, cutsStreams: false, arenaBytes: 4 << 20, disk: disk
         ) { $0.log.isOn = log }
         if log { harness.startLog() }
+        harness.settle()
         let peer = harness.connect(core: 0)
         #expect(harness.ask(peer, ["SET", "{\(Self.full)}fill", Self.large]) == "+OK\r\n")
         return harness
