@@ -37,6 +37,8 @@ package struct VectorKernels: Sendable {
     package func combined(_ operation: Operation, _ left: RawSpan, _ right: RawSpan, length: Int) -> [UInt8] {
         precondition(
             right.byteCount <= left.byteCount && left.byteCount <= length, "the operands fit the result")
+        // With no capacity, that initialiser writes to the empty array that all threads share.
+        guard length > 0 else { return [] }
         return unsafe [UInt8](unsafeUninitializedCapacity: length) { buffer, count in
             let target = UnsafeMutableRawBufferPointer(buffer)
             unsafe left.withUnsafeBytes { left in

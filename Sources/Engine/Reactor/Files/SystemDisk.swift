@@ -59,7 +59,7 @@ public struct SystemDisk: Disk, Sendable {
         var failure: DiskError?
         // Not more memory than there are bytes.
         let most = min(count, max(0, (try size(path)) - offset))
-        let bytes = unsafe [UInt8](unsafeUninitializedCapacity: most) { memory, filled in
+        let bytes = unsafe [UInt8](unsafeUninitializedCapacity: max(1, most)) { memory, filled in
             while filled < most {
                 let rest = unsafe UnsafeMutableRawBufferPointer(
                     rebasing: UnsafeMutableRawBufferPointer(memory)[filled...])
