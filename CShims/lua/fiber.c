@@ -24,11 +24,26 @@ typedef jmp_buf position;
 #define jump_to(place) _longjmp(place, 1)
 #endif
 
+// ThreadSanitizer keeps a call stack of its own, which overflows unless it is told of every switch.
+#if __has_feature(thread_sanitizer)
+#include <sanitizer/tsan_interface.h>
+#define announce_open(fiber) ((fiber)->sanitized = __tsan_create_fiber(0))
+#define announce_enter(fiber) ((fiber)->sanitized_caller = __tsan_get_current_fiber(), __tsan_switch_to_fiber((fiber)->sanitized, 0))
+#define announce_leave(fiber) __tsan_switch_to_fiber((fiber)->sanitized_caller, 0)
+#define announce_close(fiber) __tsan_destroy_fiber((fiber)->sanitized)
+#else
+#define announce_open(fiber) ((void)0)
+#define announce_enter(fiber) ((void)0)
+#define announce_leave(fiber) ((void)0)
+#define announce_close(fiber) ((void)0)
+#endif
+
 struct coronet_fiber {
     position inside, outside;
     char *stack;
     void (*body)(void *);
     void *argument;
+    void *sanitized, *sanitized_caller;
 };
 
 static _Thread_local coronet_fiber *starting;
@@ -49,12 +64,15 @@ __attribute__((noinline)) static bool prepare(coronet_fiber *fiber) {
     context.uc_link = NULL;
     makecontext(&context, start, 0);
     starting = fiber;
-    return save_position(fiber->outside) != 0 || setcontext(&context) == 0;
+    if (save_position(fiber->outside) != 0) return true;
+    announce_enter(fiber);
+    return setcontext(&context) == 0;
 }
 
 coronet_fiber *coronet_fiber_open(void (*body)(void *), void *argument) {
     coronet_fiber *fiber = calloc(1, sizeof *fiber);
     if (!fiber) return NULL;
+    announce_open(fiber);
     fiber->body = body;
     fiber->argument = argument;
     int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK;
@@ -66,6 +84,7 @@ coronet_fiber *coronet_fiber_open(void (*body)(void *), void *argument) {
 
 void coronet_fiber_close(coronet_fiber *fiber) {
     if (fiber->stack != MAP_FAILED) munmap(fiber->stack, stack_bytes);
+    announce_close(fiber);
     free(fiber);
 }
 
@@ -73,9 +92,13 @@ void coronet_fiber_close(coronet_fiber *fiber) {
 __attribute__((noinline, noreturn)) static void jump(position place) { jump_to(place); }
 
 __attribute__((noinline)) void coronet_fiber_enter(coronet_fiber *fiber) {
-    if (save_position(fiber->outside) == 0) jump(fiber->inside);
+    if (save_position(fiber->outside) != 0) return;
+    announce_enter(fiber);
+    jump(fiber->inside);
 }
 
 __attribute__((noinline)) void coronet_fiber_leave(coronet_fiber *fiber) {
-    if (save_position(fiber->inside) == 0) jump(fiber->outside);
+    if (save_position(fiber->inside) != 0) return;
+    announce_leave(fiber);
+    jump(fiber->outside);
 }
