@@ -16,6 +16,8 @@ package final class TopologyReader {
     private var latest: ClusterTopology?
     private var turn = 0
     private var isUnprotected: [String: Bool] = [:]
+    /// The nodes to ask again.
+    private var outdated: Set<String> = []
 
     package init(seeds: [NodeAddress], client: AdminClient) {
         self.seeds = seeds
@@ -35,7 +37,7 @@ package final class TopologyReader {
             do {
                 let (topology, reporter) = try read(from: address, known: known)
                 refusedLogins[address.description] = nil
-                isUnprotected[reporter] = nil
+                outdated.insert(reporter)
                 if let latest, !topology.sharesNode(with: latest), !seeds.contains(address) {
                     throw AdminError("\(address) now belongs to another cluster")
                 }
@@ -57,13 +59,17 @@ package final class TopologyReader {
         return Reading(topology: best, isOlder: true)
     }
 
-    /// Whether every live node has `protected-mode no`. A node that does not tell counts as protected.
+    /// Whether every live node has `protected-mode no`. A node that does not tell counts as protected; one that has just
+    /// gone down keeps its last answer, like any other that is down.
     package func isProtectedModeOff(in topology: ClusterTopology) -> Bool {
         defer { client.disconnect() }
         return topology.nodes.filter { !$0.failed }.allSatisfy { node in
-            if let known = isUnprotected[node.id] { return known }
-            let settings = try? client.settings(
-                ["protected-mode"], of: NodeAddress(host: node.host, port: node.port))
+            let (known, address) = (isUnprotected[node.id], NodeAddress(host: node.host, port: node.port))
+            if outdated.remove(node.id) == nil, let known { return known }
+            let settings = try? client.settings(["protected-mode"], of: address)
+            if settings == nil, let known, (try? client.run(["INFO", "coronet"], on: address)) == nil {
+                return known
+            }
             isUnprotected[node.id] = settings?["protected-mode"] == "no"
             return isUnprotected[node.id] == true
         }
