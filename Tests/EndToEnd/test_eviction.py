@@ -329,15 +329,16 @@ def test_what_clients_hold_counts(start):
     """Replies that nobody reads count toward the limit, as in Redis: keys make room for them."""
     server = start({"client-output-buffer-limit": ["normal", "0", "0", "0"]})
     with server.connect(timeout=30) as connection:
-        _limit(server, connection, "allkeys-lru", mib=24)
-        assert not _write(connection, range(16_000))
-        before = connection.ask("DBSIZE")
-        connection.command("SET", "large", "v" * (4 * MIB))
+        # Without a TTL, the large key cannot be evicted in place of thousands of small ones.
+        connection.command("SET", "large", "v" * (16 * MIB))
+        assert not _write(connection, range(24_000), 1000, "EX", "3600")
+        wait_for(lambda: int(server.info("memory")["mem_clients_normal"]) < MIB, "the buffers stay")
+        _limit(server, connection, "volatile-lru", mib=4)
+        assert connection.ask("DBSIZE") == 24_001
         with server.connect(timeout=30) as lazy:
-            lazy.send(encode("GET", "large") * 2)
-            time.sleep(2.5)
+            lazy.send(encode("GET", "large"))
+            wait_for(lambda: connection.ask("DBSIZE") < 20_000, "no keys make room for the reply")
             assert not _write(connection, range(50_000, 50_200))
-            assert connection.ask("DBSIZE") < before
 
 
 @pytest.mark.long
