@@ -1,9 +1,11 @@
 """The proxy admits only clients that the nodes would admit."""
 
 import contextlib
+import threading
 
 import pytest
 
+from support.bench import FakeServer
 from support.cluster import eventually
 from support.network import Network
 from support.proxy import Proxy
@@ -73,3 +75,39 @@ def test_protected_mode_follows_the_nodes(cluster):
         eventually(lambda: first_line(proxy.port) == b"$-1\r\n", "remote clients are still refused")
         local.ask("CONFIG", "SET", "protected-mode", "yes")
         eventually(lambda: b"DENIED" in first_line(proxy.port), "remote clients are still served")
+
+
+@pytest.mark.parametrize(("fault", "reply"), [("dies", b"+PONG"), ("refuses", b"-DENIED")])
+def test_a_node_stops_answering_for_protected_mode(cluster, fault, reply):
+    with contextlib.ExitStack() as stack:
+        try:
+            network = stack.enter_context(Network())
+        except PermissionError:
+            pytest.skip("network namespaces need CAP_SYS_ADMIN")
+        host, is_faulty, since_fault = network.add_host(), threading.Event(), []
+
+        def relay(words, _):
+            asks = b"protected-mode" in words
+            if since_fault or (asks and is_faulty.is_set()):
+                since_fault.append(words)
+                if fault == "dies":
+                    raise ConnectionError
+                if asks:
+                    return b"-NOPERM\r\n"
+            with node.connect() as connection:
+                return connection.command(*words)
+
+        with network.on(host):
+            front = stack.enter_context(FakeServer(relay))
+            node = single(cluster, {"protected-mode": "no"})
+            node.run("CONFIG", "SET", "cluster-announce-port", front.port)
+            proxy = stack.enter_context(Proxy("--cluster", f"127.0.0.1:{front.port}", "--bind", "0.0.0.0"))
+
+        def ping():
+            with Connection((host, proxy.port)) as client:
+                return client.command("PING")
+
+        eventually(lambda: ping() == b"+PONG\r\n", "remote clients are refused")
+        is_faulty.set()
+        eventually(lambda: since_fault.count([b"INFO", b"coronet"]) >= 3, "the proxy does not ask again")
+        assert ping().startswith(reply)
