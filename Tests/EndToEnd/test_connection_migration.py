@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from support import settings
+from support.ports import free_port
 from support.replication import ask, assert_copies, follow, with_cores
 from support.slots import keys_on_each_core
 from support.waiting import wait_for
@@ -105,3 +106,16 @@ def test_a_guest_returns_home(start, reason):
         draw(client, host)
         command = [keys_on_each_core(CORES, 1)[host] if word == "KEY" else word for word in reason]
         wait_for(lambda: client.ask(*command) and clients_by_core(client)[home] == 1, seconds=60, every=0)
+
+
+def test_the_connection_of_a_slot_import_stays(start):
+    node = node_with(start, **{"cluster-enabled": "yes", "cluster-port": free_port()})
+    with node.connect(timeout=60) as client:
+        client.ask("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        wait_for(lambda: b"cluster_state:ok" in client.ask("CLUSTER", "INFO"))
+        for core in (1, 0):
+            draw(client, core)
+        client.command("CLUSTER", "SYNCSLOTS", "COMMIT", 99)
+        before, key = clients_by_core(client), keys_on_each_core(CORES, 1)[2]
+        assert [client.ask("INCR", key) for _ in range(2000)][-1] == 2000
+        assert clients_by_core(client) == before

@@ -177,6 +177,7 @@ extension CoreState {
         guard case .core(let owner) = cluster.target, case .firstKey = profile.route,
             !connections[connection].flags.contains(.asking)
         else { return routeSpecially(connection, call) }
+        notePlace(connection, owner, isWrite: profile.flags.contains(.write))
         return owner == id ? executeInTurn(connection, call) : hop(connection, call, to: owner)
     }
 
