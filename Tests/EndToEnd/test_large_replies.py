@@ -1,11 +1,12 @@
 """Large strings are sent from their shard: what happens to the key meanwhile does not show in the reply."""
 
 import random
+import re
 
 import pytest
 
 from support import settings
-from support.resp import encode
+from support.resp import encode, parse
 from support.tls import TLSOnly
 from support.waiting import wait_for
 
@@ -45,7 +46,7 @@ def check_pipelines(node, protocol):
         for _ in range(12):
             commands, expected = [], []
             for _ in range(dice.randrange(1, 20)):
-                key, choice = f"key{dice.randrange(5)}", dice.randrange(10)
+                key, choice = f"key{dice.randrange(5)}", dice.randrange(13)
                 if key not in model or choice == 0:
                     model[key] = dice.randbytes(dice.choice([10, 65535, 65536, 100_000, 300_000]))
                     commands.append(("SET", key, model[key]))
@@ -63,11 +64,17 @@ def check_pipelines(node, protocol):
                 elif choice == 4:
                     commands.append(("EVAL", "return #redis.call('GET', KEYS[1])", 1, key))
                     expected.append(b":%d\r\n" % len(model[key]))
+                elif choice == 5:
+                    commands.append(("GETS", key))
+                    expected.append(b"*2\r\n" + bulk(model[key]) + b":version\r\n")
+                elif choice in (6, 7):
+                    commands.append(("LEASE.GET", key, 1000, *(("WAIT", 1000) if choice == 7 else ())))
+                    expected.append(b"*3\r\n" + bulk(b"hit") + bulk(model[key]) + (b"_\r\n" if protocol == 3 else b"$-1\r\n"))
                 else:
                     commands.append(("GET", key))
                     expected.append(bulk(model[key]))
             client.send(b"".join(encode(*command) for command in commands))
-            replies = client.read_many(len(expected))
+            replies = [re.sub(rb"\n:\d+\r\n\Z", b"\n:version\r\n", reply) for reply in client.read_many(len(expected))]
             assert [index for index, reply in enumerate(replies) if reply != expected[index]] == []
         wait_for(lambda: lent(node) == 0, "the loans to end")
 
@@ -107,3 +114,21 @@ def test_a_deleted_value_counts_until_its_reader_leaves(start):
             writer.command("DEL", "big")
             wait_for(lambda: int(node.info("memory")["mem_clients_normal"]) >= len(HUGE), "the reply to be counted")
     wait_for(lambda: lent(node) == 0, "the loan to end")
+
+
+def test_waiters_for_a_lease_share_one_value(start, cores):
+    node = start(cores=cores)
+    with node.connect(timeout=60) as loader:
+        token = loader.ask("LEASE.GET", "big", 600_000)[2]
+        waiters = [node.connect(receive_buffer=65536, timeout=60) for _ in range(6)]
+        for waiter in waiters:
+            waiter.send(encode("LEASE.GET", "big", 600_000, "WAIT", 600_000) + encode("PING"))
+        wait_for(lambda: node.info("clients")["blocked_clients"] == "6")
+        assert loader.ask("LEASE.SET", "big", token, HUGE, "PX", 600_000) == b"OK"
+        wait_for(lambda: len(HUGE) <= lent(node) < 2 * len(HUGE), "the value to be lent")
+        waiters.pop().close()
+        for waiter in waiters:
+            with waiter:
+                is_whole = parse(waiter.read())[1] == HUGE
+                assert is_whole and waiter.read() == b"+PONG\r\n"
+    wait_for(lambda: lent(node) == 0, "the loans to end")

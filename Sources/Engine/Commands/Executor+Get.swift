@@ -2,43 +2,68 @@ import Keyspace
 import Wire
 
 extension Call {
-    /// A GET outside a transaction that waits for nothing. It leaves nothing in the journal.
+    /// A GET, GETS or LEASE.GET outside a transaction that waits for nothing. It leaves nothing in the journal.
     @inlinable package var isPlainGet: Bool {
-        guard case .get = command else { return false }
-        return flags.rawValue & (CallFlags.mayBlock.rawValue | CallFlags.holdsKeys.rawValue) == 0
+        switch command {
+        case .get, .gets, .leaseGet:
+            flags.rawValue & (CallFlags.mayBlock.rawValue | CallFlags.holdsKeys.rawValue) == 0
+        default: false
+        }
     }
 }
 
 extension Executor {
     /// Runs a call that `isPlainGet`, for a caller that can send a large value from the shard.
     ///
-    /// If a loan is returned, the reply lacks the value's bytes, which belong before its last two. The caller must end the loan.
+    /// If a loan is returned, the reply lacks the value's bytes, which belong before its trailer. The caller must end the loan.
     package static func get(
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter
     ) -> ValueLoan? {
         shard.observe(call)
         do throws(CommandError) {
-            guard let id = try shard.readString(call) else {
-                reply.null()
-                return nil
-            }
-            do {
-                let value = shard.value(of: id)
-                guard value.byteCount >= ValueLoan.byteCountMin,
-                    reply.buffer.count &+ value.byteCount <= reply.limit
-                else {
-                    reply.bulk(value)
-                    return nil
-                }
-            }
-            if let loan = shard.lend(id) {
-                reply.bulkFrame(byteCount: loan.byteCount)
-                return loan
-            }
-            reply.bulk(shard.value(of: id))
+            guard case .get = call.command else { return try getWithNumber(call, on: &shard, reply: &reply) }
+            if let id = try shard.readString(call) { return reply.value(of: id, in: &shard, mayLend: true) }
+            reply.null()
         } catch {
             error.write(for: call, reply: &reply)
         }
         return nil
+    }
+
+    @inline(never)
+    private static func getWithNumber(
+        _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter
+    ) throws(CommandError) -> ValueLoan? {
+        if call.command == .gets { return try Versions.gets(call, on: &shard, reply: &reply, mayLend: true) }
+        return try Leases.read(call, on: &shard, reply: &reply, mayLend: true)
+    }
+}
+
+extension ReplyWriter {
+    /// Writes a string, or only its frame if a loan is returned.
+    @inline(__always)
+    fileprivate mutating func value(of id: EntryID, in shard: inout Shard, mayLend: Bool) -> ValueLoan? {
+        do {
+            let value = shard.value(of: id)
+            guard value.byteCount >= ValueLoan.byteCountMin, mayLend, buffer.count &+ value.byteCount <= limit
+            else {
+                bulk(value)
+                return nil
+            }
+        }
+        let loan = shard.lend(id)
+        if let loan { bulkFrame(byteCount: loan.byteCount) } else { bulk(shard.value(of: id)) }
+        return loan
+    }
+
+    /// The same, followed by a number or null that ends the reply.
+    mutating func value(of id: EntryID, in shard: inout Shard, mayLend: Bool, then number: Int64?)
+        -> ValueLoan?
+    {
+        var loan = value(of: id, in: &shard, mayLend: mayLend)
+        let frameEnd = buffer.count
+        if let number { integer(number) } else { null() }
+        loan?.trailerBytes += UInt8(buffer.count - frameEnd)
+        return loan
     }
 }

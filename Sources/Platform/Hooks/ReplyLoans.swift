@@ -11,7 +11,7 @@ package struct LentValue: Sendable {
     /// Copies the value into the frame with which `reply` ends.
     package func fillFrame(endingIn reply: inout ByteBuffer) {
         reply.reserve(loan.byteCount)
-        reply.insert(loan.bytes, at: reply.count - 2)
+        reply.insert(loan.bytes, at: reply.count - Int(loan.trailerBytes))
     }
 
     /// A copy of the whole reply.
@@ -77,7 +77,7 @@ package struct BatchLoans: Sendable {
     /// Adds the value of the frame that ends at this offset of the reply buffer, behind all others.
     package mutating func add(_ value: LentValue, frameEnd: Int) {
         if values == nil { values = Values() }
-        values?.queued.append((frameEnd - 2, value))
+        values?.queued.append((frameEnd - Int(value.loan.trailerBytes), value))
         values?.queuedBytes += value.loan.byteCount
     }
 

@@ -17,14 +17,24 @@ import Testing
         ]
     }
 
-    @Test(arguments: [0, 1]) func aSlowReaderGetsTheValueAsItWas(owner: Int) throws {
+    /// Each without its key.
+    private static let reads = [
+        ["GET"], ["GETS"], ["LEASE.GET", "1000"], ["LEASE.GET", "1000", "WAIT", "1000"],
+    ]
+
+    @Test(arguments: [0, 1], reads) func aSlowReaderGetsTheValueAsItWas(owner: Int, read: [String]) throws {
         let harness = try NodeHarness(seed: 1, cores: 2, bufferSize: 1 << 15, cutsStreams: false)
         let (writer, key) = (harness.connect(core: 1), harness.tag(of: owner))
+        let request = [read[0], key] + read.dropFirst()
         for (round, commands) in writes(to: key).enumerated() {
             #expect(harness.ask(writer, ["SET", key, Self.old]) == "+OK\r\n")
+            // A transaction copies the value.
+            let copied = harness.ask(writer, ["MULTI"], request, ["EXEC"]).utf8.dropFirst(
+                "+OK\r\n+QUEUED\r\n*1\r\n".utf8.count)
+            #expect(copied.count > 70_000)
             let reader = harness.connect(core: 0)
             reader.window = 100
-            reader.send(RequestText.bytes(["GET", key]) + RequestText.bytes(["PING"]))
+            reader.send(RequestText.bytes(request) + RequestText.bytes(["PING"]))
             harness.settle()
             let lentBytes = harness.cores[owner].state.shard.lentBytes
             #expect(lentBytes > 0)
@@ -37,7 +47,7 @@ import Testing
             #expect(faults == [])
             reader.window = .max
             harness.settle()
-            let isWhole = reader.read() == Array("$70000\r\n\(Self.old)\r\n+PONG\r\n".utf8)
+            let isWhole = reader.read() == Array(copied) + Array("+PONG\r\n".utf8)
             #expect(isWhole, "round \(round)")
             #expect(harness.leftOvers == [])
         }
@@ -49,7 +59,10 @@ import Testing
         for key in keys { #expect(harness.ask(writer, ["SET", key, Self.old]) == "+OK\r\n") }
         let reader = harness.connect(core: 0)
         reader.window = 100
-        for _ in 0..<6 { reader.send(RequestText.bytes(["GET", keys[harness.world.random.below(3)]])) }
+        for _ in 0..<6 {
+            let read = Self.reads[harness.world.random.below(Self.reads.count)]
+            reader.send(RequestText.bytes([read[0], keys[harness.world.random.below(3)]] + read.dropFirst()))
+        }
         for _ in 0..<2 * seed { harness.step() }
         reader.reset()
         harness.settle()

@@ -101,22 +101,22 @@ package enum Leases {
     static func get(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter)
         throws(CommandError)
     {
+        _ = try read(call, on: &shard, reply: &reply, mayLend: false)
+    }
+
+    /// The same; see `Executor.get` for the loan.
+    static func read(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, mayLend: Bool)
+        throws(CommandError) -> ValueLoan?
+    {
         if call.arguments.count == 4, call.arguments[3].spells("peek") {
-            return try peek(call, on: &shard, reply: &reply)
+            try peek(call, on: &shard, reply: &reply)
+            return nil
         }
         let request = try LeaseRequest(parsing: call.arguments)
         let found = try shard.readString(call)
         guard let id = found, !shard.isPlaceholder(id) else {
-            guard !shard.isReplica else { throw .message("READONLY A replica cannot grant a lease.") }
-            if let refusal = shard.observation.leases.refusal { return reply.error(refusal) }
-            guard found == nil, shard.lease(for: call) == nil else {
-                shard.observation.leases.counts.busyReplies += 1
-                return writeBusy(to: &reply)
-            }
-            guard let token = grant(request, call, &shard) else {
-                throw .message("ERR too many leases: see 'lease-table-max-keys'")
-            }
-            return writeMiss("load", token: token, to: &reply)
+            try miss(request, call, hasPlaceholder: found != nil, on: &shard, reply: &reply)
+            return nil
         }
         let tag = shard.tag(of: id)
         let isStale = shard.isStale(id, at: call.now)
@@ -130,8 +130,23 @@ package enum Leases {
         if isStale, token == nil { shard.observation.leases.counts.staleReplies += 1 }
         reply.array(3)
         reply.bulk((token != nil ? "refresh" : isStale ? "stale" : "hit") as StaticString)
-        reply.bulk(shard.value(of: id))
-        if let token { reply.integer(token) } else { reply.null() }
+        return reply.value(of: id, in: &shard, mayLend: mayLend, then: token)
+    }
+
+    private static func miss(
+        _ request: LeaseRequest, _ call: borrowing Call, hasPlaceholder: Bool, on shard: inout Shard,
+        reply: inout ReplyWriter
+    ) throws(CommandError) {
+        guard !shard.isReplica else { throw .message("READONLY A replica cannot grant a lease.") }
+        if let refusal = shard.observation.leases.refusal { return reply.error(refusal) }
+        guard !hasPlaceholder, shard.lease(for: call) == nil else {
+            shard.observation.leases.counts.busyReplies += 1
+            return writeBusy(to: &reply)
+        }
+        guard let token = grant(request, call, &shard) else {
+            throw .message("ERR too many leases: see 'lease-table-max-keys'")
+        }
+        writeMiss("load", token: token, to: &reply)
     }
 
     /// LEASE.SET key token value PX hard-ms [SOFT ms] [TAGS tag [tag ...]]

@@ -5,16 +5,18 @@ import Wire
 /// it another one, and no version ever comes back, not even with a key that was deleted and created again.
 enum Versions {
     /// GETS key
-    static func gets(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter)
-        throws(CommandError)
+    static func gets(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, mayLend: Bool)
+        throws(CommandError) -> ValueLoan?
     {
-        guard let id = try shard.readString(call) else { return reply.nullArray() }
+        guard let id = try shard.readString(call) else {
+            reply.nullArray()
+            return nil
+        }
         guard let (versioned, version) = shard.isReplica ? (id, 0) : shard.version(of: id) else {
             throw .outOfMemory
         }
         reply.array(2)
-        reply.bulk(shard.value(of: versioned))
-        reply.integer(Int64(version))
+        return reply.value(of: versioned, in: &shard, mayLend: mayLend, then: Int64(version))
     }
 
     /// CAS key version value [EX seconds | PX milliseconds | EXAT time | PXAT time | KEEPTTL]

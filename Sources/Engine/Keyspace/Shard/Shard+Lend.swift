@@ -10,6 +10,8 @@ import Memory
 /// The bytes of a string, which stay as they are until `Shard.endLoan`. Any core may read them until then.
 @usableFromInline package struct ValueLoan: Sendable {
     fileprivate let block: Handle
+    /// How many bytes of its reply follow the value.
+    package var trailerBytes: UInt8 = 2
     fileprivate let address: UInt
     package let byteCount: Int
 

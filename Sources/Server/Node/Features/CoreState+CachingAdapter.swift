@@ -311,6 +311,7 @@ extension CoreState {
         }
 
         let batch = singleBatch(call, of: index)
+        batch.body.loans.areAllowed = true
         let deadline = instant.advanced(byMillis: millis)
         caching.beginLeaseWait(of: client, request: batch, for: call.leaseName, owner: owner, until: deadline)
         performCachingActions()
