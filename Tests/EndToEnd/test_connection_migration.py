@@ -8,7 +8,7 @@ import pytest
 from support import settings
 from support.ports import free_port
 from support.replication import ask, assert_copies, follow, with_cores
-from support.slots import keys_on_each_core
+from support.slots import keys_on_each_core, slot
 from support.waiting import wait_for
 
 pytestmark = pytest.mark.skipif(settings.is_redis(settings.CORONET), reason="Redis has no cores")
@@ -30,12 +30,12 @@ def clients_by_core(client):
     return [int(part[8:]) for part in client.ask("INFO", "cores").split(b",") if part.startswith(b"clients=")]
 
 
-def draw(client, core):
+def draw(client, core, key=None):
     """Writes until the node's only client is on that core."""
 
     def is_there():
         for _ in range(20):
-            client.ask("INCR", keys_on_each_core(CORES, 1)[core])
+            client.ask("INCR", key or keys_on_each_core(CORES, 1)[core])
         return clients_by_core(client) == [int(each == core) for each in range(CORES)]
 
     wait_for(is_there, seconds=60)
@@ -113,9 +113,11 @@ def test_the_connection_of_a_slot_import_stays(start):
     with node.connect(timeout=60) as client:
         client.ask("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
         wait_for(lambda: b"cluster_state:ok" in client.ask("CLUSTER", "INFO"))
+        # Stripes of 16 slots.
+        keys = {slot(key) // 16 % CORES: key for key in keys_on_each_core(CORES, 10)}
         for core in (1, 0):
-            draw(client, core)
+            draw(client, core, keys[core])
         client.command("CLUSTER", "SYNCSLOTS", "COMMIT", 99)
-        before, key = clients_by_core(client), keys_on_each_core(CORES, 1)[2]
+        before, key = clients_by_core(client), keys[2]
         assert [client.ask("INCR", key) for _ in range(2000)][-1] == 2000
         assert clients_by_core(client) == before
