@@ -18,12 +18,12 @@ CORES = 4
 KEYS = keys_on_each_core(CORES, 1)
 COUNT = ("EVAL", "local n for i = 1, #ARGV do n = redis.call('INCR', ARGV[i]) end return n", 0, *KEYS)
 ROUNDS = settings.by_tier(20, 500)
-# With keyspace events, owners keep their shards.
 SETUPS = {
     "plain": {},
     "epoll": {"io-backend": "epoll"},
     "aof": {"appendonly": "yes", "appendfsync": "always"},
     "events": {"notify-keyspace-events": "KEA"},
+    "limits": {"maxmemory-clients": "64mb", "client-output-buffer-limit": "normal 32mb 0 0"},
     "evicting": {"maxmemory": "64mb", "maxmemory-policy": "volatile-lru"},
 }
 
@@ -55,7 +55,7 @@ def test_scripts_are_atomic_and_reach_a_replica(start, setup):
     counts = count_together(primary)
     assert sorted(counts) == list(range(1, len(counts) + 1))
     assert_copies(primary, replica)
-    assert (int(primary.info("coronet")["hand_overs"]) > 0) == (setup != "events")
+    assert int(primary.info("coronet")["hand_overs"]) > 0
     assert primary.stop() == 0
     assert "ThreadSanitizer" not in primary.whole_log()
 
@@ -112,7 +112,7 @@ def test_a_function_of_one_key_takes_no_step(start):
 
 
 @pytest.mark.parametrize("cores", [2, CORES])
-@pytest.mark.parametrize("setup", ["plain", "aof", "events"])
+@pytest.mark.parametrize("setup", ["plain", "aof", "events", "limits"])
 def test_scripts_with_declared_keys_are_atomic(start, setup, cores):
     primary = start(with_cores(cores, **{"shard-reserve": "1gb", **SETUPS[setup]}))
     replica = follow(start(), primary)

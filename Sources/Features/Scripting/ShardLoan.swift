@@ -76,6 +76,15 @@ package final class ShardLoan: @unchecked Sendable {
     /// Scripts have left work for the owner: a blocked client to serve, or a change of its memory use to report.
     package var needsOwner: Bool {
         shard.awaited.hasWritten || abs(shard.usedBytes - bytesAtOffer) > Self.unreportedBytesMax
+            || !shard.observation.leases.ended.isEmpty
+    }
+
+    /// Adds the shard's keyspace events to those of the runner's own. False if it has none.
+    package func moveEvents(to own: inout Shard) -> Bool {
+        guard !shard.events.isEmpty else { return false }
+        own.events += shard.events
+        shard.events = []
+        return true
     }
 
     /// Keeps the shard beyond this turn. False if its owner needs it.

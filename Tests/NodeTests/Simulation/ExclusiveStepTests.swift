@@ -1,3 +1,4 @@
+import Keyspace
 import Reactor
 import Testing
 
@@ -25,7 +26,7 @@ import Testing
         #expect(harness.leftOvers == [])
     }
 
-    /// Also while a core is slow, so that the others withdraw their shards, and while one keeps its shard for a tracking client.
+    /// Also while a core is slow, so that the others withdraw their shards, and beside a tracking client.
     @Test(arguments: 1...8 as ClosedRange<UInt64>, [2, 3, 5])
     func nobodySeesHalfOfAScript(seed: UInt64, cores: Int) throws {
         let (harness, keys) = try start(seed: seed, cores: cores)
@@ -59,6 +60,32 @@ import Testing
         #expect(harness.sum { $0.statistics.counters.handOvers } > 0)
         #expect(harness.leftOvers == [], "seed \(seed)")
         #expect(harness.node.multiWrites.areDone)
+    }
+
+    /// The owner sends some of them, and the cores that borrow its shard the others.
+    @Test(arguments: 1...12 as ClosedRange<UInt64>)
+    func theEventsOfAKeyKeepTheirOrder(seed: UInt64) throws {
+        let (harness, keys) = try start(seed: seed, cores: 4)
+        for core in 0..<4 { harness.cores[core].state.shard.eventClasses = KeyEventClasses(letters: "Kl") }
+        let listeners = (0..<4).map { harness.connect(core: $0) }
+        for listener in listeners { _ = harness.ask(listener, ["SUBSCRIBE", "__keyspace@0__:" + keys[1]]) }
+        let writers = (0..<3).map { harness.connect(core: $0) }
+        let script = ["EVAL", "return redis.call('LPUSH', KEYS[2], 'x')", "2"]
+        for _ in 0..<60 {
+            let core = harness.world.random.below(3)
+            writers[core].send(
+                RequestText.bytes(core == 1 ? ["RPUSH", keys[1], "x"] : script + [keys[core], keys[1]]))
+            let stalled: Int? = harness.world.random.once(in: 4) ? nil : 3
+            for _ in 0..<harness.world.random.below(30) { harness.step(except: stalled) }
+        }
+        #expect(harness.settle(turns: 200_000))
+        let lengthsAfterRPUSH = Set(harness.ask(writers[1]).split(separator: "\r\n").map(String.init))
+        let expected: [String] = (1...60).map { lengthsAfterRPUSH.contains(":\($0)") ? "rpush" : "lpush" }
+        for listener in listeners {
+            let lines: [String] = harness.ask(listener).split(separator: "\r\n").map(String.init)
+            #expect(lines.filter { $0.hasSuffix("push") } == expected)
+        }
+        #expect(harness.sum { $0.statistics.counters.handOvers } > 0)
     }
 
     @Test(arguments: [0, 1]) func aBlockedClientIsServedBetweenTwoScripts(owner: Int) throws {

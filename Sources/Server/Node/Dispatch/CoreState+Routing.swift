@@ -15,14 +15,6 @@ extension CallFlags {
     static var redirectsToCore: CallFlags { CallFlags(rawValue: 1 << 7) }
 }
 
-/// What cluster mode adds to a transaction.
-struct TransactionRouting {
-    /// ASKING came before MULTI.
-    var isAsking = false
-    /// Set by EXEC if the slot is moving: the keys are looked up once they are locked.
-    var check: (request: RoutingTable.Request, keys: Set<[UInt8]>)?
-}
-
 // Decides on the connection's core whether a request is served here: MOVED, ASK, TRYAGAIN, CROSSSLOT, CLUSTERDOWN.
 extension CoreState {
     mutating func refreshRoutes() {

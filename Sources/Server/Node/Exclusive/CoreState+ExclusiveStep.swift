@@ -58,6 +58,8 @@ extension CoreState {
     @inline(never)
     mutating func sortInStep(_ index: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Progress? {
         guard isPlain, call.flags.isDisjoint(with: [.holdsKeys, .replays]) else { return nil }
+        // The owner has to hear of a tracked read before the step's next write.
+        guard !connections[index].flags.contains(.tracking) else { return nil }
         let entry = enterAsGuest(index, needing: .all)
         guard entry == .goOn else { return entry }
         defer { leaveAsGuest() }
@@ -67,12 +69,16 @@ extension CoreState {
         }
         let (loans, source) = (handOver.loans, owner(of: call.arguments[1]))
         answer(index, call) { loans.sort(call, of: source, own: &$0, reply: &$1) }
+        for core in 0..<coreCount { if let loan = loans[CoreID(core)] { noteUse(of: loan) } }
         return .goOn
     }
 
     /// An admitted EXEC with scripts: runs its commands where they are queued. Nil if it has to wait for locks of its own.
     mutating func execInPlace(_ index: Int, _ transaction: Transaction) -> Progress? {
-        guard isPlain, !transaction.wantsAllKeys, transaction.watched.isEmpty else { return nil }
+        guard conditions.isEmpty, !tuning.hasStrictOrder, !pause.isActive, !snapshots.isWalking,
+            monitors.isEmpty, transaction.routing.check == nil, !transaction.wantsAllKeys,
+            transaction.watched.isEmpty
+        else { return nil }
         let shards = chooseShards(of: transaction, for: transaction.commands.body)
         if shards.count(coreCount: coreCount) == 1, ordering.locks.isIdle {
             lockOwnShard(for: transaction, of: connections[index].socket, at: now)

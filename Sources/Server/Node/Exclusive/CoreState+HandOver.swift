@@ -54,7 +54,7 @@ extension CoreState {
             putBack(loan)
         } else {
             answer(index, call) { Executor.execute(call, on: &loan.shard, reply: &$1) }
-            if loan.shard.awaited.hasWritten { exclusive.end() }
+            noteUse(of: loan)
         }
         return true
     }
@@ -76,8 +76,19 @@ extension CoreState {
 
     private mutating func putBack(_ loan: ShardLoan) {
         swap(&shard, &loan.shard)
+        noteUse(of: loan)
+    }
+
+    /// Follows every command on a borrowed shard. This core sends its notifications, so that they leave ahead of the reply.
+    mutating func noteUse(of loan: ShardLoan) {
         // A client that is blocked on a key gets it before the next script can.
         if loan.shard.awaited.hasWritten { exclusive.end() }
+        guard loan.shard.eventClasses.rawValue != 0 else { return }
+        // The fence puts them ahead of the owner's next events.
+        if loan.moveEvents(to: &shard) { office.needsFence = true }
+        guard loan.shard.observation.tracking.hasClients else { return }
+        caching.dispatchInvalidations(of: &loan.shard, at: instant)
+        performCachingActions()
     }
 
     /// Whether a command is a script's or a guest's, and the shards of all its keys are here.
@@ -129,12 +140,8 @@ extension CoreState {
 
     // MARK: An owner
 
-    /// Whether a command may run on this shard without its owner's turn. Invalidations, keyspace events and a region's stamps
-    /// have to leave the owner ahead of the command's reply.
-    var mayLendShard: Bool {
-        shard.eventClasses.rawValue == 0 && shard.observation.copied.count == 0 && !isStopping
-            && conditions.isDisjoint(with: [.region, .loading])
-    }
+    /// Whether a command may run on this shard without its owner's turn. Only the owner can stamp a region's writes.
+    var mayLendShard: Bool { !isStopping && conditions.isDisjoint(with: [.region, .loading]) }
 
     /// Whether nothing on this core suffers if the shard stays locked for `absenceMillis`.
     var canSpareShard: Bool {
@@ -157,10 +164,13 @@ extension CoreState {
 
     /// Nil if the shard stays. Otherwise nothing but mail may be touched afterwards, until it is restored.
     private mutating func lendShard(to runner: CoreID) -> ShardLoan? {
+        // Also revokes the read copies of the locked keys.
         prepareMail()
         handOver.owner = .home
         if handOver.ownLoan == nil, mayLendShard { handOver.ownLoan = ShardLoan() }
         guard mayLendShard, let loan = handOver.ownLoan else { return nil }
+        // Every core gets this one's events before those that the runner sends for the same keys.
+        if shard.eventClasses.rawValue != 0 { office.needsFence = true }
         let end = instant.advanced(byMillis: handOver.absenceMillis)
         let until = canSpareShard ? min(deadlineOfSleep(), end) : .past
         office.wokeUp()

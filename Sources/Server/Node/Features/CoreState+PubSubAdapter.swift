@@ -130,6 +130,7 @@ extension CoreState {
 
     /// A connection's transaction has ended.
     mutating func sendDeferredMessages(of index: Int) {
+        if pubsub.deferredCommands.isEmpty, pubsub.deferredFrames.isEmpty { return }
         if let commands = pubsub.deferredCommands.removeValue(forKey: index) {
             publishEffects()
             replication.sendToReplicas(commands)

@@ -29,7 +29,7 @@ extension CoreState {
         tellAllCores { $0.followBusyScripts() }
     }
 
-    func declaredKeys(of command: CommandID, _ arguments: Arguments) -> [Locks.Key] {
+    private func declaredKeys(of command: CommandID, _ arguments: Arguments) -> [Locks.Key] {
         command.keyIndices(in: arguments).map { Locks.Key(hash: shard.hash(arguments[$0]).rawValue) }
     }
 

@@ -108,8 +108,12 @@ extension CoreState {
             let reach =
                 command.runsScript
                 ? scripting.code.reach(of: command, named: arguments[1], among: functions) : .declared
-            let needed = shardsNeeded(by: command, arguments, reach: reach)
-            if reach == .declared { keys? += declaredKeys(of: command, arguments) } else { keys = nil }
+            var needed = ShardSet(id)
+            for key in command.keyIndices(in: arguments) {
+                needed.insert(owner(of: arguments[key]), coreCount: coreCount)
+                keys?.append(Locks.Key(hash: shard.hash(arguments[key]).rawValue))
+            }
+            if reach != .declared { (needed, keys) = (.all, nil) }
             all = all.union(needed, coreCount: coreCount)
             if command.runsScript { ofScripts = ofScripts.union(needed, coreCount: coreCount) }
         }

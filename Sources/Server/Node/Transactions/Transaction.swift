@@ -1,4 +1,5 @@
 import Buffers
+import Cluster
 import Commands
 import Hooks
 import Keyspace

@@ -2,15 +2,17 @@ import Synchronization
 
 /// Figures that one core writes and the others read, outside their ordinary turns. Shared; one writer. The padding keeps
 /// the owner's writes off the cache lines of other objects and of what other cores write.
-final class CorePanel: Sendable {
+package final class CorePanel: Sendable {
     private let paddingBefore = SIMD8<UInt64>()
     /// Bytes of its largest client that `maxmemory-clients` may evict, or more.
-    let largestClientBytes = Atomic<Int>(0)
-    let keys = Atomic<Int>(0)
+    package let largestClientBytes = Atomic<Int>(0)
+    package let keys = Atomic<Int>(0)
     /// Rounds of bookkeeping, one a second: a sign of life.
-    let rounds = Atomic<Int>(0)
-    let changes = Atomic<UInt64>(0)
+    package let rounds = Atomic<Int>(0)
+    package let changes = Atomic<UInt64>(0)
     /// The node stops, and this core has no client left and nothing to say.
-    let isDrained = Atomic<Bool>(false)
+    package let isDrained = Atomic<Bool>(false)
     private let paddingAfter = SIMD8<UInt64>()
+
+    package init() {}
 }
