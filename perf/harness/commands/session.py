@@ -6,13 +6,15 @@ import os
 import statistics
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
 from ..servers import Contender
 from . import loads
 from .driver import Driver, LoadFailed
 from .requests import SIZES, Load, Requests
+
+Directives = Sequence[Sequence[str]]
 
 CPU = "cpuMicrosPerOperation"
 CORES = (1, 2)
@@ -72,19 +74,25 @@ def growth(cells: list[Cell]) -> list[tuple[str, int, list[float]]]:
 
 
 @contextlib.contextmanager
-def started(programs: dict[str, str]) -> Iterator[dict[Seat, Contender]]:
+def started(programs: dict[str, str], directives: Directives) -> Iterator[dict[Seat, Contender]]:
     """All servers at once. This process and its children move to the last CPU."""
     seats = [("coronet", cores) for cores in CORES] + [(name, 1) for name in PEERS]
     allowed = os.sched_getaffinity(0)
     with contextlib.ExitStack() as stack:
-        running = {(name, cores): stack.enter_context(Contender(name, programs[name], cores=cores)) for name, cores in seats}
+        running = {(name, cores): stack.enter_context(Contender(name, programs[name], cores, directives)) for name, cores in seats}
         os.sched_setaffinity(0, {max(allowed)})
         stack.callback(os.sched_setaffinity, 0, allowed)
         yield running
 
 
 def measure(
-    programs: dict[str, str], chosen: list[tuple[Load, int]], connections: int, seconds: float, again: bool, failures: list[str]
+    programs: dict[str, str],
+    chosen: list[tuple[Load, int]],
+    connections: int,
+    seconds: float,
+    again: bool,
+    failures: list[str],
+    directives: Directives = (),
 ) -> list[Cell]:
     """`seconds` is the CPU time of a cell on each server. A cell that fails is left out and added to `failures`."""
     families = {load: family for family, members in loads.FAMILIES.items() for load in members}
@@ -95,7 +103,7 @@ def measure(
         if not due:
             break
         began = time.monotonic()
-        with started(programs) as servers, contextlib.ExitStack() as stack:
+        with started(programs, directives) as servers, contextlib.ExitStack() as stack:
             drivers = {seat: stack.enter_context(contextlib.closing(Driver(server))) for seat, server in servers.items()}
             if not bar:
                 failures += [f"{name} has no load" for name in loads.uncovered(drivers["coronet", 1].commands)]

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 from ..servers import ROOT, Contender
 from .driver import Clock, LoadFailed
-from .session import CPU, SAMPLES, Cell, started
+from .session import CPU, SAMPLES, Cell, Directives, started
 
 FAMILY = "Workloads"
 PYTHON = str(ROOT / ".build-perf/venv/bin/python")
@@ -42,13 +42,13 @@ WORKLOADS = [
 ]
 
 
-def measure(programs: dict[str, str], chosen: list[Workload], again: bool, failures: list[str]) -> list[Cell]:
+def measure(programs: dict[str, str], chosen: list[Workload], again: bool, failures: list[str], directives: Directives = ()) -> list[Cell]:
     cells = []
     for workload in chosen:
         cell = Cell(workload.name, 0, FAMILY)
         try:
             for _ in range(STARTS if again else 1):
-                with started(programs) as servers:
+                with started(programs, directives) as servers:
                     for seat, found in zip(servers, samples(workload, list(servers.values())), strict=True):
                         cell.samples.setdefault(seat, []).extend(found)
             cells.append(cell)
