@@ -123,3 +123,27 @@ def test_transactions_with_scripts_share_their_steps(node_with, setup):
             return count(node, "hops") == hops
 
         wait_for(takes_no_hop, seconds=120)
+
+
+def test_sort_with_patterns_obeys_the_output_limit(node_with):
+    node = node_with({"client-output-buffer-limit": "normal 4mb 0 0"})
+    for key in KEYS:
+        ask(node, "SETRANGE", key, 2 << 20, "x")
+    ask(node, "RPUSH", "names", *KEYS)
+    with node.connect(timeout=60) as client:
+        assert len(client.ask("SORT", "names", "ALPHA", "GET", "*", "LIMIT", 0, 1)[0]) == (2 << 20) + 1
+        client.send(encode("SORT", "names", "ALPHA", "GET", "*"))
+        assert client.read_to_close() == b""
+    assert ask(node, *RUN, "LLEN", "names") == CORES
+
+
+@pytest.mark.parametrize(("change", "is_aborted"), [(("GET",), False), (("INCR",), True), (("DEL",), True), (("PEXPIREAT", 1), True)])
+def test_a_watch_guards_a_script(node_with, change, is_aborted):
+    node = node_with()
+    with node.connect(timeout=60) as client:
+        for watched in KEYS:
+            for key in keys_on_each_core(CORES, 1, "counter"):
+                client.pipeline([("MSET", watched, 1, key, 0), ("WATCH", watched)])
+                ask(node, change[0], watched, *change[1:])
+                replies = client.pipeline([("MULTI",), (*BUMP, key), ("EXEC",), ("INCR", watched)] * 2)[2::4]
+                assert replies == ([b"*-1\r\n", b"*1\r\n:1\r\n"] if is_aborted else [b"*1\r\n:1\r\n", b"*1\r\n:2\r\n"])

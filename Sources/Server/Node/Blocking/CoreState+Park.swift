@@ -95,7 +95,7 @@ extension CoreState {
     @inline(never)
     mutating func extendChain(_ request: PendingRequest, _ arguments: Arguments) -> Progress {
         let index = Int(request.slot)
-        guard isPlain, connections[index].flags.intersection(.diverting) == [.authenticated, .blocked],
+        guard admitsFreely, connections[index].flags.intersection(.diverting) == [.authenticated, .blocked],
             connections[index].order.count < Self.chainLengthMax, mayAwaitMore(index),
             let command = request.command,
             case let profile = commands.profile(of: command), profile.flags.contains(.blocking),
@@ -105,7 +105,7 @@ extension CoreState {
         let call = Call(
             command, arguments, hash: request.hash, database: connections[index].database, now: now,
             flags: tuning.callFlags.union(.mayBlock))
-        guard let owner = executor(of: call, profile),
+        guard let owner = executor(of: call, profile), !cluster.isOn || isServed(call, index, profile),
             outbox.followsRequest(of: connections[index].socket, to: owner)
         else { return .stopBefore }
         defer { outbox.changeLast(from: owner) { $0.isChained = true } }

@@ -77,12 +77,13 @@ extension CoreState {
     /// what is held back would begin to wait when they have come.
     @inline(__always)
     mutating func holdsBack(slot: Int) -> Bool {
-        guard !connections[slot].order.isEmpty, !holdsReadsForAOF,
+        let awaitsExec = connections[slot].flags.isSuperset(of: [.inTransaction, .awaitsAnswers])
+        guard !connections[slot].order.isEmpty || awaitsExec, !holdsReadsForAOF,
             connections[slot].queuedBytes < CoreTuning.heldBackMax,
             connections[slot].flags.isDisjoint(with: [.resuming, .waitingForSend]),
             connections[slot].flags.intersection([.blocked, .awaitsAnswers]) != .blocked
         else { return false }
-        return connections[slot].order.holdsBack()
+        return connections[slot].order.isEmpty || connections[slot].order.holdsBack()
     }
 
     /// Writes what is no reply (monitor lines, pushes) where it does not break into awaited replies.

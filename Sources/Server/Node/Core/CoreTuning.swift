@@ -72,8 +72,6 @@ struct CoreTuning: Sendable {
     /// False only in debug builds, for the test that shows what the ordering is for.
     var ordersMultiShardCalls = true
 
-    var divertsRequests: Bool { hasStrictOrder || limitsClients }
-
     /// Whether replies are measured while they are built.
     var limitsClients: Bool { clientBytesMax > 0 || outputLimits.normal.hardBytes > 0 }
 

@@ -7,9 +7,11 @@ extension CoreState {
     /// Whether nothing on this core refuses, delays, redirects or watches requests. It is derived, so that no feature has to keep it
     /// up to date: once for a client's requests of a turn, and again after each one that `executePlain` has not taken.
     @inline(__always)
-    var isPlain: Bool {
-        !cluster.isOn && conditions.isEmpty && !tuning.divertsRequests && !pause.isActive
-            && !snapshots.isWalking
+    var isPlain: Bool { !cluster.isOn && !tuning.limitsClients && admitsFreely }
+
+    /// The same, but for slots and client limits.
+    @inline(__always) var admitsFreely: Bool {
+        conditions.isEmpty && !tuning.hasStrictOrder && !pause.isActive && !snapshots.isWalking
             && monitors.isEmpty
     }
 

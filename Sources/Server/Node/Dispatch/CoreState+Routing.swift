@@ -8,13 +8,6 @@ import Service
 import Synchronization
 import Wire
 
-extension CallFlags {
-    /// The slot is moving: the core that executes the call redirects it if its keys are not there.
-    static var checksKeys: CallFlags { CallFlags(rawValue: 1 << 6) }
-    /// Such a redirect names a core port.
-    static var redirectsToCore: CallFlags { CallFlags(rawValue: 1 << 7) }
-}
-
 // Decides on the connection's core whether a request is served here: MOVED, ASK, TRYAGAIN, CROSSSLOT, CLUSTERDOWN.
 extension CoreState {
     mutating func refreshRoutes() {
@@ -48,6 +41,12 @@ extension CoreState {
         }
         return cluster.readableWords[word] & bit != 0 && connections[connection].flags.contains(.readOnly)
             && !profile.flags.contains(.write)
+    }
+
+    /// Whether a call's keys share a slot that is served without further checks.
+    func isServed(_ call: borrowing Call, _ connection: Int, _ profile: CommandProfile) -> Bool {
+        let slots = call.keyIndices.map { Slot.of(key: call.arguments[$0]) }
+        return !slots.isEmpty && slots.allSatisfy { $0 == slots[0] && isServed($0, connection, profile) }
     }
 
     /// Other refusals come first, and what has been admitted as a whole, or comes from the primary, is not checked again.
@@ -230,11 +229,13 @@ extension CoreState {
     /// EXEC is routed like one command with the keys of all that are queued. A refusal discards the transaction.
     mutating func checkSlot(_ connection: Int, of transaction: Transaction) -> Progress? {
         if isExempt(connection) { return nil }
-        var slots: Set<Slot> = []
-        forEachKey(of: transaction.commands.body) { slots.insert(Slot.of(key: $0)) }
-        guard let slot = slots.first else { return nil }
+        var (last, crossesSlots) = (Slot?.none, false)
+        forEachKey(of: transaction.commands.body) {
+            if let other = exchange(&last, with: Slot.of(key: $0)), other != last { crossesSlots = true }
+        }
+        guard let slot = last else { return nil }
         let request = request(connection, slot, isWrite: transaction.writes)
-        switch slots.count > 1 ? .refuse(RoutingTable.crossSlot) : verdict(on: request) {
+        switch crossesSlots ? .refuse(RoutingTable.crossSlot) : verdict(on: request) {
         case nil: return postpone(connection)
         case .serve: transaction.routing.check = nil
         case .checkKeys:

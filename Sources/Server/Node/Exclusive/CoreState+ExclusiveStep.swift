@@ -23,6 +23,7 @@ extension CoreState {
     mutating func awaitExclusiveStep(_ index: Int, needing shards: ShardSet) -> Progress {
         exclusive.wanted = shards.union(exclusive.wanted ?? shards, coreCount: coreCount)
         block(slot: index)
+        connections[index].flags.insert(.awaitsAnswers)
         exclusive.enqueue(connections[index].socket)
         if exclusive.stage == .idle { beginExclusiveStep() }
         return .stopBefore
@@ -57,9 +58,9 @@ extension CoreState {
     /// SORT with a pattern, on all shards directly. Nil if it has to be an ordered step.
     @inline(never)
     mutating func sortInStep(_ index: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Progress? {
-        guard isPlain, call.flags.isDisjoint(with: [.holdsKeys, .replays]) else { return nil }
+        guard admitsFreely, call.flags.isDisjoint(with: [.holdsKeys, .replays]) else { return nil }
         // The owner has to hear of a tracked read before the step's next write.
-        guard !connections[index].flags.contains(.tracking) else { return nil }
+        guard !connections[index].flags.contains(.tracking), !cluster.isOn else { return nil }
         let entry = enterAsGuest(index, needing: .all)
         guard entry == .goOn else { return entry }
         defer { leaveAsGuest() }
@@ -75,14 +76,15 @@ extension CoreState {
 
     /// An admitted EXEC with scripts: runs its commands where they are queued. Nil if it has to wait for locks of its own.
     mutating func execInPlace(_ index: Int, _ transaction: Transaction) -> Progress? {
-        guard conditions.isEmpty, !tuning.hasStrictOrder, !pause.isActive, !snapshots.isWalking,
-            monitors.isEmpty, transaction.routing.check == nil, !transaction.wantsAllKeys,
-            transaction.watched.isEmpty
-        else { return nil }
+        guard admitsFreely, !transaction.wantsAllKeys, transaction.routing.check == nil else { return nil }
         let shards = chooseShards(of: transaction, for: transaction.commands.body)
         if shards.count(coreCount: coreCount) == 1, ordering.locks.isIdle {
+            // A watch that has ended counts as changed, so the ordinary way then aborts.
+            let watched = transaction.watched
+            guard watched.watches.allSatisfy({ $0.core == id }), !hasChanged(watched) else { return nil }
             lockOwnShard(for: transaction, of: connections[index].socket, at: now)
         } else {
+            guard transaction.watched.isEmpty else { return nil }
             let entry = enterAsGuest(index, needing: shards)
             guard entry == .goOn, let step = scripting.stepHolder else { return entry }
             (transaction.stage, transaction.time, transaction.shards) = (step.stage, step.time, step.shards)
