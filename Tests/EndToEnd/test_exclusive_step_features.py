@@ -89,7 +89,7 @@ def test_a_script_voids_a_lease_and_wakes_its_waiter(node_with):
             assert writer.ask("LEASE.SET", key, token, "old", "PX", 600_000) is None
 
 
-@pytest.mark.parametrize("limit", [{"maxmemory-clients": "4mb"}, {"client-output-buffer-limit": "normal 4mb 0 0"}], ids=["memory", "output"])
+@pytest.mark.parametrize("limit", [{"maxmemory-clients": "4mb"}, {"client-output-buffer-limit": "normal 4mb 0 0"}])
 def test_a_transaction_that_exceeds_a_limit_still_runs_whole(node_with, limit):
     node = node_with(limit)
     for key in KEYS * 2:

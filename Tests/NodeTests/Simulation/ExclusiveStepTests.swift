@@ -66,7 +66,11 @@ import Testing
     @Test(arguments: 1...12 as ClosedRange<UInt64>)
     func theEventsOfAKeyKeepTheirOrder(seed: UInt64) throws {
         let (harness, keys) = try start(seed: seed, cores: 4)
-        for core in 0..<4 { harness.cores[core].state.shard.eventClasses = KeyEventClasses(letters: "Kl") }
+        for core in 0..<4 {
+            var tuning = harness.cores[core].state.tuning
+            tuning.keyEvents = KeyEventClasses(letters: "Kl")
+            harness.retune(core, tuning)
+        }
         let listeners = (0..<4).map { harness.connect(core: $0) }
         for listener in listeners { _ = harness.ask(listener, ["SUBSCRIBE", "__keyspace@0__:" + keys[1]]) }
         let writers = (0..<3).map { harness.connect(core: $0) }
