@@ -14,6 +14,7 @@ private final class HotNode {
         harness = try NodeHarness(seed: seed, cores: Self.cores, bufferSize: 4096, cutsStreams: false) {
             ($0.caching.hotRateMin, $0.caching.hotFactor, $0.hasStrictOrder) = (1, 0, isStrict)
         }
+        harness.enableScripts()
     }
 
     static func key(_ name: String, on core: Int) -> String {
@@ -73,7 +74,7 @@ private struct Client {
 
 @Suite struct ReadCopyTests {
     enum Writing: CaseIterable {
-        case set, increments, mset, msetnxThenSet, rename, transaction, spreadTransaction
+        case set, increments, mset, msetnxThenSet, rename, transaction, spreadTransaction, script
     }
 
     /// What a writer pipelines to make `data` and then `flag` the number.
@@ -88,6 +89,13 @@ private struct Client {
         case .rename: [["SET", other, "\(number)"], ["RENAME", other, data], second]
         case .transaction: [["MULTI"], first, ["EXEC"], ["MULTI"], second, ["EXEC"]]
         case .spreadTransaction: [["MULTI"], second, first, ["EXEC"]]
+        case .script:
+            [
+                [
+                    "EVAL", "for i = 1, 2 do redis.call('SET', KEYS[i], ARGV[1]) end", "2", flag, data,
+                    "\(number)",
+                ]
+            ]
         }
     }
 

@@ -31,6 +31,8 @@ extension CoreState {
             let waits: Connection.Flags = [
                 .sending, .closing, .held, .replicationLink, .awaitsReplicas, .executing,
             ]
+            // Its replies leave with that of an EXEC that waits for an exclusive step.
+            if flags.isSuperset(of: [.inTransaction, .awaitsAnswers]), exclusive.hasWaiting { continue }
             if flags.isDisjoint(with: waits), connections[index].order.isEmpty,
                 !connections[index].reply.buffer.isEmpty,
                 heldReplies.health != .gaveUp
