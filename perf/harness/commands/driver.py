@@ -74,8 +74,10 @@ class Clock:
 class Driver:
     """The connections to one server, and the load that is ready on it."""
 
-    def __init__(self, server: Contender) -> None:
+    def __init__(self, server: Contender, greeting: str = "") -> None:
+        """`greeting` is the first command of each connection that sends the load."""
         self.server = server
+        self._greeting: str = greeting
         self._clock = Clock(server)
         self._originals: set[str] = set()
         self._pool: list[Connection] = []
@@ -90,6 +92,8 @@ class Driver:
         self._pool = [self.server.connect() for _ in range(2 * CONNECTIONS_MAX + 2)]
         self._control, self._copier = self._pool[-2:]
         self._copier.ask("SELECT", requests.ORIGINALS)
+        if self._greeting:
+            Round([(connection, batch([self._greeting.split()])) for connection in self._pool[:-2]]).send()
 
     def close(self) -> None:
         for connection in self._pool + self._subscribers:

@@ -93,6 +93,7 @@ def measure(
     again: bool,
     failures: list[str],
     directives: Directives = (),
+    greeting: str = "",
 ) -> list[Cell]:
     """`seconds` is the CPU time of a cell on each server. A cell that fails is left out and added to `failures`."""
     families = {load: family for family, members in loads.FAMILIES.items() for load in members}
@@ -104,7 +105,7 @@ def measure(
             break
         began = time.monotonic()
         with started(programs, directives) as servers, contextlib.ExitStack() as stack:
-            drivers = {seat: stack.enter_context(contextlib.closing(Driver(server))) for seat, server in servers.items()}
+            drivers = {seat: stack.enter_context(contextlib.closing(Driver(server, greeting))) for seat, server in servers.items()}
             if not bar:
                 failures += [f"{name} has no load" for name in loads.uncovered(drivers["coronet", 1].commands)]
             for load, size in due:
