@@ -188,6 +188,12 @@ extension CoreState {
 
     // MARK: Shard
 
+    /// Whether a call may go on without this core's mail. Invalidations, keyspace events and a region's stamps have to leave ahead of it,
+    /// and read copies are revoked only when the mail is prepared.
+    private var isUnobserved: Bool {
+        shard.eventClasses.rawValue == 0 && shard.observation.copied.count == 0 && mayLendShard
+    }
+
     private mutating func announce(_ call: MultiCall) {
         guard isOrdered(call) else { return arrive(call) }
         let part = call.part(of: id)
@@ -225,7 +231,7 @@ extension CoreState {
         guard call.pair == nil else {
             // The other side may start at once. So this core's earlier writes must be in the journal, and its invalidations on their way.
             publishEffects()
-            guard !mayLendShard, let other = call.parts.first(where: { $0.core != id }) else {
+            guard !isUnobserved, let other = call.parts.first(where: { $0.core != id }) else {
                 return noteReady(call)
             }
             return outbox.post(.ordering(.ready, call), to: other.core)
@@ -253,7 +259,7 @@ extension CoreState {
         }
         part.cycles &+= Cycles.now() &- began
         endCollecting(for: call)
-        if call.isIndependent, isOrdered(call), part.audience.isEmpty, !part.hasFailed, mayLendShard {
+        if call.isIndependent, isOrdered(call), part.audience.isEmpty, !part.hasFailed, isUnobserved {
             part.isLast =
                 call.readyParts.add(1, ordering: .acquiringAndReleasing).newValue == call.parts.count
         }
@@ -272,7 +278,7 @@ extension CoreState {
         guard let pair = call.pair else { preconditionFailure("only a run travels between its shards") }
         let side = call.parts[0].core == id ? 0 : 1
         let (part, terms) = (
-            call.parts[side], PairRun.Terms(side: side, mayLeave: mayLendShard, cyclesMax: tuning.milliCycles)
+            call.parts[side], PairRun.Terms(side: side, mayLeave: isUnobserved, cyclesMax: tuning.milliCycles)
         )
         var next = PairRun.Next.serveWaiters
         while next == .serveWaiters {
@@ -287,7 +293,7 @@ extension CoreState {
             if next == .serveWaiters { serveDeferredWaiters(after: call) }
         }
         // This core's notifications must reach a third core before the reply does.
-        if coreCount > 2, !mayLendShard { requestFence() }
+        if coreCount > 2, !isUnobserved { requestFence() }
         part.isLast = next != .travel
         guard next == .finish else {
             return outbox.post(.ordering(.visit, call), to: call.parts[1 - side].core)
