@@ -41,6 +41,8 @@ struct Selector: Sendable {
         hasAllKeys || keys.contains { $0.access.contains(.read) && $0.text == [UInt8(ascii: "*")] }
     }
 
+    var keyPatterns: [(text: [UInt8], access: KeyAccess)] { keys.map { ($0.text, $0.access) } }
+
     /// One pattern must grant all of `access`.
     func allows(key: RawSpan, _ access: KeyAccess) -> Bool {
         if hasAllKeys { return true }

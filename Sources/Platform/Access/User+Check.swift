@@ -7,7 +7,12 @@ extension User {
     /// A request with an unknown subcommand or the wrong number of arguments gets nil: it fails without running.
     /// - Parameter database: the one that the client has selected.
     package func check(_ command: CommandID, _ arguments: borrowing Arguments, database: Int = 0) -> Denial? {
-        if isUnrestricted { return nil }
+        if isUnrestricted || permit.covers(command, arguments) { return nil }
+        return checkSelectors(command, arguments, database: database)
+    }
+
+    @inline(never)
+    func checkSelectors(_ command: CommandID, _ arguments: borrowing Arguments, database: Int) -> Denial? {
         var index = CommandCatalog.index(of: command)
         if command.isContainer, arguments.count > 1 {
             guard let subcommand = CommandTable.findSubcommand(of: command, arguments[1]) else { return nil }

@@ -17,6 +17,7 @@ package final class User: Sendable {
     /// What it may do depends on the selected database.
     package let limitsDatabases: Bool
     let definition: UserDefinition
+    let permit: Permit
 
     init(id: UInt64, name: [UInt8], _ definition: UserDefinition) {
         self.id = id
@@ -25,6 +26,14 @@ package final class User: Sendable {
         isUnrestricted = definition.selectors.contains(where: \.isUnrestricted)
         limitsDatabases = definition.selectors.contains { $0.databases.numbers != nil }
         mayReadAllKeys = definition.selectors.contains(where: \.mayReadAllKeys)
+        permit = Permit(definition.selectors[0])
+    }
+
+    /// The same user with a reference count of its own, so that cores which check requests write to no common cache line.
+    package init(copying other: User) {
+        (id, nameBytes, definition, permit) = (other.id, other.nameBytes, other.definition, other.permit)
+        (isUnrestricted, mayReadAllKeys) = (other.isUnrestricted, other.mayReadAllKeys)
+        limitsDatabases = other.limitsDatabases
     }
 
     package var name: String { nameBytes.text }

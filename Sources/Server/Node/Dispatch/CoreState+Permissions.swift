@@ -51,8 +51,8 @@ extension CoreState {
     }
 
     private mutating func assign(_ user: User, to index: Int) {
-        // The default user is not retained: all cores would count references on one cache line.
-        connections[index].user = user.isDefault ? nil : user
+        // The default user is not retained, nor a restricted one: all cores would count references on one cache line.
+        connections[index].user = !user.isUnrestricted ? User(copying: user) : user.isDefault ? nil : user
         connections[index].flags.subtract([.restricted, .staleUser])
         if !user.isUnrestricted { connections[index].flags.insert(.restricted) }
     }
