@@ -77,7 +77,7 @@ private func bytes(_ text: String) -> [UInt8] { Array(text.utf8) }
     {
         let key = bytes(text)
         table.noteChange(of: key.span.raw, hash: hash, by: by)
-        return table.takeInvalidations()
+        return Dictionary(uniqueKeysWithValues: table.takeInvalidations())
     }
 
     @Test func readersAreToldOnceAndAnAuthorWithNoLoopStaysAReader() throws {
@@ -101,7 +101,7 @@ private func bytes(_ text: String) -> [UInt8] { Array(text.utf8) }
         var table = try table()
         for number in 0..<3000 { table.remember(bytes("\(number)"), hash: UInt64(number % 2999), for: a) }
         while table.trim(keysMax: 10, bytesMax: .max) {}
-        let told = table.takeInvalidations()[a] ?? []
+        let told = table.takeInvalidations().flatMap(\.keys)
         #expect(table.keyCount == 10 && Set(told).count == 2990)
     }
 
@@ -114,6 +114,38 @@ private func bytes(_ text: String) -> [UInt8] { Array(text.utf8) }
             table.setOptions(nil, of: client)
         }
         #expect(table.itemCount <= 7)
+    }
+
+    /// Few keys are searched, more are hashed, and too many stand for any key.
+    @Test(arguments: [1, 32, 33, 2000, 20_000])
+    func anInvalidationWaitsOnlyForItsOwnKey(count: Int) {
+        var unanswered = UnansweredKeys()
+        for number in 0..<3 * count {
+            let key = bytes("\(number % count)")
+            unanswered.beginCommand(isAlone: false)
+            unanswered.insert(key.span.raw)
+        }
+        let changed = Invalidation(keys: [bytes("0"), bytes("other")])
+        let (now, later) = unanswered.split(changed)
+        #expect(later.keys + now.keys == changed.keys && now.keys.count == (count == 20_000 ? 0 : 1))
+        let flushed = unanswered.split(.everything)
+        #expect(count == 20_000 ? flushed.later.isEverything : flushed.later.keys.count == count)
+        unanswered.beginCommand(isAlone: true)
+        let answered = unanswered.split(changed)
+        #expect(answered.now == changed && answered.later.isEmpty)
+    }
+
+    @Test(arguments: [1, 2, 17, 5000])
+    func eachKeyIsNamedOnce(count: Int) {
+        let keys = (0..<count).map { bytes("product:\($0)") }
+        var once = ReplyWriter(version: .v3)
+        var twice = ReplyWriter(version: .v3)
+        let counts = [
+            Invalidation(keys: keys).write(to: &once),
+            Invalidation(keys: keys.flatMap { [$0, keys[0], $0] }).write(to: &twice),
+        ]
+        let texts = [once.buffer.bytes.copied(), twice.buffer.bytes.copied()]
+        #expect(counts == [count, count] && texts[0] == texts[1])
     }
 
     @Test func tooManyWaitingKeysBecomeEverything() {
@@ -165,5 +197,11 @@ private func bytes(_ text: String) -> [UInt8] { Array(text.utf8) }
         let hot = HotKey(key: bytes(key), database: 3, rate: 1200, writeRate: 7, isHot: true)
         #expect(HotKey(announcement: hot.announcement) == hot)
         #expect(HotKey(announcement: bytes("1 x 3 key")) == nil)
+    }
+}
+
+extension TrackingTable {
+    fileprivate mutating func remember(_ key: [UInt8], hash: UInt64, for client: ClientAddress) {
+        remember(key.span.raw, hash: hash, for: client)
     }
 }

@@ -47,6 +47,11 @@ struct CachingTests {
             owner.receive(message, on: &far, locks: NoLocks(), at: instant)
         }
 
+        #expect(reader.trackers[client]?.isKnownToAllCores == false)
+        guard case .send(let confirmation, CoreID(0)) = owner.actions.next() else { throw Unexpected() }
+        reader.receive(confirmation, on: &near, locks: NoLocks(), at: instant)
+        #expect(reader.trackers[client]?.isKnownToAllCores == true)
+
         far.noteChange(of: key.span.raw, in: 0)
         owner.dispatchInvalidations(of: &far, at: instant)
         guard case .request(.sendFirst(let mail, CoreID(0))) = owner.actions.next() else {
@@ -63,8 +68,8 @@ struct CachingTests {
     @Test func anInvalidationFollowsTheUnansweredReadOfItsKey() {
         var shard = makeShard()
         var caching = trackingCore(on: &shard)
-        caching.trackers[client]?.unansweredKeys = UnansweredKeys()
-        caching.trackers[client]?.unansweredKeys.insert(key)
+        caching.trackers[client]?.unansweredKeys.beginCommand(isAlone: true)
+        caching.trackers[client]?.unansweredKeys.insert(key.span.raw)
         caching.invalidate(Invalidation(keys: [key, other]), for: client, version: .v3, visibility: .allKeys)
         var recipient = Recipient(version: .v3)
         (recipient.awaitsReplies, recipient.isBusy) = (true, true)

@@ -80,6 +80,14 @@ SCENES = [
     ("", "XREAD STREAMS c 0,PFCOUNT d,GEOPOS e m", "XADD c 1 f v,PFADD d x,GEOADD e 1 1 m"),
     ("", "EVAL return{redis.call('get','a'),redis.call('get',KEYS[1])} 2 b a", "MSET a 1 b 1"),
     ("", "GET a,GET b", "EVAL redis.call('incr','a')redis.call('del','b') 0"),
+    ("", "MULTI,INCR a,GET a,EXEC,MULTI,INCR b,GET b,EXEC", ""),
+    ("", "MULTI,INCR a,GET a,INCR b,OBJECT ENCODING b,EXEC", "INCR a,INCR b"),
+    ("", "WATCH a,INCR a,MULTI,GET a,GET b,EXEC", "MSET a 1 b 1"),
+    ("", "LCS a b,RENAME a b,LCS a b", "SET a 1"),
+    ("OPTIN", "CLIENT CACHING YES,MULTI,PTTL a,GET a,EXEC,MULTI,GET b,EXEC", "MSET a 1 b 1"),
+    ("OPTOUT", "CLIENT CACHING NO,MULTI,GET a,EXEC,MULTI,GET b,EXEC", "MSET a 1 b 1"),
+    ("", "MULTI,EVAL return{redis.call('get',KEYS[1])} 1 a,GET b,EXEC", "MSET a 1 b 1"),
+    ("NOLOOP", "MGET a b,MULTI,INCR a,EXEC,MULTI,INCR b,EXEC,COPY a b REPLACE,RENAME a b", ""),
     ("BCAST", "", "MSET a 1 b 1,DEL c,SET d 1"),
     ("BCAST PREFIX a PREFIX c:", "GET b", "SET ab 1,SET b 1,SET c 1,SET c:1 1"),
     ("BCAST NOLOOP", "SET a 1,SET b 1,MSET a 1 b 1,RENAME a b,MULTI,SET a 1,DEL a b,EXEC", "SET c 1"),
@@ -102,6 +110,12 @@ def test_invalidates_what_redis_does(node, redis, scene):
 
 def test_the_undeclared_reads_of_a_script_are_tracked_too(node):
     assert play(node, "", "EVAL return{redis.call('get','a'),redis.call('get','b')} 0", "MSET a 1 b 1") == KEYS
+
+
+@pytest.mark.parametrize("options", ["NOLOOP", "BCAST NOLOOP"])
+@pytest.mark.parametrize("calls", ["redis.call('incr','a')redis.call('incr','b')", "redis.call('del','a','b')"])
+def test_noloop_covers_the_writes_of_a_script(node, options, calls):
+    assert play(node, options, f"MGET a b c,EVAL {calls} 0,MULTI,EVAL {calls} 0,INCR a,INCR b,EXEC", "SET c 1") == [b"c"]
 
 
 def test_expiry_eviction_and_a_full_table_invalidate(start, cores):

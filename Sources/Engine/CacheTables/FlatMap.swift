@@ -49,6 +49,16 @@ package struct FlatMap<Key: FlatMapKey, Value> {
         for case let entry? in slots { body(entry.key) }
     }
 
+    @inlinable package func contains(_ key: Key) -> Bool { count > 0 && slots[position(of: key)] != nil }
+
+    /// Some key; which one depends on `seed`. Nil if there is none.
+    @inlinable package func anyKey(seed: Key) -> Key? {
+        guard count > 0 else { return nil }
+        var index = home(of: seed)
+        while slots[index] == nil { index = (index &+ 1) & (slots.count &- 1) }
+        return slots[index]?.key
+    }
+
     /// Halves the table twice. It must be less than a quarter full.
     @inlinable package mutating func shrink() {
         precondition(count < capacity / 4, "the entries do not fit a smaller table")

@@ -29,7 +29,7 @@ package struct Invalidation: Equatable, Sendable {
 
     private mutating func add(_ more: [[UInt8]]) {
         guard !isEverything else { return }
-        keys += more
+        if keys.isEmpty { keys = more } else { keys += more }
         byteCount += more.reduce(0) { $0 + $1.count + 32 }
         if byteCount > Self.bytesMax { self = .everything }
     }
@@ -38,19 +38,43 @@ package struct Invalidation: Equatable, Sendable {
 
     /// Writes pushes in RESP3, and messages of the channel `__redis__:invalidate` in RESP2. Returns how many.
     package func write(to writer: inout ReplyWriter) -> Int {
-        var seen: Set<[UInt8]> = []
-        let distinct = keys.filter { seen.insert($0).inserted }
-        let messages: [[[UInt8]]?] =
-            isEverything ? [nil] : isBatched && !distinct.isEmpty ? [distinct] : distinct.map { [$0] }
-        for message in messages {
-            if writer.version == .v2 {
-                writer.buffer.append("*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n" as StaticString)
-            } else {
-                writer.buffer.append(">2\r\n$10\r\ninvalidate\r\n" as StaticString)
-            }
-            if let message { writer.array(message.count) } else { writer.null() }
-            for key in message ?? [] { writer.bulk(key.span.raw) }
+        if isEverything {
+            Self.beginMessage(in: &writer)
+            writer.null()
+            return 1
         }
-        return messages.count
+        let distinct = keys.count == 1 ? keys : distinctKeys
+        for (position, key) in distinct.enumerated() {
+            if position == 0 || !isBatched {
+                Self.beginMessage(in: &writer)
+                writer.array(isBatched ? distinct.count : 1)
+            }
+            writer.bulk(key.span.raw)
+        }
+        return isBatched ? min(1, distinct.count) : distinct.count
+    }
+
+    /// A key that finds no slot in a few tries counts as new. Naming a key twice does no harm, so chosen names cannot slow this down.
+    private var distinctKeys: [[UInt8]] {
+        var slots = [Int32](repeating: -1, count: 4 * keys.count + 16)
+        var distinct: [[UInt8]]?
+        for (position, key) in keys.enumerated() {
+            let home = key.span.raw.quickHash(below: 4 * keys.count)
+            let slot = (home..<home + 16).first { slots[$0] < 0 || keys[Int(slots[$0])] == key }
+            if let slot, exchange(&slots[slot], with: Int32(position)) >= 0 {
+                if distinct == nil { distinct = Array(keys[..<position]) }
+            } else {
+                distinct?.append(key)
+            }
+        }
+        return distinct ?? keys
+    }
+
+    private static func beginMessage(in writer: inout ReplyWriter) {
+        if writer.version == .v2 {
+            writer.buffer.append("*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n" as StaticString)
+        } else {
+            writer.buffer.append(">2\r\n$10\r\ninvalidate\r\n" as StaticString)
+        }
     }
 }

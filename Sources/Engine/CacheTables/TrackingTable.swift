@@ -1,38 +1,39 @@
 import Wire
 
-/// A connection, as any core can name it.
-package struct ClientAddress: Hashable, Sendable {
-    package let core: Int
-    package let connection: UInt64
-
-    package init(core: Int, connection: UInt64) { (self.core, self.connection) = (core, connection) }
-}
-
 /// Which clients must hear of changes to the keys of one shard. As in Redis, a key name stands for that key in every database.
 package struct TrackingTable {
-    private struct Entry {
+    /// An object, so that the empty slots of a part are small. A table is moved with its shard, and never copied.
+    private final class Entry {
         let key: [UInt8]
-        var readers: Set<ClientAddress> = []
+        var readers = ClientSet()
         /// The hashes of the key's tags.
         var tags: [UInt64] = []
 
+        init(key: RawSpan) { self.key = key.copied() }
+
         var byteCount: Int { key.count + 160 + readers.count * 32 + tags.count * 96 }
+
+        func names(_ other: RawSpan) -> Bool {
+            let key = key
+            return key.span.raw.isEqual(to: other)
+        }
     }
 
     /// Entries are spread over many dictionaries, so that growing or freeing one is a short pause.
     private static var partCount: Int { 256 }
 
     /// The keys that each client has yet to be told of.
-    private var invalidations: [ClientAddress: [[UInt8]]] = [:]
+    private var invalidations: [(client: ClientAddress, keys: [[UInt8]])] = []
+    private var placeInInvalidations = FlatMap<ClientAddress, Int>()
     /// Clients that have yet to be told to drop everything.
     private var resets: Set<ClientAddress> = []
     /// The tracked keys of each tag, by hash; in parts like the entries.
     private var keysByTag: [[UInt64: Set<UInt64>]] = []
     private var tagsToFree: [[UInt64: Set<UInt64>]] = []
-    private var clients: [ClientAddress: TrackingOptions] = [:]
-    private var parts: [[UInt64: Entry]] = []
-    private var partsToFree: [[UInt64: Entry]] = []
-    private var nextPartToEvict = 0
+    private var clients = FlatMap<ClientAddress, TrackingOptions>()
+    private var parts: [FlatMap<UInt64, Entry>] = []
+    private var partsToFree: [FlatMap<UInt64, Entry>] = []
+    private var evictionRound: UInt64 = 0
     private var prefixes: [[UInt8]: Set<ClientAddress>] = [:]
     /// How many prefixes have each length.
     private var prefixLengths: [Int: Int] = [:]
@@ -65,17 +66,22 @@ package struct TrackingTable {
     }
 
     /// The client is told of the next change to the key.
-    package mutating func remember(_ key: [UInt8], hash: UInt64, for client: ClientAddress) {
-        guard clients[client] != nil else { return }
-        if parts.isEmpty { parts = Array(repeating: [:], count: Self.partCount) }
+    package mutating func remember(_ key: RawSpan, hash: UInt64, for client: ClientAddress) {
+        if keyCount > 0, let entry = parts[Self.part(of: hash)][hash], entry.readers.contains(client),
+            entry.names(key)
+        {
+            return
+        }
+        guard clients.contains(client) else { return }
+        if parts.isEmpty { parts = Array(repeating: FlatMap(), count: Self.partCount) }
         var entry = take(hash) ?? Entry(key: key)
-        if entry.key != key {
+        if !entry.names(key) {
             invalidate(entry)
             entry = Entry(key: key)
         }
         // Clients that have left stay in an entry, which must not grow with them for ever.
         if entry.readers.count >= 2 * clients.count {
-            entry.readers = entry.readers.filter { clients[$0] != nil }
+            entry.readers = entry.readers.filter { clients.contains($0) }
         }
         entry.readers.insert(client)
         put(entry, hash)
@@ -83,17 +89,19 @@ package struct TrackingTable {
 
     /// A key has changed. An author with NOLOOP is not told, and stays a reader of the key.
     package mutating func noteChange(of key: RawSpan, hash: UInt64, by author: ClientAddress?) {
+        guard tracks(hash) || !prefixes.isEmpty else { return }
         let spared = author.flatMap { clients[$0]?.skipsOwnWrites == true ? $0 : nil }
-        if var entry = take(hash) {
-            if let spared, entry.key == key.copied(), entry.readers.remove(spared) != nil {
-                put(Entry(key: entry.key, readers: [spared]), hash)
+        if let entry = take(hash) {
+            if let spared, entry.names(key), entry.readers.contains(spared) {
+                entry.readers = entry.readers.filter { $0 != spared }
+                remember(key, hash: hash, for: spared)
             }
             invalidate(entry)
         }
         for length in prefixLengths.keys where length <= key.byteCount {
             guard let listeners = prefixes[key.extracting(0..<length).copied()] else { continue }
             let name = key.copied()
-            for client in listeners where client != spared { invalidations[client, default: []].append(name) }
+            for client in listeners where client != spared { tell(client, of: name) }
         }
     }
 
@@ -102,11 +110,11 @@ package struct TrackingTable {
     /// The invalidation of a tag with more tracked keys makes the clients drop everything, so that its time has a bound.
     package static var keysPerTagMax: Int { 1024 }
 
-    package func tracks(_ hash: UInt64) -> Bool { keyCount > 0 && parts[Self.part(of: hash)][hash] != nil }
+    package func tracks(_ hash: UInt64) -> Bool { keyCount > 0 && parts[Self.part(of: hash)].contains(hash) }
 
     /// The readers of a tracked key are told when one of these tags is invalidated.
     package mutating func setTags(_ tags: [UInt64], ofKey hash: UInt64) {
-        guard var entry = take(hash) else { return }
+        guard let entry = take(hash) else { return }
         entry.tags = tags
         put(entry, hash)
     }
@@ -121,7 +129,7 @@ package struct TrackingTable {
 
     /// After a tag with keys has been invalidated: nobody knows which of them a broadcast client holds.
     package mutating func resetBroadcastClients() {
-        for (client, options) in clients where options.mode == .broadcast { resets.insert(client) }
+        for client in clients.keys where clients[client]?.mode == .broadcast { resets.insert(client) }
     }
 
     package mutating func takeResets() -> Set<ClientAddress> { exchange(&resets, with: []) }
@@ -141,27 +149,47 @@ package struct TrackingTable {
         var budget = 1024
         while keyCount > keysMax || byteCount > bytesMax {
             guard budget > 0 else { return true }
-            nextPartToEvict = (nextPartToEvict + 1) % Self.partCount
-            guard let hash = parts[nextPartToEvict].keys.first, let entry = take(hash) else { continue }
+            evictionRound &+= 1
+            guard let hash = parts[Self.part(of: evictionRound)].anyKey(seed: evictionRound),
+                let entry = take(hash)
+            else { continue }
             invalidate(entry)
             budget -= 1
         }
         return !partsToFree.isEmpty || !tagsToFree.isEmpty
     }
 
-    package mutating func takeInvalidations() -> [ClientAddress: [[UInt8]]] {
-        exchange(&invalidations, with: [:])
+    /// Whether `takeInvalidations` or `takeResets` has something.
+    package var hasNews: Bool { !invalidations.isEmpty || !resets.isEmpty }
+
+    package mutating func takeInvalidations() -> [(client: ClientAddress, keys: [[UInt8]])] {
+        for (client, _) in invalidations { placeInInvalidations[client] = nil }
+        invalidations.removeAll { $0.keys.isEmpty }
+        return exchange(&invalidations, with: [])
+    }
+
+    package var hasResets: Bool { !resets.isEmpty }
+
+    /// Those of one client; nil if it has none.
+    package mutating func takeInvalidations(of client: ClientAddress) -> [[UInt8]]? {
+        guard let place = placeInInvalidations[client], !invalidations[place].keys.isEmpty else { return nil }
+        return exchange(&invalidations[place].keys, with: [])
+    }
+
+    private mutating func tell(_ client: ClientAddress, of key: [UInt8]) {
+        if let place = placeInInvalidations[client] { return invalidations[place].keys.append(key) }
+        placeInInvalidations[client] = invalidations.count
+        invalidations.append((client, [key]))
     }
 
     private mutating func invalidate(_ entry: Entry) {
-        for client in entry.readers {
-            guard let options = clients[client], options.mode != .broadcast else { continue }
-            invalidations[client, default: []].append(entry.key)
+        entry.readers.forEachClient { client in
+            if let mode = clients[client]?.mode, mode != .broadcast { tell(client, of: entry.key) }
         }
     }
 
     private mutating func take(_ hash: UInt64) -> Entry? {
-        guard keyCount > 0, let entry = parts[Self.part(of: hash)].removeValue(forKey: hash) else {
+        guard keyCount > 0, let entry = parts[Self.part(of: hash)][hash].take() else {
             return nil
         }
         count(entry, -1)

@@ -1,47 +1,69 @@
+import Wire
+
 /// The keys of a tracking client's commands that have not been answered yet. An invalidation of such a key must follow those
 /// replies, which may hold the old value. Every other invalidation goes ahead of them.
-package struct UnansweredKeys: Equatable, Sendable {
+package struct UnansweredKeys: ~Copyable {
     /// Beyond this, the keys of a pipeline's earlier commands are replaced by "any key".
     package static var bytesMax: Int { 256 << 10 }
+    /// So many of the latest keys are searched one by one.
+    private static var searchedMax: Int { 32 }
 
-    private var keys: Set<[UInt8]> = []
-    private var byteCount = 0
+    /// Most replies come before any invalidation, so keys are hashed only when that is needed.
+    private var latest = KeyLog()
+    private var hashed: Set<[UInt8]> = []
+    private var hashedBytes = 0
     private var isAnyKey = false
 
     package init() {}
 
-    /// For commands whose keys are not known, such as scripts.
-    package static var anyKey: UnansweredKeys {
-        var all = UnansweredKeys()
-        all.isAnyKey = true
-        return all
-    }
-
     /// Before the keys of another command are added.
     package mutating func beginCommand(isAlone: Bool) {
         if isAlone {
-            keys.removeAll(keepingCapacity: keys.capacity <= 16)
-            (byteCount, isAnyKey) = (0, false)
-        } else if byteCount > Self.bytesMax {
-            self = .anyKey
+            latest.removeAll()
+            if hashedBytes > 0 { hashed = [] }
+            (hashedBytes, isAnyKey) = (0, false)
+        } else if hashedBytes + latest.byteCount + 24 * latest.count > Self.bytesMax {
+            hashLatest()
+            if hashedBytes > Self.bytesMax { insertAnyKey() }
         }
     }
 
-    package mutating func insert(_ key: [UInt8]) {
-        if !isAnyKey, keys.insert(key).inserted { byteCount += key.count + 32 }
+    package mutating func insert(_ key: RawSpan) { if !isAnyKey { latest.append(key) } }
+
+    /// For commands whose keys are not known, such as scripts.
+    package mutating func insertAnyKey() {
+        beginCommand(isAlone: true)
+        isAnyKey = true
     }
 
     /// Divides an invalidation into what may be sent at once, and what must follow the awaited replies.
-    package func split(_ invalidation: Invalidation) -> (now: Invalidation, later: Invalidation) {
+    package mutating func split(_ invalidation: Invalidation) -> (now: Invalidation, later: Invalidation) {
         if isAnyKey { return (Invalidation(), invalidation) }
-        if keys.isEmpty { return (invalidation, Invalidation()) }
-        var (now, later) = (
-            invalidation,
-            Invalidation(
-                keys: invalidation.isEverything ? Array(keys) : invalidation.keys.filter(keys.contains))
-        )
-        now.removeKeys(where: keys.contains)
+        if invalidation.isEverything || latest.count > Self.searchedMax { hashLatest() }
+        var (now, awaited) = (invalidation, invalidation.isEverything ? Array(hashed) : [])
+        var mayBeLatest = [512 of Bool](repeating: false)
+        latest.forEachKey { _, key in mayBeLatest[key.quickHash(below: 512)] = true }
+        now.removeKeys { key in
+            guard hashed.contains(key) || mayBeLatest[key.span.raw.quickHash(below: 512)] && isLatest(key)
+            else { return false }
+            awaited.append(key)
+            return true
+        }
+        var later = Invalidation(keys: awaited)
         later.isBatched = invalidation.isBatched
         return (now, later)
+    }
+
+    private func isLatest(_ key: [UInt8]) -> Bool {
+        var isFound = false
+        latest.forEachKey { _, other in if other.isEqual(to: key.span.raw) { isFound = true } }
+        return isFound
+    }
+
+    private mutating func hashLatest() {
+        var (keys, bytes) = (exchange(&hashed, with: []), hashedBytes)
+        latest.forEachKey { _, key in if keys.insert(key.copied()).inserted { bytes += key.byteCount + 32 } }
+        (hashed, hashedBytes) = (keys, bytes)
+        latest.removeAll()
     }
 }

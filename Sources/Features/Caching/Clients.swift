@@ -15,6 +15,10 @@ extension ClientAddress {
     }
 }
 
+extension SocketID: FlatMapKey {
+    @inlinable package var mapHash: UInt64 { UInt64(generation) << 32 | UInt64(slot) }
+}
+
 /// The key names that a client may learn.
 package enum KeyVisibility {
     case noKeys

@@ -9,7 +9,9 @@ import Synchronization
 package struct CoreCaching {
     package enum Message: Sendable {
         /// A client has turned tracking on or off, or changed its options.
-        case setTracking(TrackingOptions?, of: ClientAddress)
+        case setTracking(TrackingOptions?, of: ClientAddress, serial: Int)
+        /// The answer to that, unless tracking was turned off.
+        case trackingSet(of: ClientID, serial: Int)
         /// To the keys' core, no later than the reads themselves.
         case reads(TrackedReads)
         case flushed(on: CoreID)
@@ -80,11 +82,14 @@ package struct CoreCaching {
     var readWaits: [ClientID: ReadWaits] = [:]
     var repeatCount: UInt32 = 0
 
-    package internal(set) var trackers: [ClientID: Tracker] = [:]
+    package internal(set) var trackers = FlatMap<ClientID, Tracker>()
+    var trackerSerial = 0
+    /// The command that is being routed is a tracked read of one key of another core.
+    package var tracksHop = false
     /// By owner: reads of this turn, in mail that has not left yet.
-    var openReads: [CoreID: TrackedReads] = [:]
+    var openReads = FlatMap<Int, TrackedReads>()
     /// Invalidations that cannot be written yet, each within `Invalidation.bytesMax`.
-    var held: [ClientID: Invalidation] = [:]
+    var held = FlatMap<ClientID, Invalidation>()
     /// This core's clients that have been sent another client's invalidations.
     var redirectTargets: Set<ClientID> = []
     /// The cores that have reported a flush, and when to stop waiting for the others.
@@ -134,8 +139,15 @@ package struct CoreCaching {
         _ message: Message, on shard: inout Shard, locks: some KeyLocks, at instant: Instant
     ) {
         switch message {
-        case .setTracking(let options, let client): setOptions(options, of: client, on: &shard)
-        case .reads(let mail): for read in mail.reads { shard.remember(read.key, for: read.client) }
+        case .setTracking(let options, let client, let serial):
+            setOptions(options, of: client, on: &shard)
+            guard options != nil else { break }
+            actions.append(.send(.trackingSet(of: client.clientID, serial: serial), to: CoreID(client.core)))
+        case .trackingSet(let client, let serial):
+            if let tracker = trackers[client], tracker.serial == serial { tracker.unawareCores -= 1 }
+        case .reads(let mail):
+            let clients = mail.clients
+            mail.keys.forEachKey { shard.remember($1, for: clients[$0]) }
         case .flushed(let core): noteFlush(on: core, at: instant)
         case .invalidations(let items):
             for item in items { shared.release(item.keys) }
@@ -144,7 +156,7 @@ package struct CoreCaching {
             shared.release(redirected.keys)
             actions.request(.redirect(redirected))
         case .redirectBroken(let target, let client):
-            for client in client.map({ [$0] }) ?? Array(trackers.keys) {
+            for client in client.map({ [$0] }) ?? trackers.keys {
                 breakRedirect(of: client, to: target)
             }
 

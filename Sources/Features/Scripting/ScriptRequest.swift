@@ -28,6 +28,8 @@ package struct ScriptRequest: Sendable {
     package var replyBytesMax = 0
     /// The keys that it reads are registered for the caller's CLIENT TRACKING.
     package var tracksReads = false
+    /// False while some core may not know the caller's tracking options.
+    package var mayBorrowShards = true
     /// An error from its run is sent as a bulk error.
     package var marksError = false
     /// It comes from a proxy, whose client takes the cluster for one server.

@@ -29,6 +29,8 @@ package struct HopRequest: Sendable {
     @usableFromInline package var isSkipped = false
     /// A command of the transaction whose EXEC stands before it. Its reply is a part of that one's.
     @usableFromInline package var isQueued = false
+    /// A tracked read: the owner enters its keys into the tracking table.
+    @usableFromInline package var isTracked = false
     /// Of an EXEC: its place among the batch's `transactions`, and whether one of its commands writes.
     @usableFromInline package var transaction: (place: UInt8, writes: Bool) = (0, false)
 
@@ -59,4 +61,37 @@ package enum Asker: Sendable {
     case waitingRead(SocketID, number: UInt32)
     /// The client wants no reply, or it travels elsewhere.
     case nobody
+}
+
+extension Asker {
+    /// Whether the request is a call of its own; of those that are one part of a call, the first stands for all.
+    @inlinable @inline(__always)
+    package var isWholeCall: Bool {
+        switch self {
+        case .gathering(_, let part, _): part == 0
+        case .scanning(_, _, _, let goesOn, _): !goesOn
+        case .drawing(_, _, _, let empty, _): empty == 0
+        case .waitingRead: false
+        default: true
+        }
+    }
+
+    /// The slow log has the call, because of an earlier shard. A gathering knows that by itself.
+    package var isInSlowLog: Bool {
+        get {
+            switch self {
+            case .scanning(_, _, _, _, let isInSlowLog), .drawing(_, _, _, _, let isInSlowLog): isInSlowLog
+            default: false
+            }
+        }
+        set {
+            switch self {
+            case .scanning(let socket, let ticket, let shard, let goesOn, _):
+                self = .scanning(socket, ticket: ticket, shard: shard, goesOn: goesOn, isInSlowLog: newValue)
+            case .drawing(let socket, let ticket, let next, let empty, _):
+                self = .drawing(socket, ticket: ticket, next: next, empty: empty, isInSlowLog: newValue)
+            default: return
+            }
+        }
+    }
 }

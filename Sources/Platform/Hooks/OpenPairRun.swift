@@ -7,6 +7,13 @@ package final class PairCall {
     package var run = PairRun()
     /// By member.
     package var askers: [(client: ClientID, ticket: UInt32)] = []
+    /// One for each series of members with the same account.
+    fileprivate var charges: [ReplyCharge] = []
+
+    /// The replies are about to be counted by their connections.
+    package func releaseCharges() {
+        while let charge = charges.popLast() { charge.release() }
+    }
 
     /// The core of each side.
     package var cores: [CoreID] {
@@ -36,6 +43,12 @@ package struct OpenPairRun: ~Copyable {
         }
     }
 
+    /// The reply to the latest command counts against an account.
+    package mutating func chargeLast(to account: OutputAccount) {
+        if next.charges.last?.account !== account { next.charges.append(ReplyCharge(account)) }
+        next.run.limitLast(by: next.charges[next.charges.count - 1])
+    }
+
     package mutating func noteAsker(_ client: ClientID, ticket: UInt32) {
         next.askers.append((client, ticket))
         isEmpty = false
@@ -62,3 +75,5 @@ package struct OpenPairRun: ~Copyable {
         pool.append(call)
     }
 }
+
+extension ReplyCharge: ReplyLimiter {}

@@ -74,3 +74,12 @@ package struct KeyList {
         bytes += key.copied()
     }
 }
+
+extension Arguments {
+    /// Bytes of all arguments.
+    package var byteCount: Int {
+        var sum = 0
+        for index in 0..<ranges.count { sum += Int(ranges[index].length) }
+        return sum
+    }
+}

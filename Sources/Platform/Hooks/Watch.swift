@@ -81,7 +81,7 @@ package final class Watch: @unchecked Sendable {
     }
 
     /// Whether a key is not what it was. That ends the watch.
-    func hasChanged(on shard: inout Shard, at now: UnixMillis) -> Bool {
+    package func hasChanged(on shard: inout Shard, at now: UnixMillis) -> Bool {
         defer { end(on: &shard) }
         var hasChanged = states.isEmpty
         for position in states.indices where differs(position, on: &shard, at: now) { hasChanged = true }

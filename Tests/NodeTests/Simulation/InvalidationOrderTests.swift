@@ -10,8 +10,15 @@ import Testing
         round % 2 == 0 ? ["SET", key, "new"] : ["EVAL", "redis.call('SET', ARGV[1], 'new')", "0", key]
     }
 
+    /// Commands between semicolons, with some words replaced.
+    private func pipeline(_ commands: String, _ names: [Substring: String]) -> [UInt8] {
+        commands.split(separator: ";").flatMap { command in
+            RequestText.bytes(command.split(separator: " ").map { names[$0] ?? String($0) })
+        }
+    }
+
     /// The worker is on core 0. The writer, the cached key and the queue are each on any of three cores.
-    @Test(arguments: 0..<27, ["BLPOP", "RPOP"])
+    @Test(arguments: 0..<27, ["BLPOP Q 0", "RPOP Q", "MULTI;RPOP Q;EXEC", "LMPOP 2 none Q LEFT"])
     func itPrecedesAReplyThatShowsALaterWrite(placement: Int, fetch: String) throws {
         let harness = try NodeHarness(seed: UInt64(placement), cores: 3, cutsStreams: false) {
             $0.hasStrictOrder = true
@@ -27,14 +34,39 @@ import Testing
             writer.send(
                 RequestText.bytes(write(key, round: round)) + RequestText.bytes(["LPUSH", queue, "work"]))
             for _ in 0..<harness.world.random.below(8 + round % 2 * 16) { harness.step() }
-            let text = harness.ask(worker, fetch == "BLPOP" ? [fetch, queue, "0"] : [fetch, queue])
+            worker.send(pipeline(fetch, ["Q": queue]))
+            let text = harness.ask(worker, ["PING"])
             let invalidation = try #require(text.firstRange(of: "invalidate"))
             #expect(!text[..<invalidation.lowerBound].contains("work"), "\(text)")
         }
     }
 
-    @Test(arguments: 0..<9)
-    func itFollowsTheReplyThatItInvalidates(placement: Int) throws {
+    /// Each shows the value of K.
+    private static let reads = [
+        "GET O;GET K", "GET O;MULTI;PTTL K;GET K;EXEC", "MULTI;SET O old;GET K;EXEC", "SET O old;LCS K O",
+        "EVAL SCRIPT 0 K", "MULTI;EVAL SCRIPT 0 O;GET K;EXEC", "WATCH O;MULTI;EVAL SCRIPT 0 K;EXEC",
+        "CLIENT TRACKING OFF;EVAL SCRIPT 0 O;CLIENT TRACKING ON;EVAL SCRIPT 0 K",
+        "CLIENT TRACKING OFF;MULTI;EVAL SCRIPT 0 O;CLIENT TRACKING ON;GET K;EXEC",
+    ]
+
+    /// The client that writes is subscribed too, on a core that has neither key.
+    @Test(arguments: ["RENAME A B", "RENAME B A", "DEL A B", "COPY A B REPLACE"], 0..<4)
+    func eventsOfTwoCoresPrecedeTheNextCommand(write: String, seed: Int) throws {
+        let harness = try NodeHarness(seed: UInt64(seed), cores: 3, cutsStreams: false)
+        let client = harness.connect(core: 0)
+        let (first, second) = (harness.tag(of: 1) + "a", harness.tag(of: 2) + "b")
+        _ = harness.ask(
+            client, ["HELLO", "3"], ["CONFIG", "SET", "notify-keyspace-events", "Kg"], ["PSUBSCRIBE", "*"])
+        for _ in 0..<60 {
+            _ = harness.ask(client, ["SET", first, "1"], ["SET", second, "1"])
+            client.send(pipeline(write, ["A": first, "B": second]))
+            let text = harness.ask(client, ["PING"])
+            #expect(text.contains("pmessage") && text.hasSuffix("+PONG\r\n"), "\(text)")
+        }
+    }
+
+    @Test(arguments: 0..<9, reads)
+    func itFollowsTheReplyThatItInvalidates(placement: Int, read: String) throws {
         let harness = try NodeHarness(seed: UInt64(placement), cores: 3, cutsStreams: false)
         harness.enableScripts()
         let (reader, writer) = (harness.connect(core: 0), harness.connect(core: placement % 3))
@@ -42,8 +74,9 @@ import Testing
         _ = harness.ask(reader, ["HELLO", "3"], ["CLIENT", "TRACKING", "ON"])
         for round in 0..<60 {
             _ = (harness.ask(writer, ["SET", key, "old"]), reader.read())
-            reader.send(RequestText.bytes(["GET", other]) + RequestText.bytes(["GET", key]))
-            for _ in 0..<harness.world.random.below(4) { harness.step() }
+            reader.send(
+                pipeline(read, ["K": key, "O": other, "SCRIPT": "return redis.call('GET', ARGV[1])"]))
+            for _ in 0..<harness.world.random.below(round % 3 * 20 + 4) { harness.step() }
             _ = harness.ask(writer, write(key, round: round))
             let text = String(decoding: reader.read(), as: UTF8.self)
             if let old = text.firstRange(of: "old") {

@@ -52,22 +52,32 @@ extension CoreCaching {
             }
             noteFlush(on: id, at: instant)
         }
+        guard shard.observation.tracking.hasNews else { return }
         var mail: [Int: [(client: ClientID, keys: Invalidation)]] = [:]
-        let named = shard.observation.tracking.takeInvalidations().map {
-            ($0.key, Invalidation(keys: $0.value))
+        func dispatch(_ keys: Invalidation, to client: ClientAddress) {
+            guard client.core != id.index else { return actions.request(.invalidate(client.clientID, keys)) }
+            mail[client.core, default: []].append((client.clientID, shared.admit(keys)))
         }
-        for (client, keys) in named + shard.observation.tracking.takeResets().map({ ($0, .everything) }) {
-            if client.core == id.index {
-                actions.request(.invalidate(client.clientID, keys))
-            } else {
-                mail[client.core, default: []].append(
-                    (client.clientID, shared.admit(keys)))
-            }
+        for (client, keys) in shard.observation.tracking.takeInvalidations() {
+            dispatch(Invalidation(keys: keys), to: client)
         }
+        for client in shard.observation.tracking.takeResets() { dispatch(.everything, to: client) }
         for (core, items) in mail { actions.request(.sendFirst(.invalidations(items), to: CoreID(core))) }
     }
 
     // MARK: The tracking client's core
+
+    /// What this shard has for one client of this core, ahead of its next reply. The others' gather until the end of the turn.
+    package mutating func takeInvalidation(for client: ClientID, of shard: inout Shard, at instant: Instant)
+        -> Invalidation?
+    {
+        if shard.observation.wasFlushed || shard.observation.tracking.hasResets {
+            dispatchInvalidations(of: &shard, at: instant)
+        }
+        return shard.observation.tracking.takeInvalidations(of: ClientAddress(client, on: id)).map {
+            Invalidation(keys: $0)
+        }
+    }
 
     /// Every shard reports a flush, and clients hear of it once, after the last. The deadline covers a flush that not all report.
     mutating func noteFlush(on core: CoreID, at instant: Instant) {
@@ -90,7 +100,7 @@ extension CoreCaching {
         guard let tracker = trackers[client] else { return }
         var visible = changed
         visible.isBatched = tracker.options.mode == .broadcast
-        visible.removeKeys { !visibility.reveals($0) }
+        if case .allKeys = visibility {} else { visible.removeKeys { !visibility.reveals($0) } }
         // The client has read a key that it may not see any more, and must still drop it.
         if !visible.isBatched, visible.keys.count < changed.keys.count { visible = .everything }
         guard !visible.isEmpty else { return }
@@ -106,9 +116,9 @@ extension CoreCaching {
 
     mutating func breakRedirect(of client: ClientID, to target: ClientAddress) {
         guard let tracker = trackers[client], tracker.target == target else { return }
-        trackers[client]?.isRedirectBroken = true
+        let isRepeated = exchange(&tracker.isRedirectBroken, with: true)
         let frame = Array("2\r\n$21\r\ntracking-redir-broken\r\n:\(tracker.options.redirect)\r\n".utf8)
-        actions.request(.reportBrokenRedirect(client, frame: frame, isRepeated: tracker.isRedirectBroken))
+        actions.request(.reportBrokenRedirect(client, frame: frame, isRepeated: isRepeated))
     }
 
     // MARK: The receiving client's core
@@ -128,14 +138,14 @@ extension CoreCaching {
     /// A client is closed or reset. If it takes redirected invalidations with it, their tracking clients are told.
     /// - Parameter losesOutput: something that was written to it may not arrive.
     package mutating func dropInvalidations(of client: ClientID, losesOutput: Bool) {
-        let hasHeld = held.removeValue(forKey: client) != nil
+        let hasHeld = held[client].take() != nil
         guard redirectTargets.remove(client) != nil, hasHeld || losesOutput else { return }
         actions.append(.broadcast(.redirectBroken(target: ClientAddress(client, on: id), of: nil)))
     }
 
-    package var clientsWithHeldInvalidations: [ClientID] { Array(held.keys) }
+    package var clientsWithHeldInvalidations: [ClientID] { held.isEmpty ? [] : held.keys }
 
-    package func holdsInvalidations(for client: ClientID) -> Bool { held[client] != nil }
+    package func holdsInvalidations(for client: ClientID) -> Bool { held.contains(client) }
 
     /// Takes what can be written without passing the reply to a read that it may invalidate.
     /// - Parameter recipient: nil if the client has gone.
@@ -145,9 +155,9 @@ extension CoreCaching {
             return .nothing
         }
         guard !recipient.isLeaving else { return .drop }
-        guard !recipient.isBusy, !recipient.isCongested, let invalidation = held.removeValue(forKey: client)
+        guard !recipient.isBusy, !recipient.isCongested, let invalidation = held[client].take()
         else { return .nothing }
-        let (ahead, behind) = unansweredKeys(of: client, recipient).split(invalidation)
+        let (ahead, behind) = split(invalidation, for: client, recipient)
         guard recipient.isBlocked else { return .write(ahead: ahead, behind: behind) }
         // The reply of a blocking command has no place in the order yet.
         if !behind.isEmpty { held[client] = behind }
@@ -160,14 +170,16 @@ extension CoreCaching {
     }
 
     private mutating func hold(_ invalidation: Invalidation, for client: ClientID) {
-        held[client, default: Invalidation()].add(invalidation)
+        if held[client]?.add(invalidation) == nil { held[client] = invalidation }
         hasWork = true
     }
 
-    private func unansweredKeys(of client: ClientID, _ recipient: Recipient) -> UnansweredKeys {
-        guard recipient.awaitsReplies else { return UnansweredKeys() }
-        if let tracker = trackers[client] { return tracker.unansweredKeys }
+    private func split(_ invalidation: Invalidation, for client: ClientID, _ recipient: Recipient)
+        -> (now: Invalidation, later: Invalidation)
+    {
+        guard recipient.awaitsReplies else { return (invalidation, Invalidation()) }
+        if let tracker = trackers[client] { return tracker.unansweredKeys.split(invalidation) }
         // The target of a REDIRECT gets invalidations in order with its replies, unless it may wait for ever.
-        return recipient.mayWaitForEver ? UnansweredKeys() : .anyKey
+        return recipient.mayWaitForEver ? (invalidation, Invalidation()) : (Invalidation(), invalidation)
     }
 }

@@ -95,12 +95,16 @@ extension CoreState {
     @inline(never)
     mutating func extendChain(_ request: PendingRequest, _ arguments: Arguments) -> Progress {
         let index = Int(request.slot)
-        guard admitsFreely, connections[index].flags.intersection(.diverting) == [.authenticated, .blocked],
+        let flags = connections[index].flags.intersection(.diverting)
+        guard admitsFreely, flags.subtracting([.tracking, .restricted]) == [.authenticated, .blocked],
             connections[index].order.count < Self.chainLengthMax, mayAwaitMore(index),
             let command = request.command,
             case let profile = commands.profile(of: command), profile.flags.contains(.blocking),
             profile.accepts(argumentCount: arguments.count), !isOverMemory(with: arguments),
-            command.blocks(arguments)
+            command.blocks(arguments), !flags.contains(.tracking) || profile.flags.contains(.write),
+            !flags.contains(.restricted)
+                || user(of: index).check(command, arguments, database: connections[index].database.number)
+                    == nil
         else { return .stopBefore }
         let call = Call(
             command, arguments, hash: request.hash, database: connections[index].database, now: now,

@@ -1,3 +1,4 @@
+import Admin
 import Access
 import Buffers
 import Commands
@@ -254,26 +255,6 @@ struct Connection: ~Copyable {
     var outputBytes: Int { queuedBytes + sendingBytes - Int(takenKiB) << 10 + order.parkedBytes }
     @inline(__always) var queuedBytes: Int { reply.buffer.count &+ loans.queuedBytes }
     @inline(__always) var sendingBytes: Int { inFlight.count &+ loans.sendingBytes }
-}
-
-/// What a client says of itself; made only when it does.
-struct ConnectionIdentity {
-    var name: [UInt8] = []
-    var libraryName: [UInt8] = []
-    var libraryVersion: [UInt8] = []
-    /// The peer's address, once a monitor has asked for it.
-    var address = ""
-    private var boxedOptions: BoxedOptions?
-
-    /// Few connections are replicas, so their options lie outside the connection.
-    private indirect enum BoxedOptions {
-        case options(ReplicaOptions)
-    }
-
-    var replicaOptions: ReplicaOptions {
-        get { if case .options(let options) = boxedOptions { options } else { ReplicaOptions() } }
-        set { boxedOptions = .options(newValue) }
-    }
 }
 
 extension Connection.Flags {

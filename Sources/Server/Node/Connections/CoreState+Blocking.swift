@@ -1,11 +1,5 @@
 import Reactor
 
-/// A change of a connection's receiving that the ring has to make.
-struct ReceiveChange {
-    let socket: SocketID
-    let isPause: Bool
-}
-
 extension CoreState {
     /// Later requests of the connection wait in its carry buffer.
     mutating func block(slot: Int) { connections[slot].flags.formUnion([.blocked, .stepping]) }

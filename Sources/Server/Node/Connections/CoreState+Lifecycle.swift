@@ -1,3 +1,4 @@
+import Buffers
 import BasicContainers
 import Commands
 import Glibc

@@ -169,6 +169,7 @@ extension CoreState {
         let account = replyAccount(slot)
         let asker = Asker.connection(connections[slot].socket, ticket: awaitPlace(slot: slot, for: call))
         outbox.request(call, of: asker, version: connections[slot].reply.version, from: owner)
+        if caching.tracksHop { outbox.changeLast(from: owner) { $0.isTracked = true } }
         outbox.chargeLast(from: owner, to: account)
         return .goOn
     }

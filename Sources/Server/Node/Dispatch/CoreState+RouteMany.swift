@@ -128,13 +128,3 @@ extension CoreState {
         return parts
     }
 }
-
-extension CommandProfile {
-    /// Over several shards it runs as a multi-shard call, not as a gathering.
-    var isMultiShardCall: Bool { flags.contains(.write) || route == .multiKey }
-
-    var isForEveryShard: Bool { if case .everyShard = route { true } else { false } }
-
-    /// Looks into one shard after the other.
-    var isShardByShard: Bool { route == .everyShard(.cursor) || route == .everyShard(.draw) }
-}

@@ -1,3 +1,4 @@
+import CacheTables
 import Commands
 import Hooks
 import Reactor
@@ -32,7 +33,7 @@ extension CoreState {
     /// Makes a connection the guest of a step whose shards are all here, and returns `.goOn`; or has it wait for that.
     /// Nil if an owner keeps its shard.
     private mutating func enterAsGuest(_ index: Int, needing shards: ShardSet) -> Progress? {
-        guard coreCount > 1, mayLendShard else { return nil }
+        guard coreCount > 1, mayLendShard, tracker(of: index)?.isKnownToAllCores != false else { return nil }
         guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
         guard let held = joinExclusiveStep(needing: shards)?.shards else {
             return awaitExclusiveStep(index, needing: shards)
@@ -58,12 +59,16 @@ extension CoreState {
     /// SORT with a pattern, on all shards directly. Nil if it has to be an ordered step.
     @inline(never)
     mutating func sortInStep(_ index: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Progress? {
-        guard admitsFreely, call.flags.isDisjoint(with: [.holdsKeys, .replays]) else { return nil }
-        // The owner has to hear of a tracked read before the step's next write.
-        guard !connections[index].flags.contains(.tracking), !cluster.isOn else { return nil }
+        guard admitsFreely, !cluster.isOn, call.flags.isDisjoint(with: [.holdsKeys, .replays]) else {
+            return nil
+        }
         let entry = enterAsGuest(index, needing: .all)
         guard entry == .goOn else { return entry }
         defer { leaveAsGuest() }
+        // The step's next write may come before the mail with this read.
+        if call.command == .sortRO, tracker(of: index)?.tracksReads == true {
+            track(call, of: index, for: ClientAddress(connections[index].socket, on: id))
+        }
         if call.keyIndices.count > 1 || replication.isReplica {
             splitKeys(of: call, profile)
             return beginMultiCall(slot: index, call, profile)
@@ -77,16 +82,21 @@ extension CoreState {
     /// An admitted EXEC with scripts: runs its commands where they are queued. Nil if it has to wait for locks of its own.
     mutating func execInPlace(_ index: Int, _ transaction: Transaction) -> Progress? {
         guard admitsFreely, !transaction.wantsAllKeys, transaction.routing.check == nil else { return nil }
-        let shards = chooseShards(of: transaction, for: transaction.commands.body)
+        var (shards, watched) = (
+            chooseShards(of: transaction, for: transaction.commands.body), transaction.watched
+        )
+        for watch in watched.watches { shards.insert(watch.core, coreCount: coreCount) }
+        // A watch that has ended counts as changed, so the ordinary way then aborts.
         if shards.count(coreCount: coreCount) == 1, ordering.locks.isIdle {
-            // A watch that has ended counts as changed, so the ordinary way then aborts.
-            let watched = transaction.watched
-            guard watched.watches.allSatisfy({ $0.core == id }), !hasChanged(watched) else { return nil }
+            guard !hasChanged(watched) else { return nil }
             lockOwnShard(for: transaction, of: connections[index].socket, at: now)
         } else {
-            guard transaction.watched.isEmpty else { return nil }
             let entry = enterAsGuest(index, needing: shards)
             guard entry == .goOn, let step = scripting.stepHolder else { return entry }
+            if !watched.isEmpty, hasChangedOnLoans(watched) || watched.hasExpired(at: step.time) {
+                leaveAsGuest()
+                return nil
+            }
             (transaction.stage, transaction.time, transaction.shards) = (step.stage, step.time, step.shards)
         }
         _ = statistics.noteCall(StatIndex(.exec), tracksLatency: tuning.tracksLatency)

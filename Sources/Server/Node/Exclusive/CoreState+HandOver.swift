@@ -48,6 +48,7 @@ extension CoreState {
     @inline(never)
     mutating func executeOnLoan(_ index: Int, _ call: borrowing Call, of core: CoreID) -> Bool {
         guard usesLoans(index), let loan = handOver.loans[core] else { return false }
+        if shard.observation.isActive { loan.shard.observation.author = shard.observation.author }
         if effects.isOn || replication.isReplica {
             swap(&shard, &loan.shard)
             executeHere(index, call)
@@ -70,7 +71,7 @@ extension CoreState {
         endReply(slot: index, since: start)
     }
 
-    private func usesLoans(_ index: Int) -> Bool {
+    func usesLoans(_ index: Int) -> Bool {
         index == scripting.client ? handOver.isAllowed : index == exclusive.guest && exclusive.guestHasShards
     }
 
@@ -79,8 +80,22 @@ extension CoreState {
         noteUse(of: loan)
     }
 
+    /// Whether a key that is watched here or on a borrowed shard has changed. That ends the watches.
+    mutating func hasChangedOnLoans(_ watched: WatchList) -> Bool {
+        var isChanged = hasChanged(watched)
+        for watch in watched.watches {
+            guard let loan = handOver.loans[watch.core] else { continue }
+            swap(&shard, &loan.shard)
+            chooseExpiryView(for: [])
+            if watch.hasChanged(on: &shard, at: now) { isChanged = true }
+            putBack(loan)
+        }
+        return isChanged
+    }
+
     /// Follows every command on a borrowed shard. This core sends its notifications, so that they leave ahead of the reply.
     mutating func noteUse(of loan: ShardLoan) {
+        if shard.observation.isActive { loan.shard.observation.author = nil }
         // A client that is blocked on a key gets it before the next script can.
         if loan.shard.awaited.hasWritten { exclusive.end() }
         guard loan.shard.eventClasses.rawValue != 0 else { return }
@@ -129,6 +144,7 @@ extension CoreState {
     private mutating func forEachPart(of call: MultiCall, _ body: (inout CoreState, MultiPart) -> Void) {
         for part in call.parts {
             let loan = handOver.loans[part.core]
+            if shard.observation.isActive { loan?.shard.observation.author = shard.observation.author }
             if let loan { swap(&shard, &loan.shard) }
             chooseExpiryView(for: call.flags)
             beginCollecting(for: part)

@@ -104,8 +104,6 @@ extension CoreState {
         }
     }
 
-    // MARK: Tracking
-
     /// Takes the place of `route` for `LEASE.GET`, for reads under `stampede-prefix`, and for every command of a tracking client.
     @inline(never)
     mutating func routeCaching(_ index: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Progress {
@@ -122,6 +120,7 @@ extension CoreState {
             }
         guard isTracking else { return progress }
         endAttribution()
+        caching.tracksHop = false
         // `CLIENT CACHING` still applies when the command is tried again.
         if progress == .stopBefore { connections[index].lastCommand = lastCommand }
         return progress
@@ -132,167 +131,6 @@ extension CoreState {
     {
         guard let account = replyAccount(index) else { return route(index, call, profile) }
         return routeLimited(index, call, profile, account)
-    }
-
-    private mutating func beginTrackedCommand(_ index: Int, _ call: borrowing Call, _ profile: CommandProfile)
-    {
-        let client = connections[index].socket
-        // The invalidations of a pipeline's writes precede the replies to its later reads.
-        sendInvalidationsBeforeReply(to: client)
-        let isRead = flags(of: call.command, profile, call.arguments)?.contains(.readonly) == true
-        let isTracked = caching.beginCommand(
-            call, profile, of: client, isRead: isRead, isAlone: connections[index].order.isEmpty,
-            previous: connections[index].lastCommand.spec?.id, on: &shard)
-        if isTracked { track(call, profile, for: ClientAddress(client, on: id)) }
-    }
-
-    /// On any core, before it routes a read for the client.
-    mutating func track(_ call: borrowing Call, _ profile: CommandProfile, for client: ClientAddress) {
-        for key in call.keyIndices {
-            caching.track(call.arguments[key], owner: owner(of: call.arguments[key]), for: client, on: &shard)
-        }
-        performCachingActions()
-    }
-
-    /// An MSET on several cores is answered before its keyspace events are made, but its invalidations must not come that late.
-    mutating func reportPairs(of call: borrowing Call) {
-        guard shard.observation.isActive else { return }
-        for index in call.keyIndices { shard.noteChange(of: call.arguments[index], in: call.database.number) }
-    }
-
-    /// For NOLOOP: the writes until `endAttribution` are this client's.
-    @inline(__always)
-    mutating func attributeWrites(to socket: SocketID, on core: CoreID) {
-        if shard.observation.isActive { shard.observation.author = ClientAddress(socket, on: core) }
-    }
-
-    @inline(__always)
-    mutating func attributeWrites(to asker: Asker, on core: CoreID) {
-        guard shard.observation.isActive, case .connection(let socket, _) = asker else { return }
-        attributeWrites(to: socket, on: core)
-    }
-
-    @inline(__always)
-    mutating func endAttribution() { shard.observation.author = nil }
-
-    func tracker(of index: Int) -> Tracker? {
-        connections[index].flags.contains(.tracking) ? caching.trackers[connections[index].socket] : nil
-    }
-
-    /// CLIENT TRACKING, CACHING, GETREDIR and TRACKINGINFO
-    mutating func performTracking(_ index: Int, _ command: SubcommandID, _ call: borrowing Call) -> Progress {
-        let client = connections[index].socket
-        let change = caching.perform(command, call.arguments, of: client, reply: &connections[index].reply)
-        guard let change else { return .goOn }
-        guard let options = change.options, options.redirect != 0 else {
-            setTracking(change.options, target: nil, of: index)
-            connections[index].reply.ok()
-            return .goOn
-        }
-        guard node.placement.beginSearch() else { return postpone(index) }
-        return askAllCores(slot: index) {
-            $0.addresses(ofClient: UInt64(options.redirect))
-        } finish: { state, found, reply in
-            state.node.placement.endSearch()
-            guard let target = found.joined().first else {
-                return reply.error(TrackingOptions.missingTarget.text)
-            }
-            if state.isCurrent(client) { state.setTracking(options, target: target, of: index) }
-            reply.ok()
-        }
-    }
-
-    private mutating func addresses(ofClient wanted: UInt64) -> [ClientAddress] {
-        for index in 0..<connections.count
-        where connections[index].id == wanted && connections[index].flags.contains(.open)
-            && connections[index].flags.isDisjoint(with: [.closing, .replicationLink, .memcached])
-        {
-            connections[index].flags.insert(.pinned)
-            return [ClientAddress(connections[index].socket, on: id)]
-        }
-        return []
-    }
-
-    private mutating func setTracking(_ options: TrackingOptions?, target: ClientAddress?, of index: Int) {
-        connections[index].flags.remove(.tracking)
-        if options != nil { connections[index].flags.insert(.tracking) }
-        // Every core knows before any write that follows the reply.
-        if coreCount > 1 { office.needsFence = true }
-        caching.setTracking(options, target: target, of: connections[index].socket, on: &shard)
-        performCachingActions()
-    }
-
-    // MARK: Invalidations
-
-    /// Before a tracking client gets a reply.
-    @inline(never)
-    mutating func sendInvalidationsBeforeReply(to client: ClientID) {
-        caching.dispatchInvalidations(of: &shard, at: instant)
-        performCachingActions()
-        sendHeldInvalidations(to: client)
-    }
-
-    private mutating func invalidate(_ keys: Invalidation, for client: ClientID) {
-        guard isCurrent(client) else { return }
-        let version = connections[Int(client.slot)].reply.version
-        caching.invalidate(keys, for: client, version: version, visibility: visibility(to: client))
-    }
-
-    private mutating func sendHeldInvalidations(to client: ClientID) {
-        guard caching.holdsInvalidations(for: client) else { return }
-        let index = Int(client.slot)
-        switch caching.takeHeld(for: client, recipient(client)) {
-        case .nothing: break
-        case .drop: dropInvalidations(of: index)
-        case .write(let ahead, let behind):
-            lendBuffer(slot: index)
-            if !ahead.isEmpty { caching.write(ahead, to: &connections[index].reply) }
-            if !behind.isEmpty {
-                let start = beginReply(slot: index)
-                caching.write(behind, to: &connections[index].reply)
-                if !connections[index].order.isEmpty { connections[index].park(since: start) }
-            }
-            endPush(index)
-        }
-    }
-
-    private mutating func dropInvalidations(of index: Int) {
-        let hasUnsent = connections[index].outputBytes > 0 || connections[index].dropsOutput
-        caching.dropInvalidations(
-            of: connections[index].socket, losesOutput: connections[index].isLeaving && hasUnsent)
-        performCachingActions()
-    }
-
-    private func recipient(_ client: ClientID) -> Recipient? {
-        guard isCurrent(client) else { return nil }
-        let index = Int(client.slot)
-        let flags = connections[index].flags
-        var recipient = Recipient(
-            version: connections[index].reply.version, outputBytes: connections[index].outputBytes)
-        (recipient.isSubscribed, recipient.isBlocked) = (
-            flags.contains(.subscribed), flags.contains(.blocked)
-        )
-        recipient.isLeaving = connections[index].isLeaving
-        recipient.isBusy = flags.contains(anyOf: [.executing, .awaitsReplicas])
-        recipient.awaitsReplies = !connections[index].order.isEmpty || flags.contains(.awaitsKeys)
-        recipient.mayWaitForEver = flags.contains(.openEnded) && !flags.contains(.paused)
-        return recipient
-    }
-
-    /// False for a connection that is on its way out, even if only the kernel knows that yet.
-    private func isReachable(_ client: ClientID) -> Bool {
-        guard isCurrent(client) else { return false }
-        let index = Int(client.slot)
-        let descriptor = connections[index].descriptor
-        return !connections[index].isLeaving && !connections[index].dropsOutput
-            && !connections[index].flags.contains(.peerClosed)
-            && !(descriptor >= 0 && SocketAddress.hasHungUp(descriptor))
-    }
-
-    private func visibility(to client: ClientID) -> KeyVisibility {
-        let index = Int(client.slot)
-        guard isCurrent(client), connections[index].flags.contains(.authenticated) else { return .noKeys }
-        return connections[index].flags.contains(.restricted) ? .readable(by: user(of: index)) : .allKeys
     }
 
     // MARK: Waiting for leases

@@ -137,6 +137,10 @@ extension CoreState {
                     version: request.version, of: origin, account: body.charge(at: index)?.account,
                     usesOtherPort: request.usesOtherPort)
             {
+                if request.isTracked {
+                    attribute(request, body.call(of: request, at: now, tuning), of: origin)
+                }
+                endAttribution()
                 // Its reply comes later, in a batch of its own; this one has none for it.
                 body.requests[index].asker = .nobody
             } else {
@@ -168,7 +172,7 @@ extension CoreState {
         let charge = body.charge(at: index)
         charge?.begin(&replies)
         let call = body.call(of: request, at: now, tuning, random: statistics.chance)
-        attributeWrites(to: request.asker, on: origin)
+        attribute(request, call, of: origin)
         var loan: ValueLoan?
         if request.flags.contains(.checksKeys),
             let error = redirection(of: call, usesOtherPort: request.usesOtherPort)

@@ -59,12 +59,3 @@ extension Connection {
     /// Bytes of all that it has asked and is answered, also on the way to other cores.
     var bufferBytes: Int { inputCapacity + outputCapacity + order.bytesKept }
 }
-
-extension Arguments {
-    /// Bytes of all arguments.
-    var byteCount: Int {
-        var sum = 0
-        for index in 0..<ranges.count { sum += Int(ranges[index].length) }
-        return sum
-    }
-}

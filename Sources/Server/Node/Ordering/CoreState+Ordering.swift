@@ -54,11 +54,10 @@ extension CoreState {
         return true
     }
 
-    /// Adds a command to the open `PairRun`, or returns false. Its reply must have no limit, and its client no tracking.
+    /// Adds a command to the open `PairRun`, or returns false.
     mutating func joinPairRun(_ index: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Bool {
         guard profile.route == .multiKey, coreCount > 1, tuning.ordersMultiShardCalls, !cluster.isOn,
-            call.flags.isDisjoint(with: [.holdsKeys, .replays]), !conditions.contains(.region),
-            !connections[index].flags.contains(.tracking), replyAccount(index) == nil
+            call.flags.isDisjoint(with: [.holdsKeys, .replays]), !conditions.contains(.region)
         else { return false }
         if !ordering.run.isEmpty { launchRun() }
         let (version, width) = (connections[index].reply.version, cluster.stripeWidth)
@@ -69,6 +68,7 @@ extension CoreState {
             launchRun()
         }
         if !ordering.pairs.isEmpty { statistics.counters.multiShardCalls += 1 }
+        if let account = replyAccount(index) { ordering.pairs.chargeLast(to: account) }
         ordering.pairs.noteAsker(connections[index].socket, ticket: awaitPlace(slot: index, for: call))
         connections[index].flags.insert(.ordering)
         // It has been admitted, so whoever waits for the node's writes must see it before the run is launched.
@@ -79,7 +79,7 @@ extension CoreState {
     /// Whether the open run would only wait here for a run that has started, and so may collect commands until that one is over. Not while
     /// anything pauses or refuses writes: whoever has asked for that relies on the admitted ones being queued for their keys.
     mutating func pairRunStaysOpen() -> Bool {
-        guard isPlain, !ordering.locks.isIdle,
+        guard admitsFreely, !ordering.locks.isIdle,
             let key = ordering.pairs.firstKey(of: id, where: { ordering.locks.isLocked(hash: $0.rawValue) }),
             let holder = ordering.locks.holder(of: .init(hash: key.rawValue)), holder.pair != nil,
             holder.readyParts.load(ordering: .relaxed) == holder.parts.count

@@ -192,6 +192,7 @@ extension CoreState {
         if let step = call.wholeNodeStep { return step.finish(&self) }
         if let run = call.run { return replyToMembers(of: run, call) }
         if let pair = call.pair {
+            pair.releaseCharges()
             replyToMembers(of: pair.run, pair.askers)
             return ordering.pairs.recycle(pair)
         }

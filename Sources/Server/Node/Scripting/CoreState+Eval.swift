@@ -145,7 +145,9 @@ extension CoreState {
         if tuning.limitsClients { request.replyBytesMax = replyBytesMax(for: connections[index].flags) }
         request.marksError = connections[index].flags.marksScriptError
         request.isProxied = connections[index].flags.contains(.shared)
-        request.tracksReads = tracker(of: index)?.tracksReads == true
+        if let tracker = tracker(of: index) {
+            (request.tracksReads, request.mayBorrowShards) = (tracker.tracksReads, tracker.isKnownToAllCores)
+        }
         if cluster.isOn, case .checkedCore = cluster.target {
             request.checksKeys = (connections[index].flags.contains(.corePort), usesOtherPort(index))
         }

@@ -110,7 +110,7 @@ extension CoreState {
         connections[client].flags.remove([.readOnly, .asking])
         connections[client].database = request.database
         connections[client].transaction = holder
-        handOver.isAllowed = coreCount > 1 && request.isExclusive && !request.tracksReads
+        handOver.isAllowed = coreCount > 1 && request.isExclusive && request.mayBorrowShards
         scripting.reply.buffer.removeAll(keepingCapacity: scripting.reply.buffer.capacity <= 64 << 10)
         if cluster.isOn, request.keyCount > 0 { run.slot = Slot.of(key: arguments[3]) }
         if holder == nil, effects.isOn {

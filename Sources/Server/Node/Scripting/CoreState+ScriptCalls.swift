@@ -108,7 +108,7 @@ extension CoreState {
             return .stopBefore
         }
         if run.request.tracksReads, profile.flags.contains(.readonly) {
-            track(call, profile, for: ClientAddress(run.request.caller, on: run.request.origin))
+            track(call, of: client, for: ClientAddress(run.request.caller, on: run.request.origin))
             // The next read may follow a write, and must not be entered ahead of it.
             caching.closeReads()
         }

@@ -72,39 +72,6 @@ extension CoreState {
     }
 }
 
-extension Asker {
-    /// Whether the request is a call of its own; of those that are one part of a call, the first stands for all.
-    @inline(__always)
-    var isWholeCall: Bool {
-        switch self {
-        case .gathering(_, let part, _): part == 0
-        case .scanning(_, _, _, let goesOn, _): !goesOn
-        case .drawing(_, _, _, let empty, _): empty == 0
-        case .waitingRead: false
-        default: true
-        }
-    }
-
-    /// The slow log has the call, because of an earlier shard. A gathering knows that by itself.
-    var isInSlowLog: Bool {
-        get {
-            switch self {
-            case .scanning(_, _, _, _, let isInSlowLog), .drawing(_, _, _, _, let isInSlowLog): isInSlowLog
-            default: false
-            }
-        }
-        set {
-            switch self {
-            case .scanning(let socket, let ticket, let shard, let goesOn, _):
-                self = .scanning(socket, ticket: ticket, shard: shard, goesOn: goesOn, isInSlowLog: newValue)
-            case .drawing(let socket, let ticket, let next, let empty, _):
-                self = .drawing(socket, ticket: ticket, next: next, empty: empty, isInSlowLog: newValue)
-            default: return
-            }
-        }
-    }
-}
-
 // What every request runs is declared here and not in Statistics, so that it is inlined.
 extension StatIndex {
     /// Of a call on keys: OBJECT and MEMORY (USAGE) have subcommands, which count for themselves.

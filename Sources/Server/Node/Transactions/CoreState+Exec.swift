@@ -10,9 +10,12 @@ extension CoreState {
     /// EXEC, the short way if there is one; nil if not.
     mutating func beginExec(_ slot: Int) -> Progress? {
         guard let transaction = connections[slot].transaction, !transaction.hasErrors else { return nil }
-        // Tracking sees commands where their connection is.
-        let staysHere =
-            connections[slot].flags.contains(.tracking) || hasLostPermissions(slot, for: transaction)
+        if connections[slot].flags.contains(.tracking) {
+            sendInvalidationsBeforeReply(to: connections[slot].socket)
+            // They may have taken it over a limit.
+            if connections[slot].flags.contains(.closing) { return .stopAfter }
+        }
+        let staysHere = hasLostPermissions(slot, for: transaction)
         let cores = staysHere ? nil : coresToExecute(transaction)
         let mayGoNow = cores.map { mayExecute(on: $0, slot) } ?? connections[slot].order.isEmpty
         guard mayGoNow else { return stopUntilAnswered(slot) }

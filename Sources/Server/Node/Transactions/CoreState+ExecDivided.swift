@@ -29,6 +29,7 @@ extension CoreState {
 
     /// EXEC on these cores.
     mutating func execDivided(_ slot: Int, _ transaction: Transaction, on cores: [CoreID]) -> Progress {
+        if connections[slot].flags.contains(.tracking) { beginTrackedExec(slot, &transaction.commands.body) }
         detachTransaction(slot)
         notePlace(slot, cores.count == 1 ? cores[0] : id, isWrite: transaction.writes)
         connections[slot].lastCommand = StatIndex(.exec)

@@ -1,3 +1,4 @@
+import CacheTables
 import Keyspace
 import Wire
 
@@ -42,6 +43,10 @@ struct PairMember {
     let sides: UInt8
     /// Where it starts: with a source.
     let firstSide: UInt8
+    /// Its client, if that has tracking on.
+    var author: ClientAddress?
+    /// Its place in `PairVisit.limiters`; -1 if its reply may have any size.
+    var limiter: Int32 = -1
 
     var kind: Kind
     var state = State.waiting

@@ -104,6 +104,7 @@ package struct PairRun: ~Copyable {
             uses.removeLast(indices.count)
             return false
         }
+        member.author = shard.observation.author
         enterKeys(of: &member, call)
         members.append(member)
         bytes.append(call.arguments.bytes)
@@ -111,6 +112,12 @@ package struct PairRun: ~Copyable {
         (cores, isWrite) = (pair, isWrite || writes != .none)
         setting = (call.now, call.stringLengthMax, call.databaseCount, call.maxMemory)
         return true
+    }
+
+    /// Limits the reply of the latest member.
+    package mutating func limitLast(by limiter: any ReplyLimiter) {
+        if work.limiters.last !== limiter { work.limiters.append(limiter) }
+        members[members.count - 1].limiter = Int32(work.limiters.count - 1)
     }
 
     /// Notes what the member has to wait for.

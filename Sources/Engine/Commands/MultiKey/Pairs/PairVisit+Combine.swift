@@ -294,7 +294,7 @@ extension PairVisit {
         var own: [Int] = []
         for index in keys.indices where keys[index].side == side { own.append(keys[index].index) }
         while true {
-            let read = state.plan.read(call, keys: own, on: &shard, effects: &effects)
+            let read = state.plan.read(call, keys: own, replyRoom: reply.room, on: &shard, effects: &effects)
             guard var images = state.images.take() else {
                 (state.images, rounds[Int(member.carried)]) = (read, state)
                 return .travel

@@ -1,6 +1,14 @@
 import Keyspace
 import Wire
 
+/// Keeps a client's replies within its limits, on whichever core builds them.
+package protocol ReplyLimiter: AnyObject {
+    /// Limits the reply that is written next.
+    func begin(_ reply: inout ReplyWriter)
+    /// Counts the reply written since `start`, or replaces it with an error if it did not fit.
+    func end(_ reply: inout ReplyWriter, since start: Int, lentBytes: Int)
+}
+
 /// What the members of a `PairRun` work with on one side, and what they take along to the other. Small values travel in one buffer,
 /// so the usual command allocates nothing for crossing the cores.
 struct PairVisit: ~Copyable {
@@ -20,6 +28,7 @@ struct PairVisit: ~Copyable {
     var side: UInt8 = 0
     /// All replies. A member's later reply takes the place of its earlier one.
     var reply = ReplyWriter()
+    var limiters: [any ReplyLimiter] = []
     /// What the members copy for their next visit. Each one's share begins at a multiple of eight.
     var leaving = ByteBuffer()
     /// What does not fit into that.
@@ -35,6 +44,7 @@ struct PairVisit: ~Copyable {
         leaving.removeAll(keepingCapacity: leaving.capacity <= PairRun.keptBytesMax)
         words.removeAll(keepingCapacity: words.capacity <= 4096)
         answer.buffer.removeAll(keepingCapacity: answer.buffer.capacity <= 4096)
+        if !limiters.isEmpty { limiters.removeAll(keepingCapacity: true) }
         if !writes.isEmpty { writes.removeAll(keepingCapacity: true) }
         if !rounds.isEmpty { rounds.removeAll(keepingCapacity: true) }
     }
@@ -48,6 +58,9 @@ struct PairVisit: ~Copyable {
         reply.version = member.version
         let (start, place, first) = (reply.buffer.count, reply.place(), leaving.count)
         var step = Step.done
+        let limiter = member.limiter < 0 ? nil : limiters[Int(member.limiter)]
+        limiter?.begin(&reply)
+        shard.observation.author = member.author
         do throws(CommandError) {
             switch member.kind {
             case .oneSide where effects.isOn:
@@ -70,6 +83,8 @@ struct PairVisit: ~Copyable {
             error.write(for: call, reply: &reply)
             step = .failed
         }
+        shard.observation.author = nil
+        limiter?.end(&reply, since: start, lentBytes: 0)
         if reply.buffer.count > start { member.reply = start..<reply.buffer.count }
         member.parcel = first..<leaving.count
         alignLeaving()
