@@ -1,13 +1,14 @@
 """Scripts run on borrowed shards beside the features that watch keys or clients. `Tests/run races` runs this file too."""
 
 import random
+import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from support import settings
 from support.ports import free_port
-from support.replication import ask, with_cores
+from support.replication import ask, follow, wait_for_link, with_cores
 from support.resp import encode, parse
 from support.slots import keys_on_each_core
 from support.waiting import wait_for
@@ -103,19 +104,23 @@ def test_a_transaction_that_exceeds_a_limit_still_runs_whole(node_with, limit):
         assert ask(node, "GET", key) == b"3"
 
 
-@pytest.mark.parametrize("setup", ["plain", "cluster", "limits", "events"])
+@pytest.mark.parametrize("setup", ["plain", "cluster", "limits", "events", "strict", "monitor", "tracking"])
 def test_transactions_with_scripts_share_their_steps(node_with, setup):
     node = node_with({
         "cluster": {"cluster-enabled": "yes", "cluster-port": free_port()},
         "limits": {"maxmemory-clients": "64mb"},
         "events": {"notify-keyspace-events": "KEA"},
+        "strict": {"pipeline-order": "strict"},
     }.get(setup))  # fmt: skip
     if setup == "cluster":
         ask(node, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
         wait_for(lambda: b"cluster_state:ok" in ask(node, "CLUSTER", "INFO"))
     commands = [command for key in range(100) for command in [("MULTI",), (*BUMP, key), ("INCR", key), ("EXEC",)]]
     laps = iter(range(0, 1_000_000, 2))
-    with node.connect(timeout=120) as client:
+    with node.connect(timeout=120) as client, node.connect() as monitor:
+        monitor.ask("MONITOR" if setup == "monitor" else "PING")
+        client.ask("CLIENT", "TRACKING", "ON" if setup == "tracking" else "OFF")
+
         # An owner keeps its shard if another core is slow, so a single try may have hops.
         def takes_no_hop():
             hops, before = count(node, "hops"), next(laps)
@@ -147,3 +152,41 @@ def test_a_watch_guards_a_script(node_with, change, is_aborted):
                 ask(node, change[0], watched, *change[1:])
                 replies = client.pipeline([("MULTI",), (*BUMP, key), ("EXEC",), ("INCR", watched)] * 2)[2::4]
                 assert replies == ([b"*-1\r\n", b"*1\r\n:1\r\n"] if is_aborted else [b"*1\r\n:1\r\n", b"*1\r\n:2\r\n"])
+
+
+def test_a_monitor_sees_each_command_of_a_step_once(node_with):
+    node = node_with()
+    with node.connect(timeout=60) as client, node.connect(timeout=60) as monitor:
+        monitor.ask("MONITOR")
+        for key in KEYS:
+            client.pipeline([("MULTI",), (*BUMP, key), ("GET", key), ("EXEC",), ("SORT", "none", "BY", "*"), ("PING",)])
+            assert [line.split(b'"')[1] for line in monitor.read_many(7)] == b"MULTI EVAL INCR GET EXEC SORT PING".split()
+
+
+def test_a_snapshot_and_a_replica_show_only_whole_transactions(node_with):
+    primary, replica, is_over = node_with(), node_with(), threading.Event()
+    ask(primary, "EVAL", "for n = 1, 20000 do redis.call('SET', n, n) end", 0)
+    ask(primary, "RPUSH", "names", *KEYS)
+
+    def write():
+        with primary.connect(timeout=120) as client:
+            while not is_over.is_set():
+                client.pipeline([("MULTI",), (*BUMP, KEYS[0]), ("INCR", KEYS[1]), (*RUN, "INCR", KEYS[2]), ("EXEC",)] * 4)
+
+    with ThreadPoolExecutor(2) as pool, replica.connect(timeout=120) as reader:
+        writers = [pool.submit(write) for _ in range(2)]
+        try:
+            for _ in range(settings.by_tier(2, 20)):
+                reader.ask("REPLICAOF", "NO", "ONE")
+                follow(replica, primary)
+                wait_for_link(replica)
+                for _ in range(50):
+                    reads = [("MULTI",), (*RUN, "GET", KEYS[0]), ("GET", KEYS[1]), (*RUN, "GET", KEYS[2]), ("EXEC",)]
+                    for reply in reader.pipeline([*reads, ("SORT_RO", "names", "ALPHA", "GET", "*")])[-2:]:
+                        assert list(parse(reply)) == [parse(reply)[0]] * CORES
+        finally:
+            is_over.set()
+        for writer in writers:
+            writer.result()
+        wait_for(lambda: reader.ask("MGET", *KEYS) == ask(primary, "MGET", *KEYS))
+        assert b"READONLY" in reader.pipeline([("MULTI",), (*RUN, "DEL", *KEYS), ("EXEC",)])[-1]

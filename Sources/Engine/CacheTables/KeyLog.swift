@@ -38,9 +38,10 @@ extension RawSpan {
     func quickHash(below bound: Int) -> Int {
         var (hash, offset) = (UInt64(byteCount), 0)
         while offset < byteCount {
-            let hasWord = offset + 8 <= byteCount
+            let hasWord = byteCount >= 8
             hash =
-                (hash ^ hash >> 32 ^ (hasWord ? word(at: offset) : UInt64(byte(at: offset))))
+                (hash ^ hash >> 32
+                    ^ (hasWord ? word(at: min(offset, byteCount - 8)) : UInt64(byte(at: offset))))
                 &* 0x9E37_79B9_7F4A_7C15
             offset += hasWord ? 8 : 1
         }

@@ -43,6 +43,12 @@ package struct UnansweredKeys: ~Copyable {
         var (now, awaited) = (invalidation, invalidation.isEverything ? Array(hashed) : [])
         var mayBeLatest = [512 of Bool](repeating: false)
         latest.forEachKey { _, key in mayBeLatest[key.quickHash(below: 512)] = true }
+        // Most name no such key, and are passed on without a copy.
+        if hashed.isEmpty,
+            !now.keys.contains(where: { mayBeLatest[$0.span.raw.quickHash(below: 512)] && isLatest($0) })
+        {
+            return (now, Invalidation())
+        }
         now.removeKeys { key in
             guard hashed.contains(key) || mayBeLatest[key.span.raw.quickHash(below: 512)] && isLatest(key)
             else { return false }

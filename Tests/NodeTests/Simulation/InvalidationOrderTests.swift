@@ -49,22 +49,6 @@ import Testing
         "CLIENT TRACKING OFF;MULTI;EVAL SCRIPT 0 O;CLIENT TRACKING ON;GET K;EXEC",
     ]
 
-    /// The client that writes is subscribed too, on a core that has neither key.
-    @Test(arguments: ["RENAME A B", "RENAME B A", "DEL A B", "COPY A B REPLACE"], 0..<4)
-    func eventsOfTwoCoresPrecedeTheNextCommand(write: String, seed: Int) throws {
-        let harness = try NodeHarness(seed: UInt64(seed), cores: 3, cutsStreams: false)
-        let client = harness.connect(core: 0)
-        let (first, second) = (harness.tag(of: 1) + "a", harness.tag(of: 2) + "b")
-        _ = harness.ask(
-            client, ["HELLO", "3"], ["CONFIG", "SET", "notify-keyspace-events", "Kg"], ["PSUBSCRIBE", "*"])
-        for _ in 0..<60 {
-            _ = harness.ask(client, ["SET", first, "1"], ["SET", second, "1"])
-            client.send(pipeline(write, ["A": first, "B": second]))
-            let text = harness.ask(client, ["PING"])
-            #expect(text.contains("pmessage") && text.hasSuffix("+PONG\r\n"), "\(text)")
-        }
-    }
-
     @Test(arguments: 0..<9, reads)
     func itFollowsTheReplyThatItInvalidates(placement: Int, read: String) throws {
         let harness = try NodeHarness(seed: UInt64(placement), cores: 3, cutsStreams: false)

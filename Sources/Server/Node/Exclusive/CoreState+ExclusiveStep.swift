@@ -56,10 +56,13 @@ extension CoreState {
         if let call = scripting.stepHolder?.call { endScriptOfStep(call) }
     }
 
+    /// Whether an admitted request may wait for a step, and be admitted again there.
+    private var mayRunInPlace: Bool { conditions.isSubset(of: .readOnlyReplica) && !pause.isActive }
+
     /// SORT with a pattern, on all shards directly. Nil if it has to be an ordered step.
     @inline(never)
     mutating func sortInStep(_ index: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Progress? {
-        guard admitsFreely, !cluster.isOn, call.flags.isDisjoint(with: [.holdsKeys, .replays]) else {
+        guard mayRunInPlace, !cluster.isOn, call.flags.isDisjoint(with: [.holdsKeys, .replays]) else {
             return nil
         }
         let entry = enterAsGuest(index, needing: .all)
@@ -81,7 +84,7 @@ extension CoreState {
 
     /// An admitted EXEC with scripts: runs its commands where they are queued. Nil if it has to wait for locks of its own.
     mutating func execInPlace(_ index: Int, _ transaction: Transaction) -> Progress? {
-        guard admitsFreely, !transaction.wantsAllKeys, transaction.routing.check == nil else { return nil }
+        guard mayRunInPlace, !transaction.wantsAllKeys, transaction.routing.check == nil else { return nil }
         var (shards, watched) = (
             chooseShards(of: transaction, for: transaction.commands.body), transaction.watched
         )
