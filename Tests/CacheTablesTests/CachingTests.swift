@@ -77,7 +77,7 @@ private func bytes(_ text: String) -> [UInt8] { Array(text.utf8) }
     {
         let key = bytes(text)
         table.noteChange(of: key.span.raw, hash: hash, by: by)
-        return Dictionary(uniqueKeysWithValues: table.takeInvalidations())
+        return Dictionary(uniqueKeysWithValues: table.takeInvalidations()).mapValues(\.keys)
     }
 
     @Test func readersAreToldOnceAndAnAuthorWithNoLoopStaysAReader() throws {
@@ -101,7 +101,7 @@ private func bytes(_ text: String) -> [UInt8] { Array(text.utf8) }
         var table = try table()
         for number in 0..<3000 { table.remember(bytes("\(number)"), hash: UInt64(number % 2999), for: a) }
         while table.trim(keysMax: 10, bytesMax: .max) {}
-        let told = table.takeInvalidations().flatMap(\.keys)
+        let told = table.takeInvalidations().flatMap(\.keys.keys)
         #expect(table.keyCount == 10 && Set(told).count == 2990)
     }
 
@@ -146,6 +146,14 @@ private func bytes(_ text: String) -> [UInt8] { Array(text.utf8) }
         ]
         let texts = [once.buffer.bytes.copied(), twice.buffer.bytes.copied()]
         #expect(counts == [count, count] && texts[0] == texts[1])
+    }
+
+    @Test(arguments: 0..<16)
+    func anySubsetOfKeysCanBeRemoved(mask: Int) {
+        let keys = (0..<4).map { [UInt8](repeating: 7, count: 5 * $0) }
+        var invalidation = Invalidation(keys: keys)
+        invalidation.removeKeys { mask >> ($0.count / 5) & 1 == 1 }
+        #expect(invalidation == Invalidation(keys: keys.filter { mask >> ($0.count / 5) & 1 == 0 }))
     }
 
     @Test func tooManyWaitingKeysBecomeEverything() {

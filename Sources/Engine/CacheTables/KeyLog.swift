@@ -32,19 +32,3 @@ package struct KeyLog: ~Copyable {
         count = 0
     }
 }
-
-extension RawSpan {
-    /// Has no seed: only for uses where collisions cost a bounded time.
-    func quickHash(below bound: Int) -> Int {
-        var (hash, offset) = (UInt64(byteCount), 0)
-        while offset < byteCount {
-            let hasWord = byteCount >= 8
-            hash =
-                (hash ^ hash >> 32
-                    ^ (hasWord ? word(at: min(offset, byteCount - 8)) : UInt64(byte(at: offset))))
-                &* 0x9E37_79B9_7F4A_7C15
-            offset += hasWord ? 8 : 1
-        }
-        return Int(hash.multipliedFullWidth(by: UInt64(bound)).high)
-    }
-}

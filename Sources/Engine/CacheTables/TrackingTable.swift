@@ -4,26 +4,21 @@ import Wire
 package struct TrackingTable {
     /// An object, so that the empty slots of a part are small. A table is moved with its shard, and never copied.
     private final class Entry {
-        let key: [UInt8]
+        let key: KeyRecord
         var readers = ClientSet()
         /// The hashes of the key's tags.
         var tags: [UInt64] = []
 
-        init(key: RawSpan) { self.key = key.copied() }
+        init(key: RawSpan) { self.key = KeyRecord(key) }
 
-        var byteCount: Int { key.count + 160 + readers.count * 32 + tags.count * 96 }
-
-        func names(_ other: RawSpan) -> Bool {
-            let key = key
-            return key.span.raw.isEqual(to: other)
-        }
+        var byteCount: Int { key.keyLength + 160 + readers.count * 32 + tags.count * 96 }
     }
 
     /// Entries are spread over many dictionaries, so that growing or freeing one is a short pause.
     private static var partCount: Int { 256 }
 
     /// The keys that each client has yet to be told of.
-    private var invalidations: [(client: ClientAddress, keys: [[UInt8]])] = []
+    private var invalidations: [(client: ClientAddress, keys: Invalidation)] = []
     private var placeInInvalidations = FlatMap<ClientAddress, Int>()
     /// Clients that have yet to be told to drop everything.
     private var resets: Set<ClientAddress> = []
@@ -68,14 +63,14 @@ package struct TrackingTable {
     /// The client is told of the next change to the key.
     package mutating func remember(_ key: RawSpan, hash: UInt64, for client: ClientAddress) {
         if keyCount > 0, let entry = parts[Self.part(of: hash)][hash], entry.readers.contains(client),
-            entry.names(key)
+            entry.key.names(key)
         {
             return
         }
         guard clients.contains(client) else { return }
         if parts.isEmpty { parts = Array(repeating: FlatMap(), count: Self.partCount) }
         var entry = take(hash) ?? Entry(key: key)
-        if !entry.names(key) {
+        if !entry.key.names(key) {
             invalidate(entry)
             entry = Entry(key: key)
         }
@@ -92,7 +87,7 @@ package struct TrackingTable {
         guard tracks(hash) || !prefixes.isEmpty else { return }
         let spared = author.flatMap { clients[$0]?.skipsOwnWrites == true ? $0 : nil }
         if let entry = take(hash) {
-            if let spared, entry.names(key), entry.readers.contains(spared) {
+            if let spared, entry.key.names(key), entry.readers.contains(spared) {
                 entry.readers = entry.readers.filter { $0 != spared }
                 remember(key, hash: hash, for: spared)
             }
@@ -100,7 +95,7 @@ package struct TrackingTable {
         }
         for length in prefixLengths.keys where length <= key.byteCount {
             guard let listeners = prefixes[key.extracting(0..<length).copied()] else { continue }
-            let name = key.copied()
+            let name = KeyRecord(key)
             for client in listeners where client != spared { tell(client, of: name) }
         }
     }
@@ -162,7 +157,7 @@ package struct TrackingTable {
     /// Whether `takeInvalidations` or `takeResets` has something.
     package var hasNews: Bool { !invalidations.isEmpty || !resets.isEmpty }
 
-    package mutating func takeInvalidations() -> [(client: ClientAddress, keys: [[UInt8]])] {
+    package mutating func takeInvalidations() -> [(client: ClientAddress, keys: Invalidation)] {
         for (client, _) in invalidations { placeInInvalidations[client] = nil }
         invalidations.removeAll { $0.keys.isEmpty }
         return exchange(&invalidations, with: [])
@@ -171,15 +166,16 @@ package struct TrackingTable {
     package var hasResets: Bool { !resets.isEmpty }
 
     /// Those of one client; nil if it has none.
-    package mutating func takeInvalidations(of client: ClientAddress) -> [[UInt8]]? {
+    package mutating func takeInvalidations(of client: ClientAddress) -> Invalidation? {
         guard let place = placeInInvalidations[client], !invalidations[place].keys.isEmpty else { return nil }
-        return exchange(&invalidations[place].keys, with: [])
+        return exchange(&invalidations[place].keys, with: Invalidation())
     }
 
-    private mutating func tell(_ client: ClientAddress, of key: [UInt8]) {
-        if let place = placeInInvalidations[client] { return invalidations[place].keys.append(key) }
+    private mutating func tell(_ client: ClientAddress, of key: KeyRecord) {
+        if let place = placeInInvalidations[client] { return invalidations[place].keys.add(key) }
         placeInInvalidations[client] = invalidations.count
-        invalidations.append((client, [key]))
+        invalidations.append((client, Invalidation()))
+        invalidations[invalidations.count - 1].keys.add(key)
     }
 
     private mutating func invalidate(_ entry: Entry) {

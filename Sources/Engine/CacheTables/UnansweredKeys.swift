@@ -40,29 +40,24 @@ package struct UnansweredKeys: ~Copyable {
     package mutating func split(_ invalidation: Invalidation) -> (now: Invalidation, later: Invalidation) {
         if isAnyKey { return (Invalidation(), invalidation) }
         if invalidation.isEverything || latest.count > Self.searchedMax { hashLatest() }
-        var (now, awaited) = (invalidation, invalidation.isEverything ? Array(hashed) : [])
-        var mayBeLatest = [512 of Bool](repeating: false)
-        latest.forEachKey { _, key in mayBeLatest[key.quickHash(below: 512)] = true }
-        // Most name no such key, and are passed on without a copy.
-        if hashed.isEmpty,
-            !now.keys.contains(where: { mayBeLatest[$0.span.raw.quickHash(below: 512)] && isLatest($0) })
-        {
-            return (now, Invalidation())
+        if invalidation.isEverything {
+            var later = Invalidation(keys: Array(hashed))
+            later.isBatched = invalidation.isBatched
+            return (invalidation, later)
         }
-        now.removeKeys { key in
-            guard hashed.contains(key) || mayBeLatest[key.span.raw.quickHash(below: 512)] && isLatest(key)
-            else { return false }
-            awaited.append(key)
-            return true
+        var (now, mayBeLatest) = (invalidation, [512 of Bool](repeating: false))
+        latest.forEachKey { _, key in mayBeLatest[Int(key.quickHash >> 23)] = true }
+        let later = now.takeKeys { records, key, hash in
+            if mayBeLatest[Int(hash >> 23)], isLatest(records.extracting(key)) { return true }
+            guard hashedBytes > 0 else { return false }
+            return hashed.contains(records.extracting(key).copied())
         }
-        var later = Invalidation(keys: awaited)
-        later.isBatched = invalidation.isBatched
         return (now, later)
     }
 
-    private func isLatest(_ key: [UInt8]) -> Bool {
+    private func isLatest(_ key: RawSpan) -> Bool {
         var isFound = false
-        latest.forEachKey { _, other in if other.isEqual(to: key.span.raw) { isFound = true } }
+        latest.forEachKey { _, other in if other.isEqual(to: key) { isFound = true } }
         return isFound
     }
 

@@ -59,7 +59,7 @@ extension CoreCaching {
             mail[client.core, default: []].append((client.clientID, shared.admit(keys)))
         }
         for (client, keys) in shard.observation.tracking.takeInvalidations() {
-            dispatch(Invalidation(keys: keys), to: client)
+            dispatch(keys, to: client)
         }
         for client in shard.observation.tracking.takeResets() { dispatch(.everything, to: client) }
         for (core, items) in mail { actions.request(.sendFirst(.invalidations(items), to: CoreID(core))) }
@@ -74,9 +74,7 @@ extension CoreCaching {
         if shard.observation.wasFlushed || shard.observation.tracking.hasResets {
             dispatchInvalidations(of: &shard, at: instant)
         }
-        return shard.observation.tracking.takeInvalidations(of: ClientAddress(client, on: id)).map {
-            Invalidation(keys: $0)
-        }
+        return shard.observation.tracking.takeInvalidations(of: ClientAddress(client, on: id))
     }
 
     /// Every shard reports a flush, and clients hear of it once, after the last. The deadline covers a flush that not all report.
@@ -102,7 +100,7 @@ extension CoreCaching {
         visible.isBatched = tracker.options.mode == .broadcast
         if case .allKeys = visibility {} else { visible.removeKeys { !visibility.reveals($0) } }
         // The client has read a key that it may not see any more, and must still drop it.
-        if !visible.isBatched, visible.keys.count < changed.keys.count { visible = .everything }
+        if !visible.isBatched, visible.count < changed.count { visible = .everything }
         guard !visible.isEmpty else { return }
         guard let target = tracker.target else {
             // RESP2 has no pushes.

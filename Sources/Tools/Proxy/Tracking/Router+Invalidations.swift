@@ -18,7 +18,7 @@ extension Router {
             invalidation.isBatched = true
         }
         if client.heldReplyBytes > 0 {
-            let isSmall = !invalidation.isEverything && invalidation.keys.count <= Self.lateKeysMax
+            let isSmall = !invalidation.isEverything && invalidation.count <= Self.lateKeysMax
             for key in isSmall ? invalidation.keys.map(Optional.some) : [nil] {
                 for request in client.pendingReaders(of: key)
                 where request.state.isDone || request.command.isEmpty {
@@ -38,7 +38,7 @@ extension Router {
     private func repeatAfterReply(_ invalidation: Invalidation, to request: Request) {
         var late = request.details.lateInvalidation ?? Invalidation()
         late.add(invalidation)
-        request.details.lateInvalidation = late.keys.count > Self.lateKeysMax ? .everything : late
+        request.details.lateInvalidation = late.count > Self.lateKeysMax ? .everything : late
     }
 
     /// Gives an invalidation to a tracking client, or to the target of its REDIRECT.
