@@ -116,7 +116,7 @@ private func bytes(_ text: String) -> [UInt8] { Array(text.utf8) }
         #expect(table.itemCount <= 7)
     }
 
-    /// Few keys are searched, more are hashed, and too many stand for any key.
+    /// Too many keys stand for any key.
     @Test(arguments: [1, 32, 33, 2000, 20_000])
     func anInvalidationWaitsOnlyForItsOwnKey(count: Int) {
         var unanswered = UnansweredKeys()
@@ -152,7 +152,7 @@ private func bytes(_ text: String) -> [UInt8] { Array(text.utf8) }
     func anySubsetOfKeysCanBeRemoved(mask: Int) {
         let keys = (0..<4).map { [UInt8](repeating: 7, count: 5 * $0) }
         var invalidation = Invalidation(keys: keys)
-        invalidation.removeKeys { mask >> ($0.count / 5) & 1 == 1 }
+        invalidation.removeKeys { mask >> ($0.byteCount / 5) & 1 == 1 }
         #expect(invalidation == Invalidation(keys: keys.filter { mask >> ($0.count / 5) & 1 == 0 }))
     }
 

@@ -108,9 +108,8 @@ struct CachingTests {
         let deadline = try #require(caching.deadline)
         #expect(caching.actions.isEmpty && deadline == instant.advanced(byMillis: 100))
         caching.advanceTracking(on: &shard, at: deadline)
-        guard case .request(.invalidate(client, .everything)) = caching.actions.next() else {
-            throw Unexpected()
-        }
+        guard case .request(.invalidate(let items)) = caching.actions.next() else { throw Unexpected() }
+        #expect(items.map(\.client) == [client] && items.map(\.keys) == [.everything])
         caching.endTurn()
         #expect(caching.deadline == nil && !caching.hasWork)
     }
@@ -120,9 +119,12 @@ struct CachingTests {
         let target = ClientAddress(ClientID(slot: 9, generation: 2), on: CoreID(0))
         var caching = trackingCore(target: target, on: &shard)
         caching.invalidate(Invalidation(keys: [key]), for: client, version: .v2, visibility: .allKeys)
+        guard case .request(.sendRedirects) = caching.actions.next() else { throw Unexpected() }
+        caching.sendRedirects()
         guard case .send(let mail, _) = caching.actions.next() else { throw Unexpected() }
         caching.receive(mail, on: &shard, locks: NoLocks(), at: instant)
-        guard case .request(.redirect(let redirected)) = caching.actions.next() else { throw Unexpected() }
+        guard case .request(.redirect(let items)) = caching.actions.next() else { throw Unexpected() }
+        let redirected = try #require(items.first)
         caching.reject(redirected)
         guard case .send(let answer, _) = caching.actions.next() else { throw Unexpected() }
         caching.receive(answer, on: &shard, locks: NoLocks(), at: instant)

@@ -5,14 +5,18 @@ package struct Invalidation: Equatable, Sendable {
     /// Beyond this, keys that wait to be sent are replaced by "drop everything".
     package static var bytesMax: Int { 4 << 20 }
 
-    /// `KeyRecord`s in one buffer, so that cores share no reference count for a key.
-    private var records: [UInt8] = []
-    package private(set) var count = 0
+    private var list = KeyList()
+    /// Repeats have been looked for. One that slips through does no harm.
+    private var isSifted = true
     package private(set) var isEverything = false
     /// All keys go into one message, as in broadcast mode; otherwise each has its own.
     package var isBatched = false
 
-    package init(keys: [[UInt8]] = []) { for key in keys { add(KeyRecord(key.span.raw)) } }
+    package init() {}
+
+    package init(keys: [[UInt8]]) { for key in keys { add(key.span.raw) } }
+
+    init(distinct keys: KeyList) { addDistinct(keys) }
 
     package static var everything: Invalidation {
         var all = Invalidation()
@@ -20,61 +24,43 @@ package struct Invalidation: Equatable, Sendable {
         return all
     }
 
-    package var isEmpty: Bool { count == 0 && !isEverything }
-    /// Each key counts with 32 bytes for its message.
-    package var byteCount: Int { records.count + 24 * count }
-
-    package var keys: [[UInt8]] {
-        var (rest, keys) = (self, [[UInt8]]())
-        rest.removeKeys {
-            keys.append($0)
-            return false
-        }
-        return keys
+    package static func == (left: Self, right: Self) -> Bool {
+        (left.list, left.isEverything, left.isBatched) == (right.list, right.isEverything, right.isBatched)
     }
+
+    package var count: Int { list.count }
+    package var isEmpty: Bool { count == 0 && !isEverything }
+    package var byteCount: Int { list.byteCount }
+    package var keys: [[UInt8]] { (0..<count).map { list.withKey(at: $0) { $0.copied() } } }
 
     package mutating func add(_ other: Invalidation) {
         if other.isEverything { self = .everything }
-        isBatched = other.isBatched
-        add(other.records[...], count: other.count)
+        (isBatched, isSifted) = (other.isBatched, false)
+        addDistinct(other.list)
     }
 
-    mutating func add(_ record: KeyRecord) {
+    mutating func add(_ key: RawSpan) {
         guard !isEverything else { return }
-        if count == 0 { records = record.bytes } else { records += record.bytes }
-        count += 1
+        list.append(key, hash: key.quickHash)
+        isSifted = false
         if byteCount > Self.bytesMax { self = .everything }
     }
 
-    private mutating func add(_ more: ArraySlice<UInt8>, count added: Int) {
+    /// The keys are not compared with each other, or with those that are there.
+    mutating func addDistinct(_ keys: KeyList) {
         guard !isEverything else { return }
-        records += more
-        count += added
+        if count == 0 { list = keys } else { list.append(0..<keys.count, of: keys) }
         if byteCount > Self.bytesMax { self = .everything }
     }
 
-    package mutating func removeKeys(where isRemoved: ([UInt8]) -> Bool) {
-        _ = takeKeys { records, key, _ in isRemoved(records.extracting(key).copied()) }
+    package mutating func removeKeys(where isRemoved: (RawSpan) -> Bool) {
+        _ = list.take { $0.withKey(at: $1, isRemoved) }
     }
 
-    /// Removes and returns some keys. The test gets the buffer, the key's place in it, and its hash. Allocates nothing if it takes none.
     @inline(__always)
-    mutating func takeKeys(where isTaken: (RawSpan, Range<Int>, UInt32) -> Bool) -> Invalidation {
-        let all = records
-        var (taken, offset, keptFrom) = (Invalidation(), 0, 0)
-        taken.isBatched = isBatched
-        while offset < all.count {
-            let (key, hash) = KeyRecord.read(at: offset, of: all.span.raw)
-            if isTaken(all.span.raw, key, hash) {
-                if count == 1, keptFrom == 0 { return exchange(&self, with: taken) }
-                if keptFrom == 0 { records = [] }
-                records += all[keptFrom..<offset]
-                taken.add(all[offset..<key.upperBound], count: 1)
-                (keptFrom, count) = (key.upperBound, count - 1)
-            }
-            offset = key.upperBound
-        }
-        if keptFrom > 0 { records += all[keptFrom...] }
+    mutating func takeKeys(where isTaken: (KeyList, Int) -> Bool) -> Invalidation {
+        var taken = Invalidation()
+        (taken.list, taken.isBatched, taken.isSifted) = (list.take(where: isTaken), isBatched, isSifted)
         return taken
     }
 
@@ -85,39 +71,17 @@ package struct Invalidation: Equatable, Sendable {
             writer.null()
             return 1
         }
-        var (distinct, offset) = (self, 0)
-        if count > 1 { distinct.removeRepeats() }
-        let records = distinct.records
-        while offset < records.count {
-            if offset == 0 || !isBatched {
-                Self.beginMessage(in: &writer)
-                writer.array(isBatched ? distinct.count : 1)
-            }
-            let key = KeyRecord.read(at: offset, of: records.span.raw).key
-            writer.bulk(records.span.raw.extracting(key))
-            offset = key.upperBound
+        var distinct = list
+        if !isSifted, count > 1 {
+            var seen = KeyIndex()
+            _ = distinct.take { seen.enter($1, of: $0) }
         }
-        return isBatched ? min(1, distinct.count) : distinct.count
-    }
-
-    /// A key that finds no slot in a few tries counts as new. Naming a key twice does no harm, so chosen names cannot slow this down.
-    private mutating func removeRepeats() {
-        let homes = 4 * count
-        var offsets = [Int32](repeating: -1, count: homes + 16)
-        _ = takeKeys { records, key, hash in
-            let home = (Int(hash) * homes) >> 32
-            for slot in home..<home + 16 {
-                guard offsets[slot] >= 0 else {
-                    offsets[slot] = Int32(key.lowerBound - 8)
-                    return false
-                }
-                let other = KeyRecord.read(at: Int(offsets[slot]), of: records)
-                if other.hash == hash, records.extracting(other.key).isEqual(to: records.extracting(key)) {
-                    return true
-                }
-            }
-            return false
+        let messages = isBatched ? min(1, distinct.count) : distinct.count
+        for index in 0..<messages {
+            Self.beginMessage(in: &writer)
+            distinct.write(index..<(isBatched ? distinct.count : index + 1), to: &writer)
         }
+        return messages
     }
 
     private static func beginMessage(in writer: inout ReplyWriter) {

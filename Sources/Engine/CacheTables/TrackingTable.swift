@@ -4,22 +4,26 @@ import Wire
 package struct TrackingTable {
     /// An object, so that the empty slots of a part are small. A table is moved with its shard, and never copied.
     private final class Entry {
-        let key: KeyRecord
+        let key: [UInt8]
         var readers = ClientSet()
         /// The hashes of the key's tags.
         var tags: [UInt64] = []
 
-        init(key: RawSpan) { self.key = KeyRecord(key) }
+        init(key: RawSpan) { self.key = key.copied() }
 
-        var byteCount: Int { key.keyLength + 160 + readers.count * 32 + tags.count * 96 }
+        func names(_ other: RawSpan) -> Bool {
+            let key = key
+            return key.span.raw.isEqual(to: other)
+        }
+
+        var byteCount: Int { key.count + 160 + readers.count * 32 + tags.count * 96 }
     }
 
     /// Entries are spread over many dictionaries, so that growing or freeing one is a short pause.
     private static var partCount: Int { 256 }
 
-    /// The keys that each client has yet to be told of.
-    private var invalidations: [(client: ClientAddress, keys: Invalidation)] = []
-    private var placeInInvalidations = FlatMap<ClientAddress, Int>()
+    private var untold = Untold()
+    private var broadcasts = Broadcasts()
     /// Clients that have yet to be told to drop everything.
     private var resets: Set<ClientAddress> = []
     /// The tracked keys of each tag, by hash; in parts like the entries.
@@ -29,9 +33,6 @@ package struct TrackingTable {
     private var parts: [FlatMap<UInt64, Entry>] = []
     private var partsToFree: [FlatMap<UInt64, Entry>] = []
     private var evictionRound: UInt64 = 0
-    private var prefixes: [[UInt8]: Set<ClientAddress>] = [:]
-    /// How many prefixes have each length.
-    private var prefixLengths: [Int: Int] = [:]
 
     package private(set) var keyCount = 0
     /// Pairs of key and client.
@@ -41,21 +42,13 @@ package struct TrackingTable {
     package init() {}
 
     package var hasClients: Bool { !clients.isEmpty }
-    package var prefixCount: Int { prefixes.count }
+    /// Clients in broadcast mode.
+    package var listenerCount: Int { broadcasts.listenerCount }
+    package var prefixCount: Int { broadcasts.prefixCount }
 
     /// Turns tracking on for a client, changes its options, or with nil turns it off.
     package mutating func setOptions(_ options: TrackingOptions?, of client: ClientAddress) {
-        for prefix in clients[client]?.prefixes ?? [] {
-            prefixes[prefix]?.remove(client)
-            guard prefixes[prefix]?.isEmpty == true else { continue }
-            prefixes[prefix] = nil
-            let left = prefixLengths[prefix.count, default: 1] - 1
-            prefixLengths[prefix.count] = left > 0 ? left : nil
-        }
-        for prefix in options?.prefixes ?? [] {
-            if prefixes[prefix] == nil { prefixLengths[prefix.count, default: 0] += 1 }
-            prefixes[prefix, default: []].insert(client)
-        }
+        broadcasts.setPrefixes(options?.prefixes ?? [], of: client, untold: &untold)
         clients[client] = options
         if clients.isEmpty { forgetKeys() }
     }
@@ -63,14 +56,14 @@ package struct TrackingTable {
     /// The client is told of the next change to the key.
     package mutating func remember(_ key: RawSpan, hash: UInt64, for client: ClientAddress) {
         if keyCount > 0, let entry = parts[Self.part(of: hash)][hash], entry.readers.contains(client),
-            entry.key.names(key)
+            entry.names(key)
         {
             return
         }
         guard clients.contains(client) else { return }
         if parts.isEmpty { parts = Array(repeating: FlatMap(), count: Self.partCount) }
         var entry = take(hash) ?? Entry(key: key)
-        if !entry.key.names(key) {
+        if !entry.names(key) {
             invalidate(entry)
             entry = Entry(key: key)
         }
@@ -84,19 +77,17 @@ package struct TrackingTable {
 
     /// A key has changed. An author with NOLOOP is not told, and stays a reader of the key.
     package mutating func noteChange(of key: RawSpan, hash: UInt64, by author: ClientAddress?) {
-        guard tracks(hash) || !prefixes.isEmpty else { return }
+        guard tracks(hash) || prefixCount > 0 else { return }
         let spared = author.flatMap { clients[$0]?.skipsOwnWrites == true ? $0 : nil }
         if let entry = take(hash) {
-            if let spared, entry.key.names(key), entry.readers.contains(spared) {
+            if let spared, entry.names(key), entry.readers.contains(spared) {
                 entry.readers = entry.readers.filter { $0 != spared }
                 remember(key, hash: hash, for: spared)
             }
             invalidate(entry)
         }
-        for length in prefixLengths.keys where length <= key.byteCount {
-            guard let listeners = prefixes[key.extracting(0..<length).copied()] else { continue }
-            let name = KeyRecord(key)
-            for client in listeners where client != spared { tell(client, of: name) }
+        if prefixCount > 0 {
+            broadcasts.noteChange(of: key, by: author, isSpared: spared != nil, untold: &untold)
         }
     }
 
@@ -155,32 +146,26 @@ package struct TrackingTable {
     }
 
     /// Whether `takeInvalidations` or `takeResets` has something.
-    package var hasNews: Bool { !invalidations.isEmpty || !resets.isEmpty }
-
-    package mutating func takeInvalidations() -> [(client: ClientAddress, keys: Invalidation)] {
-        for (client, _) in invalidations { placeInInvalidations[client] = nil }
-        invalidations.removeAll { $0.keys.isEmpty }
-        return exchange(&invalidations, with: [])
-    }
-
+    package var hasNews: Bool { !untold.isEmpty || broadcasts.hasChanges || !resets.isEmpty }
     package var hasResets: Bool { !resets.isEmpty }
 
-    /// Those of one client; nil if it has none.
-    package mutating func takeInvalidations(of client: ClientAddress) -> Invalidation? {
-        guard let place = placeInInvalidations[client], !invalidations[place].keys.isEmpty else { return nil }
-        return exchange(&invalidations[place].keys, with: Invalidation())
+    package mutating func takeInvalidations() -> [(client: ClientAddress, keys: Invalidation)] {
+        broadcasts.giveToAll(untold: &untold)
+        return untold.takeAll()
     }
 
-    private mutating func tell(_ client: ClientAddress, of key: KeyRecord) {
-        if let place = placeInInvalidations[client] { return invalidations[place].keys.add(key) }
-        placeInInvalidations[client] = invalidations.count
-        invalidations.append((client, Invalidation()))
-        invalidations[invalidations.count - 1].keys.add(key)
+    /// Those of one client; nil if it has none.
+    /// - Parameter gathersOwn: a client in broadcast mode gets nothing yet if all are for its own writes.
+    package mutating func takeInvalidations(of client: ClientAddress, gathersOwn: Bool) -> Invalidation? {
+        if gathersOwn, broadcasts.soleAuthor == client { return nil }
+        broadcasts.give(to: client, untold: &untold)
+        return untold.take(of: client)
     }
 
     private mutating func invalidate(_ entry: Entry) {
+        let key = entry.key
         entry.readers.forEachClient { client in
-            if let mode = clients[client]?.mode, mode != .broadcast { tell(client, of: entry.key) }
+            if let mode = clients[client]?.mode, mode != .broadcast { untold.add(key.span.raw, for: client) }
         }
     }
 

@@ -5,13 +5,11 @@ import Wire
 package struct UnansweredKeys: ~Copyable {
     /// Beyond this, the keys of a pipeline's earlier commands are replaced by "any key".
     package static var bytesMax: Int { 256 << 10 }
-    /// So many of the latest keys are searched one by one.
-    private static var searchedMax: Int { 32 }
 
     /// Most replies come before any invalidation, so keys are hashed only when that is needed.
     private var latest = KeyLog()
-    private var hashed: Set<[UInt8]> = []
-    private var hashedBytes = 0
+    private var hashed = KeyList()
+    private var index = KeyIndex()
     private var isAnyKey = false
 
     package init() {}
@@ -20,11 +18,13 @@ package struct UnansweredKeys: ~Copyable {
     package mutating func beginCommand(isAlone: Bool) {
         if isAlone {
             latest.removeAll()
-            if hashedBytes > 0 { hashed = [] }
-            (hashedBytes, isAnyKey) = (0, false)
-        } else if hashedBytes + latest.byteCount + 24 * latest.count > Self.bytesMax {
+            isAnyKey = false
+            guard hashed.count > 0 else { return }
+            hashed.removeAll()
+            index = KeyIndex()
+        } else if hashed.byteCount + latest.byteCount + 24 * latest.count > Self.bytesMax {
             hashLatest()
-            if hashedBytes > Self.bytesMax { insertAnyKey() }
+            if hashed.byteCount > Self.bytesMax { insertAnyKey() }
         }
     }
 
@@ -38,33 +38,33 @@ package struct UnansweredKeys: ~Copyable {
 
     /// Divides an invalidation into what may be sent at once, and what must follow the awaited replies.
     package mutating func split(_ invalidation: Invalidation) -> (now: Invalidation, later: Invalidation) {
+        hashLatest()
         if isAnyKey { return (Invalidation(), invalidation) }
-        if invalidation.isEverything || latest.count > Self.searchedMax { hashLatest() }
         if invalidation.isEverything {
-            var later = Invalidation(keys: Array(hashed))
+            var later = Invalidation(distinct: hashed)
             later.isBatched = invalidation.isBatched
             return (invalidation, later)
         }
-        var (now, mayBeLatest) = (invalidation, [512 of Bool](repeating: false))
-        latest.forEachKey { _, key in mayBeLatest[Int(key.quickHash >> 23)] = true }
-        let later = now.takeKeys { records, key, hash in
-            if mayBeLatest[Int(hash >> 23)], isLatest(records.extracting(key)) { return true }
-            guard hashedBytes > 0 else { return false }
-            return hashed.contains(records.extracting(key).copied())
+        var now = invalidation
+        let later = now.takeKeys { [index, hashed] changed, position in
+            let hash = changed.hash(at: position)
+            guard index.mayContain(hash) else { return false }
+            return changed.withKey(at: position) { index.position(of: $0, hash: hash, in: hashed) != nil }
         }
         return (now, later)
     }
 
-    private func isLatest(_ key: RawSpan) -> Bool {
-        var isFound = false
-        latest.forEachKey { _, other in if other.isEqual(to: key) { isFound = true } }
-        return isFound
-    }
-
     private mutating func hashLatest() {
-        var (keys, bytes) = (exchange(&hashed, with: []), hashedBytes)
-        latest.forEachKey { _, key in if keys.insert(key.copied()).inserted { bytes += key.byteCount + 32 } }
-        (hashed, hashedBytes) = (keys, bytes)
+        guard latest.count > 0 else { return }
+        var (keys, found) = (exchange(&hashed, with: KeyList()), exchange(&index, with: KeyIndex()))
+        latest.forEachKey { _, key in
+            let hash = key.quickHash
+            guard found.position(of: key, hash: hash, in: keys) == nil else { return }
+            keys.append(key, hash: hash)
+            found.enter(keys.count - 1, of: keys)
+        }
+        (hashed, index) = (keys, found)
         latest.removeAll()
+        if !index.isComplete { insertAnyKey() }
     }
 }

@@ -1,3 +1,4 @@
+import Access
 import CacheTables
 import Configuration
 import Hooks
@@ -18,7 +19,7 @@ package struct CoreCaching {
         /// From the keys' core to the core of the tracking clients.
         case invalidations([(client: ClientID, keys: Invalidation)])
         /// From there to the core of the target of a REDIRECT.
-        case redirected(RedirectedInvalidation)
+        case redirected([RedirectedInvalidation])
         /// The target has missed invalidations of one tracking client, or with nil of any.
         case redirectBroken(target: ClientAddress, of: ClientID?)
 
@@ -37,12 +38,14 @@ package struct CoreCaching {
     package enum Request {
         /// Send ahead of the turn's other mail to that core, and behind a fence.
         case sendFirst(Message, to: CoreID)
-        /// Call `invalidate`.
-        case invalidate(ClientID, Invalidation)
+        /// For each, call `invalidate`.
+        case invalidate([(client: ClientID, keys: Invalidation)])
         /// For each, call `invalidate` and then write what `takeHeld` gives.
         case deliver([(client: ClientID, keys: Invalidation)])
-        /// Call `accept` or `reject`, by whether the target is still connected.
-        case redirect(RedirectedInvalidation)
+        /// Call `sendRedirects`.
+        case sendRedirects
+        /// For each, call `accept` or `reject`, by whether the target is still connected.
+        case redirect([RedirectedInvalidation])
         /// Send the frame, which lacks its first byte, if `Recipient.wantsBrokenRedirect` says so.
         case reportBrokenRedirect(ClientID, frame: [UInt8], isRepeated: Bool)
 
@@ -61,7 +64,7 @@ package struct CoreCaching {
     /// The end of each turn has something to look at.
     package internal(set) var hasWork = false
     /// When the core has to wake for it.
-    package private(set) var deadline: Instant?
+    package internal(set) var deadline: Instant?
     /// When `closeWindow` is due.
     package internal(set) var windowEnd = Instant.past
     package var copies = ReadCopies()
@@ -91,12 +94,17 @@ package struct CoreCaching {
     /// Invalidations that cannot be written yet, each within `Invalidation.bytesMax`.
     var held = FlatMap<ClientID, Invalidation>()
     /// This core's clients that have been sent another client's invalidations.
-    var redirectTargets: Set<ClientID> = []
+    var redirectTargets = FlatMap<ClientID, Bool>()
+    /// By the core of their targets, until the request `sendRedirects` is carried out.
+    var redirects = FlatMap<Int, [RedirectedInvalidation]>()
     /// The cores that have reported a flush, and when to stop waiting for the others.
     var flush: (cores: Set<CoreID>, deadline: Instant)?
     /// The tracking table is above its limit, or has forgotten keys left to free.
     var isTrimming = false
     var invalidationsSent = 0
+    package var pacing = BroadcastPacing()
+    /// What a user may see of the last broadcast of this turn. The next listener is likely to be the same user.
+    var lastFiltered: (user: User, changed: Invalidation, visible: Invalidation)?
 
     var windowStart = Instant.past
     var announcedAt: [LeaseName: Instant] = [:]
@@ -131,7 +139,8 @@ package struct CoreCaching {
 
     /// After the turn's work: notes what is left, and when it is due.
     package mutating func endTurn() {
-        deadline = isTrimming ? .past : earlier(leaseQueuesDue, flush?.deadline)
+        deadline = isTrimming ? .past : earlier(earlier(leaseQueuesDue, flush?.deadline), pacing.deadline)
+        lastFiltered = nil
         hasWork = deadline != nil || !held.isEmpty
     }
 
@@ -153,7 +162,7 @@ package struct CoreCaching {
             for item in items { shared.release(item.keys) }
             actions.request(.deliver(items))
         case .redirected(let redirected):
-            shared.release(redirected.keys)
+            for item in redirected { shared.release(item.keys) }
             actions.request(.redirect(redirected))
         case .redirectBroken(let target, let client):
             for client in client.map({ [$0] }) ?? trackers.keys {

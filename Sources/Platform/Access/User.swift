@@ -18,11 +18,13 @@ package final class User: Sendable {
     package let limitsDatabases: Bool
     let definition: UserDefinition
     let permit: Permit
+    /// What it is a copy of.
+    private let original: User?
 
     init(id: UInt64, name: [UInt8], _ definition: UserDefinition) {
         self.id = id
         self.definition = definition
-        nameBytes = name
+        (nameBytes, original) = (name, nil)
         isUnrestricted = definition.selectors.contains(where: \.isUnrestricted)
         limitsDatabases = definition.selectors.contains { $0.databases.numbers != nil }
         mayReadAllKeys = definition.selectors.contains(where: \.mayReadAllKeys)
@@ -34,7 +36,11 @@ package final class User: Sendable {
         (id, nameBytes, definition, permit) = (other.id, other.nameBytes, other.definition, other.permit)
         (isUnrestricted, mayReadAllKeys) = (other.isUnrestricted, other.mayReadAllKeys)
         limitsDatabases = other.limitsDatabases
+        original = other.original ?? other
     }
+
+    /// Whether both stand for one user, with no change between them.
+    package func isSameVersion(as other: User) -> Bool { (original ?? self) === (other.original ?? other) }
 
     package var name: String { nameBytes.text }
     package var isDefault: Bool { id == 0 }

@@ -1,3 +1,4 @@
+import Access
 import CacheTables
 import Configuration
 import Hooks
@@ -53,28 +54,34 @@ extension CoreCaching {
             noteFlush(on: id, at: instant)
         }
         guard shard.observation.tracking.hasNews else { return }
-        var mail: [Int: [(client: ClientID, keys: Invalidation)]] = [:]
+        var mail = FlatMap<Int, [(client: ClientID, keys: Invalidation)]>()
         func dispatch(_ keys: Invalidation, to client: ClientAddress) {
-            guard client.core != id.index else { return actions.request(.invalidate(client.clientID, keys)) }
-            mail[client.core, default: []].append((client.clientID, shared.admit(keys)))
+            let item = (client.clientID, client.core == id.index ? keys : shared.admit(keys))
+            if mail[client.core]?.append(item) == nil { mail[client.core] = [item] }
         }
         for (client, keys) in shard.observation.tracking.takeInvalidations() {
             dispatch(keys, to: client)
         }
         for client in shard.observation.tracking.takeResets() { dispatch(.everything, to: client) }
-        for (core, items) in mail { actions.request(.sendFirst(.invalidations(items), to: CoreID(core))) }
+        if let own = mail[id.index].take() { actions.request(.invalidate(own)) }
+        for core in mail.keys {
+            actions.request(.sendFirst(.invalidations(mail[core] ?? []), to: CoreID(core)))
+        }
     }
 
     // MARK: The tracking client's core
 
     /// What this shard has for one client of this core, ahead of its next reply. The others' gather until the end of the turn.
-    package mutating func takeInvalidation(for client: ClientID, of shard: inout Shard, at instant: Instant)
+    package mutating func takeInvalidation(
+        for client: ClientID, gathersOwn: Bool, of shard: inout Shard, at instant: Instant
+    )
         -> Invalidation?
     {
         if shard.observation.wasFlushed || shard.observation.tracking.hasResets {
             dispatchInvalidations(of: &shard, at: instant)
         }
-        return shard.observation.tracking.takeInvalidations(of: ClientAddress(client, on: id))
+        return shard.observation.tracking.takeInvalidations(
+            of: ClientAddress(client, on: id), gathersOwn: gathersOwn)
     }
 
     /// Every shard reports a flush, and clients hear of it once, after the last. The deadline covers a flush that not all report.
@@ -88,28 +95,46 @@ extension CoreCaching {
 
     private mutating func invalidateEverything() {
         flush = nil
-        for client in trackers.keys { actions.request(.invalidate(client, .everything)) }
+        if !trackers.isEmpty { actions.request(.invalidate(trackers.keys.map { ($0, .everything) })) }
     }
 
     /// Holds an invalidation for a tracking client of this core until `takeHeld`, or sends it to the target of its REDIRECT.
     package mutating func invalidate(
         _ changed: Invalidation, for client: ClientID, version: RESPVersion, visibility: KeyVisibility
     ) {
-        guard let tracker = trackers[client] else { return }
+        // RESP2 has no pushes.
+        guard let tracker = trackers[client], version == .v3 || tracker.target != nil else { return }
         var visible = changed
         visible.isBatched = tracker.options.mode == .broadcast
-        if case .allKeys = visibility {} else { visible.removeKeys { !visibility.reveals($0) } }
+        switch visibility {
+        case .allKeys: break
+        case .noKeys: visible.removeKeys { _ in true }
+        case .readable(let user): if !user.mayReadAllKeys { visible = part(of: visible, readableBy: user) }
+        }
         // The client has read a key that it may not see any more, and must still drop it.
         if !visible.isBatched, visible.count < changed.count { visible = .everything }
         guard !visible.isEmpty else { return }
-        guard let target = tracker.target else {
-            // RESP2 has no pushes.
-            if version == .v3 { hold(visible, for: client) }
-            return
-        }
+        guard let target = tracker.target else { return hold(visible, for: client) }
         let redirected = RedirectedInvalidation(
             keys: shared.admit(visible), tracker: ClientAddress(client, on: id), target: target.clientID)
-        actions.append(.send(.redirected(redirected), to: CoreID(target.core)))
+        if redirects.isEmpty { actions.request(.sendRedirects) }
+        if redirects[target.core]?.append(redirected) == nil { redirects[target.core] = [redirected] }
+    }
+
+    package mutating func sendRedirects() {
+        for core in redirects.keys {
+            actions.append(.send(.redirected(redirects[core].take() ?? []), to: CoreID(core)))
+        }
+    }
+
+    private mutating func part(of changed: Invalidation, readableBy user: User) -> Invalidation {
+        if let last = lastFiltered, last.user.isSameVersion(as: user), last.changed == changed {
+            return last.visible
+        }
+        var visible = changed
+        visible.removeKeys { !user.mayRead(key: $0) }
+        if changed.isBatched { lastFiltered = (user, changed, visible) }
+        return visible
     }
 
     mutating func breakRedirect(of client: ClientID, to target: ClientAddress) {
@@ -123,7 +148,7 @@ extension CoreCaching {
 
     /// Holds a redirected invalidation for its target.
     package mutating func accept(_ redirected: RedirectedInvalidation) {
-        redirectTargets.insert(redirected.target)
+        redirectTargets[redirected.target] = true
         hold(redirected.keys, for: redirected.target)
     }
 
@@ -137,7 +162,7 @@ extension CoreCaching {
     /// - Parameter losesOutput: something that was written to it may not arrive.
     package mutating func dropInvalidations(of client: ClientID, losesOutput: Bool) {
         let hasHeld = held[client].take() != nil
-        guard redirectTargets.remove(client) != nil, hasHeld || losesOutput else { return }
+        guard redirectTargets[client].take() != nil, hasHeld || losesOutput else { return }
         actions.append(.broadcast(.redirectBroken(target: ClientAddress(client, on: id), of: nil)))
     }
 
@@ -165,6 +190,18 @@ extension CoreCaching {
     /// Writes a part of what `takeHeld` has returned.
     package mutating func write(_ invalidation: Invalidation, to reply: inout ReplyWriter) {
         invalidationsSent += invalidation.write(to: &reply)
+    }
+
+    /// After `write`. True if the client's output is to be sent only when `pacing` names it.
+    package mutating func pace(_ written: Invalidation, for client: ClientID, outputBytes: Int) -> Bool {
+        guard written.isBatched, pacing.listenerCount >= BroadcastPacing.listenersMin, !written.isEverything,
+            outputBytes < BroadcastPacing.outputBytesMax
+        else {
+            return false
+        }
+        pacing.add(client)
+        (hasWork, deadline) = (true, .past)
+        return true
     }
 
     private mutating func hold(_ invalidation: Invalidation, for client: ClientID) {

@@ -69,6 +69,7 @@ extension CoreCaching {
 
     mutating func setOptions(_ options: TrackingOptions?, of client: ClientAddress, on shard: inout Shard) {
         shard.observation.tracking.setOptions(options, of: client)
+        pacing.listenerCount = shard.observation.tracking.listenerCount
         shard.updateObservation()
         hasWork = true
     }
@@ -146,6 +147,9 @@ extension Shard {
 }
 
 extension CommandProfile {
+    /// A write that never blocks.
+    package var isPlainWrite: Bool { flags.intersection([.write, .blocking]) == .write }
+
     /// FLUSHALL, SWAPDB and the like.
     var writesEveryShard: Bool {
         if case .everyShard = route { flags.contains(.write) } else { false }

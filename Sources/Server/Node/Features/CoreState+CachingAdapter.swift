@@ -50,6 +50,9 @@ extension CoreState {
         caching.advanceTracking(on: &shard, at: instant)
         performCachingActions()
         for client in caching.clientsWithHeldInvalidations { sendHeldInvalidations(to: client) }
+        for client in caching.pacing.takeDue(at: instant) where isCurrent(client) {
+            endPush(Int(client.slot))
+        }
         caching.endTurn()
         if isCachingInUse { active.insert(.caching) }
     }
@@ -79,16 +82,18 @@ extension CoreState {
                 let call = ControlCall(origin: id, round: 0, core: core) { $0.receiveCaching(message) }
                 outbox.postFirst(.control(call), to: core)
                 office.needsFence = true
-            case .invalidate(let client, let keys): invalidate(keys, for: client)
+            case .invalidate(let items): for (client, keys) in items { invalidate(keys, for: client) }
             case .deliver(let items):
                 for (client, keys) in items {
                     invalidate(keys, for: client)
                     sendHeldInvalidations(to: client)
                 }
-            case .redirect(let redirected) where isReachable(redirected.target):
-                caching.accept(redirected)
-                sendHeldInvalidations(to: redirected.target)
-            case .redirect(let redirected): caching.reject(redirected)
+            case .sendRedirects: caching.sendRedirects()
+            case .redirect(let items):
+                for item in items {
+                    if isReachable(item.target) { caching.accept(item) } else { caching.reject(item) }
+                    sendHeldInvalidations(to: item.target)
+                }
             case .reportBrokenRedirect(let client, let frame, let isRepeated):
                 guard recipient(client)?.wantsBrokenRedirect(isRepeated: isRepeated) == true else { break }
                 sendFrame(frame.span.raw, to: Int(client.slot))

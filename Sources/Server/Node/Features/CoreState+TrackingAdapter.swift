@@ -12,7 +12,7 @@ extension CoreState {
     mutating func beginTrackedCommand(_ index: Int, _ call: borrowing Call, _ profile: CommandProfile) {
         let (client, previous) = (connections[index].socket, connections[index].lastCommand)
         // The invalidations of a pipeline's writes precede the replies to its later reads.
-        sendInvalidationsBeforeReply(to: client)
+        sendInvalidationsBeforeReply(to: client, gathersOwn: profile.isPlainWrite && !tuning.hasStrictOrder)
         let isRead = flags(of: call.command, profile, call.arguments)?.contains(.readonly) == true
         let isTracked = caching.beginCommand(
             call, profile, of: client, isRead: isRead, isAlone: connections[index].order.isEmpty,
@@ -127,8 +127,8 @@ extension CoreState {
 
     /// Before a tracking client gets a reply.
     @inline(never)
-    mutating func sendInvalidationsBeforeReply(to client: ClientID) {
-        let keys = caching.takeInvalidation(for: client, of: &shard, at: instant)
+    mutating func sendInvalidationsBeforeReply(to client: ClientID, gathersOwn: Bool = false) {
+        let keys = caching.takeInvalidation(for: client, gathersOwn: gathersOwn, of: &shard, at: instant)
         if let keys { invalidate(keys, for: client) }
         if !caching.actions.isEmpty { performCachingActions() }
         sendHeldInvalidations(to: client)
@@ -154,7 +154,10 @@ extension CoreState {
                 caching.write(behind, to: &connections[index].reply)
                 if !connections[index].order.isEmpty { connections[index].park(since: start) }
             }
-            endPush(index)
+            guard !connections[index].flags.contains(.inFlushList), behind.isEmpty, tuning.coalesceMicros > 0,
+                caching.pace(ahead, for: client, outputBytes: connections[index].outputBytes)
+            else { return endPush(index) }
+            active.insert(.caching)
         }
     }
 
@@ -181,14 +184,14 @@ extension CoreState {
         return recipient
     }
 
-    /// False for a connection that is on its way out, even if only the kernel knows that yet.
+    /// False for a connection that is on its way out, even if only the kernel knows that yet. That is asked once for a paced send.
     func isReachable(_ client: ClientID) -> Bool {
         guard isCurrent(client) else { return false }
         let index = Int(client.slot)
         let descriptor = connections[index].descriptor
         return !connections[index].isLeaving && !connections[index].dropsOutput
             && !connections[index].flags.contains(.peerClosed)
-            && !(descriptor >= 0 && SocketAddress.hasHungUp(descriptor))
+            && !(descriptor >= 0 && !caching.pacing.isWaiting(client) && SocketAddress.hasHungUp(descriptor))
     }
 
     func visibility(to client: ClientID) -> KeyVisibility {
