@@ -1,4 +1,4 @@
-// Sends prepared requests on several connections and reads their RESP2 replies. harness/commands/driver.py loads it.
+// Sends prepared requests on several connections and reads their replies. Pushes are skipped. harness/commands/driver.py loads it.
 #include <errno.h>
 #include <poll.h>
 #include <stdbool.h>
@@ -25,6 +25,7 @@ typedef struct {
 typedef struct {
     long sent;
     long awaited;   // values still to come
+    long pushed;    // values left of a push
     long skipping;  // bytes left of a bulk string, with its CRLF
     size_t used;
     char line[LINE_BYTES];
@@ -35,22 +36,36 @@ static bool fail(Outcome *outcome, const char *text) {
     return false;
 }
 
+static long length_in(const char *line) {
+    long number = 0;
+    for (const char *digit = line + 1; *digit >= '0' && *digit <= '9'; digit++) number = number * 10 + (*digit - '0');
+    return number;
+}
+
 static bool take_line(Progress *progress, Outcome *outcome) {
     char kind = progress->line[0];
     if (kind == '-') return fail(outcome, progress->line + 1);
+    if (kind == '>' || progress->pushed > 0) {
+        if (kind != '>') progress->pushed--;
+        if (kind == '>' || kind == '*') progress->pushed += length_in(progress->line);
+        if (kind == '$') progress->skipping = length_in(progress->line) + 2;
+        return true;
+    }
     if (progress->awaited == 0) return fail(outcome, "more replies than requests");
     progress->awaited--;
     outcome->values++;
-    if (kind == '+') return true;
-    if (kind != '$' && kind != '*' && kind != ':') return fail(outcome, "a reply is not RESP2");
+    outcome->empties += kind == '_';
+    if (kind == '+' || kind == '_' || kind == ',') return true;
+    if (kind == '~') kind = '*';
+    if (kind != '$' && kind != '*' && kind != ':' && kind != '%') return fail(outcome, "a reply has an unexpected type");
     char first = progress->line[1];
     if (kind == ':') {
         outcome->empties += first == '0';
     } else if (first == '-' || (kind == '*' && first == '0')) {
         outcome->empties++;
     } else {
-        long number = 0;
-        for (const char *digit = progress->line + 1; *digit >= '0' && *digit <= '9'; digit++) number = number * 10 + (*digit - '0');
+        long number = length_in(progress->line);
+        if (kind == '%') progress->awaited += 2 * number;
         if (kind == '*') progress->awaited += number;
         if (kind == '$') progress->skipping = number + 2;
     }
@@ -97,12 +112,17 @@ bool exchange(const Link *links, long count, Outcome *outcome) {
     *outcome = (Outcome){0};
     if (count > LINKS_MAX) return fail(outcome, "too many connections");
     for (long index = 0; index < count; index++) progress[index] = (Progress){.awaited = links[index].replies};
+    // A link that only listens is emptied of the pushes of the last round.
+    for (long index = 0; index < count; index++) {
+        if (!links[index].length && !links[index].replies && !receive(&links[index], &progress[index], outcome)) return false;
+    }
     for (;;) {
         bool is_done = true;
         for (long index = 0; index < count; index++) {
             Progress *own = &progress[index];
             if (!transmit(&links[index], own, outcome)) return false;
-            short events = (own->sent < links[index].length ? POLLOUT : 0) | (own->awaited || own->skipping ? POLLIN : 0);
+            bool reads = own->awaited || own->pushed || own->skipping || own->used;
+            short events = (own->sent < links[index].length ? POLLOUT : 0) | (reads ? POLLIN : 0);
             polled[index] = (struct pollfd){.fd = events ? (int)links[index].descriptor : -1, .events = events};
             is_done = is_done && !events;
         }

@@ -89,6 +89,7 @@ class Driver:
     def reconnect(self) -> None:
         """After a failure, replies may be left on the connections."""
         self.close()
+        self._is_tracking: bool = False
         self._pool = [self.server.connect() for _ in range(2 * CONNECTIONS_MAX + 2)]
         self._control, self._copier = self._pool[-2:]
         self._copier.ask("SELECT", requests.ORIGINALS)
@@ -137,9 +138,14 @@ class Driver:
 
     def _reset(self) -> None:
         made, load = self._made, self._made.load
+        if self._is_tracking:
+            self.reconnect()
+        self._is_tracking = bool(load.tracking)
         for connection in self._subscribers:
             connection.close()
-        self._subscribers = [self.server.connect() for _ in range(made.size // 10 if load.subscribe else 0)]
+        self._subscribers = [self.server.connect() for _ in range(made.size // 10 if load.subscribe or load.listening else 0)]
+        if load.listening:
+            Round([(each, requests.tracking(load.listening, each.ask("CLIENT", "ID"))) for each in self._subscribers]).send()
         if load.subscribe:
             Round([(connection, made.subscription()) for connection in self._subscribers]).send()
         commands = [["FLUSHDB", "SYNC"]]
@@ -166,13 +172,15 @@ class Driver:
         made, load = self._made, self._made.load
         added, self._connections = range(self._connections, count), count
         self._send(self._copier, made.copies(added))
+        if load.tracking:
+            Round([(self._pool[index], requests.tracking(load.tracking)) for index in added]).send()
         Round([(self._pool[index], made.of(load.prepare, index)) for index in added]).send()
 
         def each(template: str, offset: int = 0) -> list[tuple[Connection, Batch]]:
             return [(self._pool[offset + index], made.of(template, index, self._payload)) for index in range(count) if template]
 
         template = load.template if self.server.is_coronet else load.for_peers or load.template
-        messages = [(connection, Batch(replies=count * load.pipeline)) for connection in self._subscribers]
+        messages = [(connection, Batch(replies=count * load.pipeline if load.subscribe else 0)) for connection in self._subscribers]
         self._round = Round(each(load.consumer, CONNECTIONS_MAX) + each(template) + messages)
         self._restoring = Round([(self._copier, made.copies(range(count)))] if load.restore == REFILL else each(load.restore))
         self._first = self._round.send()

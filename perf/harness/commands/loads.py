@@ -300,6 +300,18 @@ CHANNELS = [
     ),
 ]
 
+TRACKING = [
+    Load("GET {key}", "string", tracking="ON", label="Tracked GET"),
+    Load("GET {key}; SET {key} {value}", "string", tracking="ON", label="Tracked GET; SET"),
+    Load("CLIENT CACHING YES; MULTI; PTTL {key}; GET {key}; EXEC", "string", tracking="ON OPTIN", label="Tracked PTTL and GET in MULTI"),
+    Load("SET {new} 1", listening="ON BCAST", label="SET with n / 10 BCAST listeners"),
+    Load("SET {new} 1", listening="ON BCAST", pipeline=1, label="SET with n / 10 BCAST listeners, unpipelined"),
+    Load("SET {new} 1", listening="ON BCAST REDIRECT {self}", label="SET with n / 10 BCAST listeners with REDIRECT"),
+    Load("SET {key} {value}", tracking="ON BCAST", label="SET by BCAST listeners"),
+    Load("SET {key} {value}", tracking="ON BCAST NOLOOP PREFIX key:", label="SET by BCAST listeners with NOLOOP"),
+    Load("SET {new} 1", tracking="ON BCAST", pipeline=1, is_sized=False, label="SET by BCAST listeners, unpipelined"),
+]
+
 FAMILIES = {
     "Strings": STRINGS,
     "Bitmaps, HyperLogLog": BITMAPS,
@@ -311,6 +323,7 @@ FAMILIES = {
     "Streams": STREAMS,
     "Scripts, transactions": SCRIPTS,
     "Pub/Sub": CHANNELS,
+    "Client-side caching": TRACKING,
 }
 LOADS = [load for family in FAMILIES.values() for load in family]
 

@@ -54,6 +54,10 @@ class Load:
     consumer: str = ""
     # Sent once on each of n / 10 further connections, which then get one message for each operation.
     subscribe: str = ""
+    # The arguments of CLIENT TRACKING for the connections that send the load, which then speak RESP3.
+    tracking: str = ""
+    # The same for n / 10 further connections, which only listen.
+    listening: str = ""
     # What the peers run in place of a command that only Coronet has.
     for_peers: str = ""
     # A peer that has the command but not this option.
@@ -69,7 +73,7 @@ class Load:
         if not self.is_sized:
             return SIZES[:1]
         # These would need a thousand connections, or seconds for one command.
-        return SIZES if self.subscribe or self.template.startswith("LCS") else (*SIZES, LARGE_SIZE)
+        return SIZES if self.subscribe or self.listening or self.template.startswith("LCS") else (*SIZES, LARGE_SIZE)
 
 
 @dataclass(frozen=True)
@@ -81,6 +85,12 @@ class Batch:
 def batch(commands: list[list[str]]) -> Batch:
     text = "".join(f"*{len(words)}\r\n" + "".join([f"${len(word)}\r\n{word}\r\n" for word in words]) for words in commands)
     return Batch(text.encode("latin-1"), len(commands))
+
+
+def tracking(arguments: str, client_id: int = 0) -> Batch:
+    """`{self}` in the arguments is the connection's own ID."""
+    arguments = arguments.format(self=client_id)
+    return batch([["HELLO", "3"], ["CLIENT", "TRACKING", "OFF"], ["CLIENT", "TRACKING", *arguments.split()]])
 
 
 def command_names(template: str) -> set[str]:
