@@ -77,7 +77,9 @@ private func bytes(_ text: String) -> [UInt8] { Array(text.utf8) }
     {
         let key = bytes(text)
         table.noteChange(of: key.span.raw, hash: hash, by: by)
-        return Dictionary(uniqueKeysWithValues: table.takeInvalidations()).mapValues(\.keys)
+        let told = table.takeInvalidations().flatMap { notice in notice.clients.map { ($0, notice.keys.keys) }
+        }
+        return Dictionary(uniqueKeysWithValues: told)
     }
 
     @Test func readersAreToldOnceAndAnAuthorWithNoLoopStaysAReader() throws {

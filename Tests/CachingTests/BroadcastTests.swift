@@ -8,13 +8,33 @@ import Wire
 @testable import Caching
 
 struct BroadcastTests {
+    private func keys(in notices: [Notice]) -> [ClientAddress: Set<[UInt8]>] {
+        #expect(notices.allSatisfy { notice in notice.clients.allSatisfy { $0.core == notice.core } })
+        return Dictionary(notices.flatMap { notice in notice.clients.map { ($0, Set(notice.keys.keys)) } }) {
+            $0.union($1)
+        }
+    }
+
+    @Test func aBorrowedShardKeepsWhatIsForAListenerUnknownHere() throws {
+        var (table, borrowed) = (TrackingTable(), TrackingTable())
+        let clients = (0..<3).map { ClientAddress(core: 0, connection: $0) }
+        let options = try TrackingOptions.parse(["on", "bcast"].map { Array($0.utf8) }, current: nil)
+        for client in clients.dropLast() { table.setOptions(options, of: client) }
+        for client in clients.dropFirst() { borrowed.setOptions(options, of: client) }
+        let key = Array("key".utf8)
+        borrowed.noteChange(of: key.span.raw, hash: 1, by: nil)
+        table.adoptBroadcasts(of: &borrowed)
+        let told = [keys(in: table.takeInvalidations()), keys(in: borrowed.takeInvalidations())]
+        #expect(told == [[:], [clients[1]: [key], clients[2]: [key]]])
+    }
+
     /// Beside a model that keeps a set of keys for each listener. Long keys overflow the logs, and many listeners have many prefixes.
     @Test(arguments: [2, 5, 30], [0, 20_000])
     func eachListenerIsToldItsKeysAndNoOthers(listeners: Int, padding: Int) throws {
         var dice = Dice(seed: UInt64(listeners + padding))
         func roll(_ count: Int) -> Int { Int.random(in: 0..<count, using: &dice) }
         func name(_ length: Int) -> [UInt8] { (0..<length).map { _ in UInt8(97 + roll(3)) } }
-        var table = TrackingTable()
+        var (table, borrowed) = (TrackingTable(), TrackingTable())
         var options: [ClientAddress: TrackingOptions] = [:]
         var owed: [ClientAddress: Set<[UInt8]>] = [:]
         var isOwedByOthers: Set<ClientAddress> = []
@@ -24,9 +44,9 @@ struct BroadcastTests {
             if roll(2) == 0 { client = ClientAddress(core: number % 2, connection: UInt64(number)) }
             switch roll(50) {
             case 0:
-                let told = Dictionary(uniqueKeysWithValues: table.takeInvalidations())
+                let told = keys(in: table.takeInvalidations())
                 let hasNews = table.hasNews
-                try #require(told.mapValues { Set($0.keys) } == owed && !hasNews)
+                try #require(told == owed && !hasNews)
                 (owed, isOwedByOthers) = ([:], [])
             case 1..<5:
                 let length = roll(3)
@@ -35,6 +55,7 @@ struct BroadcastTests {
                 options[client] =
                     roll(5) == 0 ? nil : try TrackingOptions.parse(words + prefixes, current: nil)
                 table.setOptions(options[client], of: client)
+                borrowed.setOptions(options[client], of: client)
             case 5..<18:
                 let gathersOwn = roll(2) == 0
                 let told = table.takeInvalidations(of: client, gathersOwn: gathersOwn)
@@ -44,7 +65,12 @@ struct BroadcastTests {
             default:
                 let key = name(roll(4)) + [UInt8](repeating: 0, count: padding)
                 let author = roll(8) == 0 ? nil : client
-                table.noteChange(of: key.span.raw, hash: 1, by: author)
+                if roll(3) == 0 {
+                    borrowed.noteChange(of: key.span.raw, hash: 1, by: author)
+                    table.adoptBroadcasts(of: &borrowed)
+                } else {
+                    table.noteChange(of: key.span.raw, hash: 1, by: author)
+                }
                 for (listener, own) in options where own.prefixes.contains(where: key.starts(with:)) {
                     if listener != author { isOwedByOthers.insert(listener) }
                     if listener != author || !own.skipsOwnWrites { owed[listener, default: []].insert(key) }

@@ -59,7 +59,7 @@ struct CachingTests {
         }
         reader.receive(mail, on: &near, locks: NoLocks(), at: instant)
         guard case .request(.deliver(let items)) = reader.actions.next() else { throw Unexpected() }
-        #expect(items.map(\.client) == [client])
+        #expect(items.flatMap(\.clients).map(\.clientID) == [client])
         reader.invalidate(items[0].keys, for: client, version: .v3, visibility: .allKeys)
         let held = reader.takeHeld(for: client, Recipient(version: .v3))
         #expect(held == .write(ahead: Invalidation(keys: [key]), behind: Invalidation()))
@@ -109,7 +109,7 @@ struct CachingTests {
         #expect(caching.actions.isEmpty && deadline == instant.advanced(byMillis: 100))
         caching.advanceTracking(on: &shard, at: deadline)
         guard case .request(.invalidate(let items)) = caching.actions.next() else { throw Unexpected() }
-        #expect(items.map(\.client) == [client] && items.map(\.keys) == [.everything])
+        #expect(items == [Notice(.everything, for: [ClientAddress(client, on: CoreID(0))])])
         caching.endTurn()
         #expect(caching.deadline == nil && !caching.hasWork)
     }

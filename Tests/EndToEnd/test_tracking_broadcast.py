@@ -54,6 +54,8 @@ def check_idle_listeners(stack, written, heard):
             [("MSET", a, 1, b, 1)],
             [("EVAL", "redis.call('incr', KEYS[1])", 1, a), ("MULTI",), ("SADD", b, 1), ("EXEC",)],
         ]
+        if not isinstance(written, Proxy):
+            forms.append([("EVAL", "redis.call('incr', ARGV[1]) redis.call('incr', ARGV[2])", 0, a, b)])
         writer.pipeline(forms[number % len(forms)])
         keys |= {a, b}
     for prefix, listener in listeners:
@@ -132,3 +134,12 @@ def test_listeners_of_one_prefix_hear_only_what_their_users_may_read(start, stac
         ask(server, "MSET", "a", 1, "b", 1, "c", 1)
         for user, listener in listeners:
             assert told_before_last_reply(listener, ("DBSIZE",), ("DBSIZE",)) == {patterns[user]}
+
+
+@pytest.mark.parametrize("line", ["XSETID s 9-0", "XGROUP SETID s g 5-0", "XGROUP CREATE s h 0", "XGROUP CREATECONSUMER s g c"])
+def test_a_change_to_a_group_invalidates_unlike_in_redis(start, redis, stack, line):
+    for server, expected in ((start(), {b"s"}), (redis, set())):
+        ask(server, "XGROUP", "CREATE", "s", "g", 0, "MKSTREAM")
+        listener = listen(stack, server)
+        ask(server, *line.split())
+        assert told_before_last_reply(listener, ("DBSIZE",)) | told_before_last_reply(listener, ("DBSIZE",)) == expected

@@ -5,7 +5,7 @@ package struct Invalidation: Equatable, Sendable {
     /// Beyond this, keys that wait to be sent are replaced by "drop everything".
     package static var bytesMax: Int { 4 << 20 }
 
-    private var list = KeyList()
+    private(set) var list = BulkKeys()
     /// Repeats have been looked for. One that slips through does no harm.
     private var isSifted = true
     package private(set) var isEverything = false
@@ -16,7 +16,11 @@ package struct Invalidation: Equatable, Sendable {
 
     package init(keys: [[UInt8]]) { for key in keys { add(key.span.raw) } }
 
-    init(distinct keys: KeyList) { addDistinct(keys) }
+    /// The keys must be distinct.
+    init(batch keys: consuming BulkKeys) {
+        (list, isBatched) = (keys, true)
+        if byteCount > Self.bytesMax { self = .everything }
+    }
 
     package static var everything: Invalidation {
         var all = Invalidation()
@@ -47,7 +51,7 @@ package struct Invalidation: Equatable, Sendable {
     }
 
     /// The keys are not compared with each other, or with those that are there.
-    mutating func addDistinct(_ keys: KeyList) {
+    mutating func addDistinct(_ keys: BulkKeys) {
         guard !isEverything else { return }
         if count == 0 { list = keys } else { list.append(0..<keys.count, of: keys) }
         if byteCount > Self.bytesMax { self = .everything }
@@ -58,7 +62,7 @@ package struct Invalidation: Equatable, Sendable {
     }
 
     @inline(__always)
-    mutating func takeKeys(where isTaken: (KeyList, Int) -> Bool) -> Invalidation {
+    mutating func takeKeys(where isTaken: (BulkKeys, Int) -> Bool) -> Invalidation {
         var taken = Invalidation()
         (taken.list, taken.isBatched, taken.isSifted) = (list.take(where: isTaken), isBatched, isSifted)
         return taken
@@ -71,15 +75,17 @@ package struct Invalidation: Equatable, Sendable {
             writer.null()
             return 1
         }
-        var distinct = list
-        if !isSifted, count > 1 {
-            var seen = KeyIndex()
-            _ = distinct.take { seen.enter($1, of: $0) }
-        }
-        let messages = isBatched ? min(1, distinct.count) : distinct.count
+        guard !isSifted, count > 1 else { return write(list, to: &writer) }
+        var (distinct, seen) = (list, KeyIndex())
+        _ = distinct.take { seen.enter($1, of: $0) }
+        return write(distinct, to: &writer)
+    }
+
+    private func write(_ keys: BulkKeys, to writer: inout ReplyWriter) -> Int {
+        let messages = isBatched ? min(1, keys.count) : keys.count
         for index in 0..<messages {
             Self.beginMessage(in: &writer)
-            distinct.write(index..<(isBatched ? distinct.count : index + 1), to: &writer)
+            keys.write(index..<(isBatched ? keys.count : index + 1), to: &writer)
         }
         return messages
     }

@@ -1,6 +1,6 @@
 import Wire
 
-/// Finds keys in a `KeyList`. The hash has no seed, so a search looks at few slots, and a key that finds none free is left out.
+/// Finds keys in a `BulkKeys`. The hash has no seed, so a search looks at few slots, and a key that finds none free is left out.
 /// That takes names that were chosen to collide.
 struct KeyIndex {
     private static var probesMax: Int { 48 }
@@ -16,7 +16,7 @@ struct KeyIndex {
     func mayContain(_ hash: UInt32) -> Bool { !slots.isEmpty && slots[home(of: hash)] != 0 }
 
     /// The last position that was entered for the key.
-    func position(of key: RawSpan, hash: UInt32, in list: KeyList) -> Int? {
+    func position(of key: RawSpan, hash: UInt32, in list: BulkKeys) -> Int? {
         guard !slots.isEmpty, let slot = slot(of: key, hash: hash, in: list), slots[slot] != 0 else {
             return nil
         }
@@ -25,7 +25,7 @@ struct KeyIndex {
 
     /// Positions are entered in order. Returns whether the key was there already.
     @discardableResult
-    mutating func enter(_ position: Int, of list: KeyList) -> Bool {
+    mutating func enter(_ position: Int, of list: BulkKeys) -> Bool {
         if slots.count < 4 * list.count + Self.probesMax {
             slots = Array(repeating: 0, count: max(Self.homesMin, 12 * list.count) + Self.probesMax)
             for earlier in 0..<position { enter(earlier, of: list) }
@@ -38,12 +38,20 @@ struct KeyIndex {
         return exchange(&slots[slot], with: UInt32(position + 1)) != 0
     }
 
+    /// Keeps the smallest table.
+    mutating func removeAll() {
+        if slots.count > Self.homesMin + Self.probesMax { slots = [] }
+        var all = slots.mutableSpan
+        all.update(repeating: 0)
+        isComplete = true
+    }
+
     @inline(__always)
     private func home(of hash: UInt32) -> Int { (Int(hash) &* (slots.count &- Self.probesMax)) &>> 32 }
 
     /// The key's slot, or the free one where it would go.
     @inline(__always)
-    private func slot(of key: RawSpan, hash: UInt32, in list: KeyList) -> Int? {
+    private func slot(of key: RawSpan, hash: UInt32, in list: BulkKeys) -> Int? {
         let home = home(of: hash)
         for slot in home..<home + Self.probesMax {
             let position = Int(slots[slot]) - 1

@@ -149,17 +149,25 @@ package struct TrackingTable {
     package var hasNews: Bool { !untold.isEmpty || broadcasts.hasChanges || !resets.isEmpty }
     package var hasResets: Bool { !resets.isEmpty }
 
-    package mutating func takeInvalidations() -> [(client: ClientAddress, keys: Invalidation)] {
-        broadcasts.giveToAll(untold: &untold)
-        return untold.takeAll()
+    /// A client may be in several.
+    package mutating func takeInvalidations() -> [Notice] {
+        var notices: [Notice] = []
+        broadcasts.take(into: &notices, untold: &untold)
+        untold.take(into: &notices)
+        return notices
+    }
+
+    /// For a borrowed shard, whose broadcasts then gather with this one's. Some may stay behind.
+    package mutating func adoptBroadcasts(of other: inout TrackingTable) {
+        if other.broadcasts.hasChanges { broadcasts.adopt(from: &other.broadcasts, untold: &untold) }
     }
 
     /// Those of one client; nil if it has none.
     /// - Parameter gathersOwn: a client in broadcast mode gets nothing yet if all are for its own writes.
     package mutating func takeInvalidations(of client: ClientAddress, gathersOwn: Bool) -> Invalidation? {
-        if gathersOwn, broadcasts.soleAuthor == client { return nil }
-        broadcasts.give(to: client, untold: &untold)
-        return untold.take(of: client)
+        if broadcasts.isUpToDate(client, exceptOwn: gathersOwn) { return nil }
+        if prefixCount > 0 { broadcasts.give(to: client, untold: &untold) }
+        return untold.isEmpty ? nil : untold.take(of: client)
     }
 
     private mutating func invalidate(_ entry: Entry) {

@@ -8,7 +8,7 @@ package struct UnansweredKeys: ~Copyable {
 
     /// Most replies come before any invalidation, so keys are hashed only when that is needed.
     private var latest = KeyLog()
-    private var hashed = KeyList()
+    private var hashed = BulkKeys()
     private var index = KeyIndex()
     private var isAnyKey = false
 
@@ -21,7 +21,7 @@ package struct UnansweredKeys: ~Copyable {
             isAnyKey = false
             guard hashed.count > 0 else { return }
             hashed.removeAll()
-            index = KeyIndex()
+            index.removeAll()
         } else if hashed.byteCount + latest.byteCount + 24 * latest.count > Self.bytesMax {
             hashLatest()
             if hashed.byteCount > Self.bytesMax { insertAnyKey() }
@@ -41,22 +41,32 @@ package struct UnansweredKeys: ~Copyable {
         hashLatest()
         if isAnyKey { return (Invalidation(), invalidation) }
         if invalidation.isEverything {
-            var later = Invalidation(distinct: hashed)
+            var later = Invalidation(batch: hashed)
             later.isBatched = invalidation.isBatched
             return (invalidation, later)
         }
         var now = invalidation
-        let later = now.takeKeys { [index, hashed] changed, position in
-            let hash = changed.hash(at: position)
-            guard index.mayContain(hash) else { return false }
-            return changed.withKey(at: position) { index.position(of: $0, hash: hash, in: hashed) != nil }
-        }
+        let later = now.takeKeys { contains($1, of: $0) }
         return (now, later)
+    }
+
+    /// False if all of it may be sent at once.
+    package mutating func delays(_ invalidation: Invalidation) -> Bool {
+        hashLatest()
+        return isAnyKey || invalidation.isEverything
+            || (0..<invalidation.count).contains { contains($0, of: invalidation.list) }
+    }
+
+    @inline(__always)
+    private func contains(_ position: Int, of changed: BulkKeys) -> Bool {
+        let hash = changed.hash(at: position)
+        guard index.mayContain(hash) else { return false }
+        return changed.withKey(at: position) { index.position(of: $0, hash: hash, in: hashed) != nil }
     }
 
     private mutating func hashLatest() {
         guard latest.count > 0 else { return }
-        var (keys, found) = (exchange(&hashed, with: KeyList()), exchange(&index, with: KeyIndex()))
+        var (keys, found) = (exchange(&hashed, with: BulkKeys()), exchange(&index, with: KeyIndex()))
         latest.forEachKey { _, key in
             let hash = key.quickHash
             guard found.position(of: key, hash: hash, in: keys) == nil else { return }

@@ -1,5 +1,17 @@
 import Wire
 
+/// An invalidation for one or more clients of one core.
+package struct Notice: Equatable, Sendable {
+    package var keys: Invalidation
+    package let clients: [ClientAddress]
+
+    package init(_ keys: Invalidation, for clients: [ClientAddress]) {
+        (self.keys, self.clients) = (keys, clients)
+    }
+
+    package var core: Int { clients[0].core }
+}
+
 /// What each tracking client has yet to be told by one shard.
 struct Untold {
     private var invalidations: [(client: ClientAddress, keys: Invalidation)] = []
@@ -11,14 +23,18 @@ struct Untold {
         invalidations[place(of: client)].keys.add(key)
     }
 
-    mutating func add(distinct keys: KeyList, for client: ClientAddress) {
-        invalidations[place(of: client)].keys.addDistinct(keys)
+    mutating func add(distinct keys: BulkKeys, for client: ClientAddress) {
+        let place = place(of: client)
+        invalidations[place].keys.isBatched = true
+        invalidations[place].keys.addDistinct(keys)
     }
 
-    mutating func takeAll() -> [(client: ClientAddress, keys: Invalidation)] {
-        for index in invalidations.indices { places[invalidations[index].client] = nil }
-        invalidations.removeAll { $0.keys.isEmpty }
-        return exchange(&invalidations, with: [])
+    mutating func take(into notices: inout [Notice]) {
+        for (client, keys) in invalidations {
+            places[client] = nil
+            if !keys.isEmpty { notices.append(Notice(keys, for: [client])) }
+        }
+        invalidations.removeAll(keepingCapacity: invalidations.capacity <= 256)
     }
 
     mutating func take(of client: ClientAddress) -> Invalidation? {

@@ -121,7 +121,18 @@ import Glibc
 
     private mutating func resize(to newCapacity: Int) {
         let newCapacity = Self.unmarked(newCapacity)
-        // Safe: `base` is nil or came from realloc; on success the old block is gone and nobody else knew it.
+        // realloc locks the block's arena, which may be another core's. Small blocks come from the thread's own cache.
+        if newCapacity <= 1024, max(capacity, newCapacity) < Self.markableMin, let old = unsafe base,
+            let new = unsafe malloc(newCapacity)
+        {
+            // Safe: both blocks have at least so many bytes, and nobody else knows the old one.
+            unsafe new.copyMemory(from: old, byteCount: min(capacity, newCapacity))
+            unsafe free(old)
+            unsafe base = new
+            room = newCapacity
+            return
+        }
+        // Safe: `base` is nil or came from the allocator; on success the old block is gone and nobody else knew it.
         let moved = unsafe realloc(base, newCapacity + (newCapacity < Self.markableMin ? 0 : Self.spareBytes))
         guard let moved = unsafe moved else {
             preconditionFailure("out of memory: a buffer could not grow")

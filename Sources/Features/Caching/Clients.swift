@@ -25,6 +25,14 @@ package enum KeyVisibility {
     case allKeys
     case readable(by: User)
 
+    package var revealsAll: Bool {
+        switch self {
+        case .noKeys: false
+        case .allKeys: true
+        case .readable(let user): user.mayReadAllKeys
+        }
+    }
+
     package func reveals(_ key: [UInt8]) -> Bool {
         switch self {
         case .noKeys: false

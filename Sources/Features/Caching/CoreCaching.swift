@@ -17,7 +17,7 @@ package struct CoreCaching {
         case reads(TrackedReads)
         case flushed(on: CoreID)
         /// From the keys' core to the core of the tracking clients.
-        case invalidations([(client: ClientID, keys: Invalidation)])
+        case invalidations([Notice])
         /// From there to the core of the target of a REDIRECT.
         case redirected([RedirectedInvalidation])
         /// The target has missed invalidations of one tracking client, or with nil of any.
@@ -38,13 +38,13 @@ package struct CoreCaching {
     package enum Request {
         /// Send ahead of the turn's other mail to that core, and behind a fence.
         case sendFirst(Message, to: CoreID)
-        /// For each, call `invalidate`.
-        case invalidate([(client: ClientID, keys: Invalidation)])
-        /// For each, call `invalidate` and then write what `takeHeld` gives.
-        case deliver([(client: ClientID, keys: Invalidation)])
+        /// For each client, call `invalidate`.
+        case invalidate([Notice])
+        /// For each client, write it if `goesAtOnce`. Otherwise call `invalidate`, and then write what `takeHeld` gives.
+        case deliver([Notice])
         /// Call `sendRedirects`.
         case sendRedirects
-        /// For each, call `accept` or `reject`, by whether the target is still connected.
+        /// For each, call `accept`, and write it or what `takeHeld` gives.
         case redirect([RedirectedInvalidation])
         /// Send the frame, which lacks its first byte, if `Recipient.wantsBrokenRedirect` says so.
         case reportBrokenRedirect(ClientID, frame: [UInt8], isRepeated: Bool)

@@ -307,6 +307,7 @@ TRACKING = [
     Load("SET {new} 1", listening="ON BCAST", label="SET with n / 10 BCAST listeners"),
     Load("SET {new} 1", listening="ON BCAST", pipeline=1, label="SET with n / 10 BCAST listeners, unpipelined"),
     Load("SET {new} 1", listening="ON BCAST REDIRECT {self}", label="SET with n / 10 BCAST listeners with REDIRECT"),
+    Load("EVALSHA {sha} 1 {key} {new}", "number", script=COMPUTED, listening="ON BCAST", label="EVALSHA with n / 10 BCAST listeners"),
     Load("SET {key} {value}", tracking="ON BCAST", label="SET by BCAST listeners"),
     Load("SET {key} {value}", tracking="ON BCAST NOLOOP PREFIX key:", label="SET by BCAST listeners with NOLOOP"),
     Load("SET {new} 1", tracking="ON BCAST", pipeline=1, is_sized=False, label="SET by BCAST listeners, unpipelined"),

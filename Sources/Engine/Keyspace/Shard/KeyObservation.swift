@@ -83,7 +83,7 @@ extension Shard {
         let author = isWrite ? observation.author : nil
         observation.tracking.noteChange(of: key, hash: hash, by: author)
         // An author with NOLOOP goes on tracking the key.
-        if author != nil { trackTags(of: key, KeyHash(rawValue: hash)) }
+        if author != nil, observation.tracking.tracks(hash) { trackTags(of: key, KeyHash(rawValue: hash)) }
     }
 
     /// All keys of a database, or with nil of all databases, are gone or replaced.

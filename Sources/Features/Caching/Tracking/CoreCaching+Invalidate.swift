@@ -8,7 +8,7 @@ import Wire
 
 /// An invalidation on its way from a tracking client's core to the target of its REDIRECT.
 package struct RedirectedInvalidation: Sendable {
-    let keys: Invalidation
+    package let keys: Invalidation
     let tracker: ClientAddress
     /// On the core that receives it.
     package let target: ClientID
@@ -39,14 +39,16 @@ extension CoreCaching {
         // Long keys and many readers per key must not lift the limit.
         isTrimming = shard.observation.tracking.trim(
             keysMax: keysMax, bytesMax: keysMax > .max / 1024 ? .max : max(1 << 20, keysMax * 1024))
-        dispatchInvalidations(of: &shard, at: instant)
+        dispatchInvalidations(of: &shard, at: instant, endsTurn: true)
         if let flush, instant >= flush.deadline { invalidateEverything() }
     }
 
     // MARK: The key's core
 
     /// Passes the shard's invalidations on to the cores of their clients.
-    package mutating func dispatchInvalidations(of shard: inout Shard, at instant: Instant) {
+    package mutating func dispatchInvalidations(
+        of shard: inout Shard, at instant: Instant, endsTurn: Bool = false
+    ) {
         if exchange(&shard.observation.wasFlushed, with: false), shard.observation.tracking.hasClients {
             for core in 0..<coreCount where core != id.index {
                 actions.request(.sendFirst(.flushed(on: id), to: CoreID(core)))
@@ -54,16 +56,20 @@ extension CoreCaching {
             noteFlush(on: id, at: instant)
         }
         guard shard.observation.tracking.hasNews else { return }
-        var mail = FlatMap<Int, [(client: ClientID, keys: Invalidation)]>()
-        func dispatch(_ keys: Invalidation, to client: ClientAddress) {
-            let item = (client.clientID, client.core == id.index ? keys : shared.admit(keys))
-            if mail[client.core]?.append(item) == nil { mail[client.core] = [item] }
+        var (own, mail) = ([Notice](), FlatMap<Int, [Notice]>())
+        var notices = shard.observation.tracking.takeInvalidations()
+        if shard.observation.tracking.hasResets {
+            notices += shard.observation.tracking.takeResets().map { Notice(.everything, for: [$0]) }
         }
-        for (client, keys) in shard.observation.tracking.takeInvalidations() {
-            dispatch(keys, to: client)
+        for var notice in notices {
+            if notice.core == id.index {
+                own.append(notice)
+            } else {
+                notice.keys = shared.admit(notice.keys)
+                if mail[notice.core]?.append(notice) == nil { mail[notice.core] = [notice] }
+            }
         }
-        for client in shard.observation.tracking.takeResets() { dispatch(.everything, to: client) }
-        if let own = mail[id.index].take() { actions.request(.invalidate(own)) }
+        if !own.isEmpty { actions.request(endsTurn ? .deliver(own) : .invalidate(own)) }
         for core in mail.keys {
             actions.request(.sendFirst(.invalidations(mail[core] ?? []), to: CoreID(core)))
         }
@@ -95,7 +101,21 @@ extension CoreCaching {
 
     private mutating func invalidateEverything() {
         flush = nil
-        if !trackers.isEmpty { actions.request(.invalidate(trackers.keys.map { ($0, .everything) })) }
+        let clients = trackers.keys.map { ClientAddress($0, on: id) }
+        if !clients.isEmpty { actions.request(.invalidate([Notice(.everything, for: clients)])) }
+    }
+
+    /// Whether `invalidate` and `takeHeld` would give it back as it is, for a client that may see all keys.
+    package func goesAtOnce(_ keys: Invalidation, to client: ClientID, _ recipient: Recipient) -> Bool {
+        guard recipient.version == .v3, isClear(client, recipient), let tracker = trackers[client],
+            tracker.target == nil,
+            keys.isBatched == (tracker.options.mode == .broadcast)
+        else { return false }
+        return !recipient.awaitsReplies || !tracker.unansweredKeys.delays(keys)
+    }
+
+    private func isClear(_ client: ClientID, _ recipient: Recipient) -> Bool {
+        !recipient.isLeaving && !recipient.isBusy && !recipient.isCongested && !held.contains(client)
     }
 
     /// Holds an invalidation for a tracking client of this core until `takeHeld`, or sends it to the target of its REDIRECT.
@@ -146,14 +166,22 @@ extension CoreCaching {
 
     // MARK: The receiving client's core
 
-    /// Holds a redirected invalidation for its target.
-    package mutating func accept(_ redirected: RedirectedInvalidation) {
+    /// Returns true if a redirected invalidation is to be written at once. Otherwise it is held for its target.
+    /// - Parameter recipient: nil if the target has gone.
+    package mutating func accept(_ redirected: RedirectedInvalidation, _ recipient: Recipient?) -> Bool {
+        guard let recipient else {
+            reject(redirected)
+            return false
+        }
         redirectTargets[redirected.target] = true
+        let takesPushes = recipient.version == .v3 || recipient.isSubscribed
+        if takesPushes, !recipient.awaitsReplies, isClear(redirected.target, recipient) { return true }
         hold(redirected.keys, for: redirected.target)
+        return false
     }
 
     /// The target has gone: its tracking client is told.
-    package mutating func reject(_ redirected: RedirectedInvalidation) {
+    mutating func reject(_ redirected: RedirectedInvalidation) {
         let (target, tracker) = (ClientAddress(redirected.target, on: id), redirected.tracker)
         actions.append(.send(.redirectBroken(target: target, of: tracker.clientID), to: CoreID(tracker.core)))
     }

@@ -1,14 +1,4 @@
 import Hooks
-import Synchronization
-
-/// What the disk thread leaves for a core.
-private final class Outcome<Value: Sendable>: Sendable {
-    private let value = Mutex<Value?>(nil)
-
-    func put(_ new: Value) { value.withLock { $0 = new } }
-
-    func get() -> Value? { value.withLock { $0 } }
-}
 
 extension CoreState {
     /// Goes on with an outcome if it is there.
@@ -19,7 +9,7 @@ extension CoreState {
         using thread: DiskThread? = nil, _ work: @escaping @Sendable () -> Value,
         then goOn: @escaping @Sendable (inout CoreState, Value) -> Void
     ) {
-        let outcome = Outcome<Value>()
+        let outcome = DiskOutcome<Value>()
         (thread ?? node.diskThread).perform { outcome.put(work()) }
         active.insert(.diskWaits)
         diskWaits.append { state in

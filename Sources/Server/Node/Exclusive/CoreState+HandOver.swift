@@ -102,6 +102,7 @@ extension CoreState {
         // The fence puts them ahead of the owner's next events.
         if loan.moveEvents(to: &shard) { office.needsFence = true }
         guard loan.shard.observation.tracking.hasClients else { return }
+        shard.observation.tracking.adoptBroadcasts(of: &loan.shard.observation.tracking)
         caching.dispatchInvalidations(of: &loan.shard, at: instant)
         performCachingActions()
     }

@@ -82,16 +82,17 @@ extension CoreState {
                 let call = ControlCall(origin: id, round: 0, core: core) { $0.receiveCaching(message) }
                 outbox.postFirst(.control(call), to: core)
                 office.needsFence = true
-            case .invalidate(let items): for (client, keys) in items { invalidate(keys, for: client) }
-            case .deliver(let items):
-                for (client, keys) in items {
-                    invalidate(keys, for: client)
-                    sendHeldInvalidations(to: client)
+            case .invalidate(let notices):
+                for each in notices {
+                    for client in each.clients { invalidate(each.keys, for: client.clientID) }
                 }
+            case .deliver(let notices):
+                for each in notices { for client in each.clients { deliver(each.keys, to: client.clientID) } }
             case .sendRedirects: caching.sendRedirects()
             case .redirect(let items):
                 for item in items {
-                    if isReachable(item.target) { caching.accept(item) } else { caching.reject(item) }
+                    let target = isReachable(item.target) ? recipient(item.target) : nil
+                    if caching.accept(item, target) { write(item.keys, to: item.target) }
                     sendHeldInvalidations(to: item.target)
                 }
             case .reportBrokenRedirect(let client, let frame, let isRepeated):

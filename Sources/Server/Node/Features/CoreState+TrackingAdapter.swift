@@ -129,8 +129,17 @@ extension CoreState {
     @inline(never)
     mutating func sendInvalidationsBeforeReply(to client: ClientID, gathersOwn: Bool = false) {
         let keys = caching.takeInvalidation(for: client, gathersOwn: gathersOwn, of: &shard, at: instant)
-        if let keys { invalidate(keys, for: client) }
+        if let keys { deliver(keys, to: client) }
         if !caching.actions.isEmpty { performCachingActions() }
+        sendHeldInvalidations(to: client)
+    }
+
+    mutating func deliver(_ keys: Invalidation, to client: ClientID) {
+        guard let recipient = recipient(client) else { return }
+        if caching.goesAtOnce(keys, to: client, recipient), visibility(to: client).revealsAll {
+            return write(keys, to: client)
+        }
+        invalidate(keys, for: client)
         sendHeldInvalidations(to: client)
     }
 
@@ -142,23 +151,27 @@ extension CoreState {
 
     mutating func sendHeldInvalidations(to client: ClientID) {
         guard caching.holdsInvalidations(for: client) else { return }
-        let index = Int(client.slot)
         switch caching.takeHeld(for: client, recipient(client)) {
         case .nothing: break
-        case .drop: dropInvalidations(of: index)
-        case .write(let ahead, let behind):
-            lendBuffer(slot: index)
-            if !ahead.isEmpty { caching.write(ahead, to: &connections[index].reply) }
-            if !behind.isEmpty {
-                let start = beginReply(slot: index)
-                caching.write(behind, to: &connections[index].reply)
-                if !connections[index].order.isEmpty { connections[index].park(since: start) }
-            }
-            guard !connections[index].flags.contains(.inFlushList), behind.isEmpty, tuning.coalesceMicros > 0,
-                caching.pace(ahead, for: client, outputBytes: connections[index].outputBytes)
-            else { return endPush(index) }
-            active.insert(.caching)
+        case .drop: dropInvalidations(of: Int(client.slot))
+        case .write(let ahead, let behind): write(ahead, behind: behind.isEmpty ? nil : behind, to: client)
         }
+    }
+
+    mutating func write(_ ahead: Invalidation, behind: Invalidation? = nil, to client: ClientID) {
+        let index = Int(client.slot)
+        lendBuffer(slot: index)
+        caching.write(ahead, to: &connections[index].reply)
+        if let behind {
+            let start = beginReply(slot: index)
+            caching.write(behind, to: &connections[index].reply)
+            if !connections[index].order.isEmpty { connections[index].park(since: start) }
+        } else if !connections[index].flags.contains(.inFlushList), tuning.coalesceMicros > 0,
+            caching.pace(ahead, for: client, outputBytes: connections[index].outputBytes)
+        {
+            return active.insert(.caching)
+        }
+        endPush(index)
     }
 
     mutating func dropInvalidations(of index: Int) {

@@ -4,16 +4,6 @@ import Persistence
 import Reactor
 import Synchronization
 
-/// One core's connections whose replies wait for the AOF, and that core's view of the AOF as of its last flush.
-struct HeldReplies {
-    /// Indices of connections, each once.
-    var connections: [UInt32] = []
-    var acknowledged: Int64 = 0
-    var health = AOFStatus.Health.good
-    /// Covers every write that a reply on this core reports or shows.
-    var journalEnd: Int64 = 0
-}
-
 extension CoreState {
     /// Under `appendfsync always` replies to reads wait too: nobody is shown what a power cut could take back.
     var holdsReadsForAOF: Bool { feedsAOF && tuning.log.policy == .always && heldReplies.health == .good }

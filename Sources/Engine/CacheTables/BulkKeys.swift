@@ -1,7 +1,7 @@
 import Wire
 
 /// Keys as RESP bulk strings in one buffer, so that sending them to one more client is one copy.
-struct KeyList: Equatable, Sendable {
+struct BulkKeys: Equatable, Sendable {
     private struct Mark: Equatable {
         /// Of the bulk string.
         var end: Int
@@ -47,7 +47,7 @@ struct KeyList: Equatable, Sendable {
         marks.append(Mark(end: text.count, keyLength: UInt32(key.byteCount), hash: hash))
     }
 
-    mutating func append(_ range: Range<Int>, of other: KeyList) {
+    mutating func append(_ range: Range<Int>, of other: BulkKeys) {
         guard !range.isEmpty else { return }
         let (place, first) = (other.place(of: range), marks.count)
         let shift = text.count - place.lowerBound
@@ -60,9 +60,9 @@ struct KeyList: Equatable, Sendable {
 
     /// Removes and returns the keys at some indices. Allocates nothing if it takes none or all.
     @inline(__always)
-    mutating func take(where isTaken: (KeyList, Int) -> Bool) -> KeyList {
+    mutating func take(where isTaken: (BulkKeys, Int) -> Bool) -> BulkKeys {
         let all = self
-        var (kept, taken, runStart, takesRun) = (KeyList(), KeyList(), 0, false)
+        var (kept, taken, runStart, takesRun) = (BulkKeys(), BulkKeys(), 0, false)
         func endRun(at end: Int) {
             if takesRun {
                 taken.append(runStart..<end, of: all)
@@ -80,7 +80,7 @@ struct KeyList: Equatable, Sendable {
 
     /// Keeps a small buffer.
     mutating func removeAll() {
-        let isSmall = text.capacity <= 4096
+        let isSmall = text.capacity <= 1024
         text.removeAll(keepingCapacity: isSmall)
         marks.removeAll(keepingCapacity: isSmall)
     }
