@@ -17,8 +17,17 @@ import Testing
         }
     }
 
+    /// The command that turns tracking on. Broadcast mode gets so many other listeners that their sends are paced.
+    private func tracking(of key: String, broadcasts: Bool, in harness: NodeHarness) -> [String] {
+        guard broadcasts else { return ["CLIENT", "TRACKING", "ON"] }
+        let command = ["CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", key]
+        for number in 0..<9 { _ = harness.ask(harness.connect(core: number % 3), ["HELLO", "3"], command) }
+        return command
+    }
+
     /// The worker is on core 0. The writer, the cached key and the queue are each on any of three cores.
-    @Test(arguments: 0..<27, ["BLPOP Q 0", "RPOP Q", "MULTI;RPOP Q;EXEC", "LMPOP 2 none Q LEFT"])
+    /// The second half of the placements is in broadcast mode.
+    @Test(arguments: 0..<54, ["BLPOP Q 0", "RPOP Q", "MULTI;RPOP Q;EXEC", "LMPOP 2 none Q LEFT"])
     func itPrecedesAReplyThatShowsALaterWrite(placement: Int, fetch: String) throws {
         let harness = try NodeHarness(seed: UInt64(placement), cores: 3, cutsStreams: false) {
             $0.hasStrictOrder = true
@@ -26,9 +35,9 @@ import Testing
         harness.enableScripts()
         let (worker, writer) = (harness.connect(core: 0), harness.connect(core: placement % 3))
         let (key, queue) = (
-            harness.tag(of: placement / 3 % 3) + "price", harness.tag(of: placement / 9) + "jobs"
+            harness.tag(of: placement / 3 % 3) + "price", harness.tag(of: placement / 9 % 3) + "jobs"
         )
-        _ = harness.ask(worker, ["HELLO", "3"], ["CLIENT", "TRACKING", "ON"])
+        _ = harness.ask(worker, ["HELLO", "3"], tracking(of: key, broadcasts: placement >= 27, in: harness))
         for round in 0..<20 {
             _ = harness.ask(worker, ["DEL", queue], ["GET", key])
             writer.send(
@@ -49,20 +58,21 @@ import Testing
         "CLIENT TRACKING OFF;MULTI;EVAL SCRIPT 0 O;CLIENT TRACKING ON;GET K;EXEC",
     ]
 
-    @Test(arguments: 0..<9, reads)
+    @Test(arguments: 0..<18, reads)
     func itFollowsTheReplyThatItInvalidates(placement: Int, read: String) throws {
         let harness = try NodeHarness(seed: UInt64(placement), cores: 3, cutsStreams: false)
         harness.enableScripts()
         let (reader, writer) = (harness.connect(core: 0), harness.connect(core: placement % 3))
-        let (key, other) = (harness.tag(of: placement / 3) + "price", harness.tag(of: 2) + "other")
-        _ = harness.ask(reader, ["HELLO", "3"], ["CLIENT", "TRACKING", "ON"])
+        let (key, other) = (harness.tag(of: placement / 3 % 3) + "price", harness.tag(of: 2) + "other")
+        _ = harness.ask(reader, ["HELLO", "3"], tracking(of: key, broadcasts: placement >= 9, in: harness))
         for round in 0..<60 {
             _ = (harness.ask(writer, ["SET", key, "old"]), reader.read())
             reader.send(
                 pipeline(read, ["K": key, "O": other, "SCRIPT": "return redis.call('GET', ARGV[1])"]))
             for _ in 0..<harness.world.random.below(round % 3 * 20 + 4) { harness.step() }
             _ = harness.ask(writer, write(key, round: round))
-            let text = String(decoding: reader.read(), as: UTF8.self)
+            var text = String(decoding: reader.read(), as: UTF8.self)
+            if placement >= 9 { text += harness.ask(reader, ["PING"]) }
             if let old = text.firstRange(of: "old") {
                 #expect(text[old.upperBound...].contains(key), "\(text)")
             }
