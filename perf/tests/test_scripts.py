@@ -95,3 +95,11 @@ def test_the_cpu_targets_are_measured_beside_every_peer_and_a_baseline():
 def test_a_peer_takes_the_latency_target_too():
     result = measure("target-latency", {"load": {"seconds": 1}, "options": {"rate": 10_000}}, ["redis"])
     assert [each.metrics["evictedKeys"] > 0 for each in result.measurements] == [False, True, True]
+
+
+def test_overload(tmp_path):
+    line = [sys.executable, servers.ROOT / "perf/overload", "--coronet", settings.CORONET, "--only", "coronet", "--seconds", "1"]
+    output = subprocess.run([*line, "--timeout", "1000", "--out", tmp_path / "chart.svg"], stdout=subprocess.PIPE, text=True, check=True).stdout
+    rows = [[cell.strip() for cell in row.split("|")] for row in output.splitlines() if row.startswith("| Coronet")]
+    assert len(rows) == 2 and rows[0][2] == "default" and all(row[4] != "0" for row in rows)
+    assert "Replies that arrive in time" in (tmp_path / "chart.svg").read_text()
