@@ -13,6 +13,7 @@ import pytest
 import redis as redis_py
 
 from support import settings
+from support.freezing import frozen
 from support.ports import free_port
 from support.resp import Connection, ConnectionClosed, ErrorReply, encode
 from support.server import Server, raise_file_limit
@@ -202,6 +203,26 @@ def test_clients_are_served_during_a_handshake_storm(secure):
             assert client.read_to_close() == b"+OK\r\n"
     load = ["--connections", count, "--requests", 10 * count, "--warmup", 0, "--keys", 4 * count, "--verify", "--key-prefix", "storm:"]
     run(settings.CORONET, "bench", "--port", secure.port, *identity().flags, *load)
+
+
+def test_no_handshake_is_computed_for_a_client_that_has_left(secure):
+    with frozen(secure):
+        clients = [ByHand(secure.address) for _ in range(100)]
+        for client in clients:
+            with pytest.raises(ssl.SSLWantReadError):
+                client.tls.do_handshake()
+            client.flush()
+        # Closed for sending only, so that what the node answers can be seen.
+        for client in clients[::2]:
+            client.socket.shutdown(socket.SHUT_WR)
+    for client in clients[::2]:
+        with client.socket:
+            assert client.socket.recv(1) == b""
+    for client in clients[1::2]:
+        client.shake_hands()
+        client.tls.write(encode("QUIT"))
+        client.flush()
+        assert client.read_to_close() == b"+OK\r\n"
 
 
 @pytest.mark.long

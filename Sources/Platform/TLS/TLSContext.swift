@@ -23,6 +23,7 @@ import Reactor
         try chooseAlgorithms()
         try loadIdentity()
         try loadAuthorities()
+        completeChain()
         guard role == .server else { return }
         try loadDHParameters()
         configureSessionCache()
@@ -126,6 +127,16 @@ import Reactor
             handle, SSL_VERIFY_PEER | (isRequired ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0), nil)
     }
 
+    /// For a certificate that came without its chain, OpenSSL would look the chain up and verify its signatures in every handshake.
+    /// It still does if this fails.
+    private func completeChain() {
+        var chain: OpaquePointer?
+        guard unsafe SSL_CTX_get0_certificate(handle) != nil,
+            unsafe SSL_CTX_ctrl(handle, SSL_CTRL_GET_CHAIN_CERTS, 0, &chain) == 1, unsafe chain == nil
+        else { return }
+        control(SSL_CTRL_BUILD_CERT_CHAIN, Int(SSL_BUILD_CHAIN_FLAG_IGNORE_ERROR))
+    }
+
     private func loadDHParameters() throws(TLSError) {
         let path = options.dhParametersFile
         guard !path.isEmpty else { return control(SSL_CTRL_SET_DH_AUTO, 1) }
@@ -148,6 +159,8 @@ import Reactor
         control(SSL_CTRL_SET_SESS_CACHE_MODE, Int(SSL_SESS_CACHE_SERVER))
         control(SSL_CTRL_SET_SESS_CACHE_SIZE, options.sessionCountMax)
         unsafe SSL_CTX_set_timeout(handle, options.sessionSeconds)
+        // Each ticket encodes and parses the client's certificate again. One is enough: a resumed session gets a new one.
+        unsafe SSL_CTX_set_num_tickets(handle, 1)
         // Without a name, sessions with client certificates cannot be resumed.
         let name = Array("coronet".utf8)
         unsafe SSL_CTX_set_session_id_context(handle, name, UInt32(name.count))

@@ -4,12 +4,25 @@ import Synchronization
 
 /// The threads that compute handshakes for all rings of a process. They start with the first handshake and never end.
 ///
-/// A connection has at most one step queued, and a ring limits its connections in handshake, which bounds the queues.
+/// A connection has at most one step queued, a ring limits its connections in handshake, and the steps of closed connections
+/// are swept out, which bounds the queues.
 /// Sendable because a mutex guards the queues, and a semaphore may be used from any thread.
 @safe package final class HandshakeWorkers: @unchecked Sendable {
     private struct Job {
         let socket: SecureSocket
         let inbox: HandshakeInbox
+        /// The socket's. Once the socket is abandoned it may be another's, and what is learnt from it is ignored.
+        let descriptor: Int32
+        let queuedAt: Instant
+
+        var isAbandoned: Bool { socket.isAbandoned.load(ordering: .relaxed) }
+
+        /// Asks the kernel: the ring may not have seen yet that the client has left.
+        var hasPeerLeft: Bool {
+            let readSideClosed: Int16 = 0x2000  // POLLRDHUP
+            var asked = pollfd(fd: descriptor, events: readSideClosed, revents: 0)
+            return unsafe poll(&asked, 1, 0) > 0
+        }
     }
 
     private struct Queues {
@@ -18,9 +31,30 @@ import Synchronization
         var urgent: ArraySlice<Job> = []
         var new: ArraySlice<Job> = []
         var threadCount = 0
+        /// At this length `new` is next swept.
+        var sweepCount = 1024
+
+        mutating func add(_ job: Job, isUrgent: Bool) {
+            guard !isUrgent else { return urgent.append(job) }
+            new.append(job)
+            guard new.count >= sweepCount else { return }
+            new = ArraySlice(new.filter { !$0.isAbandoned })
+            sweepCount = 2 * new.count + 1024
+        }
+
+        /// While more clients come than can be served, the oldest is the one about to give up. Serving in order would finish
+        /// each handshake just too late, so the newest goes first then.
+        mutating func take(at now: Instant) -> Job? {
+            if let job = HandshakeWorkers.takeFirst(&urgent) { return job }
+            guard let oldest = new.first else { return nil }
+            let isLate = now >= oldest.queuedAt.advanced(byMillis: HandshakeWorkers.orderlyMillis)
+            return isLate && !oldest.isAbandoned ? new.popLast() : HandshakeWorkers.takeFirst(&new)
+        }
     }
 
     private static let threadsMax = 4
+    /// New clients are served in order until one has waited so long.
+    private static let orderlyMillis: UInt64 = 100
 
     private let cpus: [CPU]
     private let queues = Mutex(Queues())
@@ -39,9 +73,10 @@ import Synchronization
     }
 
     /// Hands the socket's channel to a worker until the socket appears in `inbox`. Throws if there is no thread.
-    func submit(_ socket: SecureSocket, isUrgent: Bool, to inbox: HandshakeInbox) throws(PinnedThread.Failure)
+    func submit(_ socket: SecureSocket, descriptor: Int32, isUrgent: Bool, to inbox: HandshakeInbox)
+        throws(PinnedThread.Failure)
     {
-        let job = Job(socket: socket, inbox: inbox)
+        let job = Job(socket: socket, inbox: inbox, descriptor: descriptor, queuedAt: SystemClock.monotonic)
         try queues.withLock { queues throws(PinnedThread.Failure) in
             let isBusy = !queues.urgent.isEmpty || !queues.new.isEmpty
             if queues.threadCount == 0 || isBusy && queues.threadCount < min(cpus.count, Self.threadsMax) {
@@ -52,7 +87,7 @@ import Synchronization
                     if queues.threadCount == 0 { throw error }
                 }
             }
-            if isUrgent { queues.urgent.append(job) } else { queues.new.append(job) }
+            queues.add(job, isUrgent: isUrgent)
         }
         unsafe sem_post(semaphore)
     }
@@ -62,10 +97,11 @@ import Synchronization
         _ = Affinity.allowThisThread(on: cpus)
         while true {
             guard unsafe sem_wait(semaphore) == 0,
-                let job = queues.withLock({ Self.takeFirst(&$0.urgent) ?? Self.takeFirst(&$0.new) }),
-                !job.socket.isAbandoned.load(ordering: .relaxed)
+                let job = queues.withLock({ $0.take(at: SystemClock.monotonic) }), !job.isAbandoned
             else { continue }
-            job.inbox.post(job.socket, job.socket.channel.handshake())
+            let isInVain = job.socket.needsLivePeer && job.hasPeerLeft
+            job.inbox.post(
+                job.socket, isInVain ? .failed(SecureSocket.peerLeft) : job.socket.channel.handshake())
         }
     }
 

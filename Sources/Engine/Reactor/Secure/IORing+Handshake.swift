@@ -85,22 +85,31 @@ extension IORing {
     private static var backlogBytesMax: Int { 64 << 10 }
 
     private mutating func continueHandshake(_ socket: SecureSocket, _ secure: SecureSockets) {
-        guard !socket.isOnWorker, socket.stage == .handshaking else { return }
+        guard socket.stage == .handshaking else { return }
+        if socket.isOnWorker {
+            // Its place among the unfinished handshakes is free at once.
+            if socket.end != nil, socket.needsLivePeer {
+                failHandshake(socket, SecureSocket.peerLeft, secure)
+            }
+            return
+        }
         if !socket.backlog.isEmpty { return submitStep(socket, secure) }
         guard socket.end != nil else { return }
         // A health check connects and leaves without a word.
         guard socket.hasBegun else { return closeSecurely(socket.id) }
         let hint = socket.listener == nil ? "; is this a TLS port?" : ""
-        failHandshake(socket, "the peer closed the connection during the handshake" + hint, secure)
+        failHandshake(socket, SecureSocket.peerLeft + hint, secure)
     }
 
     private mutating func submitStep(_ socket: SecureSocket, _ secure: SecureSockets) {
         feedBacklog(socket)
         if socket.end == nil { startReceivingRaw(socket.id) }
         let isUrgent = socket.hasBegun || socket.listener == nil
+        socket.needsLivePeer = socket.listener != nil && (!socket.hasBegun || socket.channel.owesHandshake)
         (socket.hasBegun, socket.isOnWorker) = (true, true)
         do {
-            try socket.source.workers.submit(socket, isUrgent: isUrgent, to: secure.inbox)
+            try socket.source.workers.submit(
+                socket, descriptor: descriptor(of: socket.id), isUrgent: isUrgent, to: secure.inbox)
         } catch {
             socket.isOnWorker = false
             failHandshake(socket, error.description, secure)
@@ -113,9 +122,14 @@ extension IORing {
         socket.channel.feed(unsafe backlog.span.bytes)
     }
 
+    /// Each costs a send, and may open a connection. The rest waits for the next turn, behind the requests of open connections.
+    private static var stepsPerTurn: Int { 32 }
+
     /// Takes up what the workers have finished, and ends handshakes that have run out of time.
     mutating func advanceHandshakes(_ secure: SecureSockets) {
-        for (socket, step) in secure.inbox.take() where socket.stage == .handshaking {
+        let steps = secure.finishedSteps + secure.inbox.take()
+        secure.finishedSteps = Array(steps.dropFirst(Self.stepsPerTurn))
+        for (socket, step) in steps.prefix(Self.stepsPerTurn) where socket.stage == .handshaking {
             socket.isOnWorker = false
             switch step {
             case .needsInput:

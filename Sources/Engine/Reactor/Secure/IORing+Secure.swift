@@ -20,10 +20,10 @@ extension IORing {
         if !secure.ready.isEmpty { reportReady(&events, secure) }
         var deadline = deadline
         if !secure.handshaking.isEmpty { deadline = min(deadline ?? secure.nextSweep, secure.nextSweep) }
-        if !events.isEmpty || !secure.ready.isEmpty { deadline = .past }
+        if !events.isEmpty || !secure.ready.isEmpty || !secure.finishedSteps.isEmpty { deadline = .past }
         let first = events.count
         turnRaw(until: deadline, into: &events)
-        var (kept, hasSteps) = (first, false)
+        var (kept, hasSteps) = (first, !secure.finishedSteps.isEmpty)
         for index in first..<events.count {
             let event = events[index]
             if event.socket == secure.inboxSocket, event.kind == .received {

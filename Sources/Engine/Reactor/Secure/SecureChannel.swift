@@ -9,6 +9,9 @@ package protocol SecureChannel: AnyObject {
     /// Advances the handshake as far as the bytes fed allow. Takes milliseconds, so a core never calls it.
     func handshake() -> HandshakeStep
 
+    /// On a server, after a step: whether the client needs more of the handshake before it can send requests.
+    var owesHandshake: Bool { get }
+
     /// Decrypts into the front of `buffer`.
     func read(into buffer: UnsafeMutableRawBufferPointer) -> (count: Int, rest: ChannelInput)
 
@@ -23,6 +26,10 @@ package protocol SecureChannel: AnyObject {
 
     /// Adds the notice of an orderly close to the output, unless the channel has failed.
     func shutDown()
+}
+
+extension SecureChannel {
+    package var owesHandshake: Bool { false }
 }
 
 package enum HandshakeStep: Equatable, Sendable {

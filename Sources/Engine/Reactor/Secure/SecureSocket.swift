@@ -1,7 +1,7 @@
 import Synchronization
 
-/// A socket of a ring whose bytes pass through a channel. Lives on the ring's thread; a worker uses only `channel`, while
-/// `isOnWorker`, and `isAbandoned`.
+/// A socket of a ring whose bytes pass through a channel. Lives on the ring's thread; a worker uses only `channel` and
+/// `needsLivePeer`, while `isOnWorker`, and `isAbandoned`.
 @safe final class SecureSocket: @unchecked Sendable {
     enum Stage {
         case connecting
@@ -11,6 +11,8 @@ import Synchronization
         case failed
         case closing
     }
+
+    static let peerLeft = "the peer closed the connection during the handshake"
 
     let id: SocketID
     let channel: any SecureChannel
@@ -26,6 +28,8 @@ import Synchronization
     var deadline = Instant.past
     var isOnWorker = false
     var hasBegun = false
+    /// The client cannot finish without the answer to this step, so it has sent no request yet, and the step is in vain if it has left.
+    var needsLivePeer = false
     let isAbandoned = Atomic(false)
     /// Ciphertext that arrived while a worker had the channel.
     var backlog: [UInt8] = []
@@ -77,6 +81,8 @@ final class SecureSockets {
     var handshaking: Set<SocketID> = []
     /// When `handshaking` is next checked for time-outs.
     var nextSweep = Instant.past
+    /// Steps that workers have finished, and that earlier turns had no time for.
+    var finishedSteps: [(socket: SecureSocket, step: HandshakeStep)] = []
 
     let inbox: HandshakeInbox
     /// The reading end of the inbox's socket pair.
