@@ -49,6 +49,8 @@ package struct CorePubSub: ~Copyable {
     package private(set) var hasWork = false
     /// So has `endMovedSubscriptions`, before it.
     package private(set) var routesHaveChanged = false
+    /// The subscriber whose command is running. Its frames are deferred as in a transaction.
+    package var caller: Subscriptions.Client?
     /// By connection index, until its transaction ends: the frames for it, and its messages for replicas.
     package var deferredFrames: [Subscriptions.Client: [UInt8]] = [:]
     package var deferredCommands: [Subscriptions.Client: [UInt8]] = [:]

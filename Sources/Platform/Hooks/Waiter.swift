@@ -104,6 +104,9 @@ package final class Waiter: Sendable {
         change { $0 == .waiting ? .claimed : $0 == .claimed ? .missed : $0 } == .waiting
     }
 
+    /// Some core is running the command, or its reply is on the way.
+    package var isClaimed: Bool { ![.waiting, .over].contains(state.load(ordering: .acquiring)) }
+
     /// The command would still block.
     package func release() -> Release {
         switch change({ $0 == .ending ? .over : .waiting }) {

@@ -33,6 +33,14 @@ package final class Tracker {
         for key in command.keyIndices(in: arguments) { unansweredKeys.insert(arguments[key]) }
     }
 
+    /// A blocked command has run. The keys that it waited for were changed before that; the others, by the command itself.
+    package func awaitReply(toServed waiter: Waiter) {
+        let request = waiter.request
+        for key in waiter.command.keyIndices(in: request.arguments) where !waiter.wait.keys.contains(key) {
+            unansweredKeys.insert(request.arguments[key])
+        }
+    }
+
     package var tracksReads: Bool {
         options.mode != .broadcast && hasCachingChoice == (options.mode == .optIn)
     }

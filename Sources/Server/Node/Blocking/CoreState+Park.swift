@@ -223,9 +223,18 @@ extension CoreState {
         let index = Int(waiter.socket.slot)
         connections[index].flags.remove(.awaitsKeys)
         if server != nil, waiter.isWrite { noteWrite(slot: index) }
+        if server != nil { tracker(of: index)?.awaitReply(toServed: waiter) }
         let ticket = connections[index].order.await(isWanted: waiter.wantsReply)
         fulfil(waiter.socket, ticket: ticket, with: reply)
+        sendDeferredMessages(of: index)
         unblock(waiter.socket)
+    }
+
+    /// Whether some core is running the connection's blocked command. What that publishes may come here before its reply.
+    @inline(__always)
+    func isBeingServed(_ index: Int) -> Bool {
+        connections[index].flags.contains(.awaitsKeys)
+            && blocking.waiters[connections[index].socket]?.isClaimed == true
     }
 
     /// Once a turn while anybody waits: time-outs, and waits that this node can no longer serve.

@@ -193,6 +193,11 @@ extension CoreState {
                 $0.finishWait(waiter, $0.blocking.endings[waiter.socket] ?? .clientLeft)
             }
         }
+        tell(waiter.origin) {
+            if $0.blocking.waiters[waiter.socket] != nil {
+                $0.sendDeferredMessages(of: Int(waiter.socket.slot))
+            }
+        }
         for core in waiter.cores where outcome == .wasMissed {
             tell(core) { $0.shard.awaited.noteWrite(toKeysOf: waiter.number) }
         }

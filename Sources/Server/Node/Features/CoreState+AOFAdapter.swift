@@ -179,7 +179,7 @@ extension CoreState {
         guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
         publishEffects()
         let (offset, end) = (node.journal.offset, node.journal.endForAOF)
-        guard wanted.waits else {
+        guard wanted.waits, !connections[index].flags.contains(.executing) else {
             return askAllCores(slot: index) { state -> Bool in
                 guard state.id == .first else { return false }
                 state.readJournalForAOF()

@@ -90,6 +90,8 @@ extension CoreState {
             channel: call.arguments[1].copied(), payload: call.arguments[2].copied(),
             isSharded: call.command == .spublish)
         if !isPrimaryLink(index) { sendToOtherNodes(message, from: index) }
+        holdPushes(of: index)
+        defer { releasePushes(of: index) }
         let receivers = deliver(message)
         let start = beginReply(slot: index)
         connections[index].lastCommand = StatIndex(call.command)
@@ -128,7 +130,20 @@ extension CoreState {
         replication.sendToReplicas(message.command)
     }
 
-    /// A connection's transaction has ended.
+    /// What a subscriber's own command publishes waits until the reply has been written, or has its place in the order.
+    @inline(__always)
+    mutating func holdPushes(of index: Int) {
+        if connections[index].flags.intersection([.subscribed, .executing]) == .subscribed {
+            pubsub.caller = index
+        }
+    }
+
+    @inline(__always)
+    mutating func releasePushes(of index: Int) {
+        if pubsub.caller == index, pubsub.caller.take() != nil { sendDeferredMessages(of: index) }
+    }
+
+    /// A connection's transaction has ended, or its reply is no longer under way.
     mutating func sendDeferredMessages(of index: Int) {
         if pubsub.deferredCommands.isEmpty, pubsub.deferredFrames.isEmpty { return }
         if let commands = pubsub.deferredCommands.removeValue(forKey: index) {
@@ -165,10 +180,12 @@ extension CoreState {
         return receivers
     }
 
-    /// Sends a push, given without its first byte. It never lands inside the reply to EXEC.
+    /// Sends a push, given without its first byte. It never lands inside the reply to EXEC, nor ahead of the reply to
+    /// the command that caused it.
     mutating func sendFrame(_ frame: RawSpan, to index: Int) {
         let mark = connections[index].reply.version == .v2 ? UInt8(ascii: "*") : UInt8(ascii: ">")
-        guard !connections[index].flags.contains(.executing) else {
+        guard !connections[index].flags.contains(.executing), pubsub.caller != index, !isBeingServed(index)
+        else {
             return pubsub.deferredFrames[index, default: []] += [mark] + frame.copied()
         }
         let start = beginReply(slot: index)

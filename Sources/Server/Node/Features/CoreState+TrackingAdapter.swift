@@ -191,7 +191,7 @@ extension CoreState {
             flags.contains(.subscribed), flags.contains(.blocked)
         )
         recipient.isLeaving = connections[index].isLeaving
-        recipient.isBusy = flags.contains(anyOf: [.executing, .awaitsReplicas])
+        recipient.isBusy = flags.contains(anyOf: [.executing, .awaitsReplicas]) || isBeingServed(index)
         recipient.awaitsReplies = !connections[index].order.isEmpty || flags.contains(.awaitsKeys)
         recipient.mayWaitForEver = flags.contains(.openEnded) && !flags.contains(.paused)
         return recipient

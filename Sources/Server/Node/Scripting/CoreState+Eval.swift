@@ -53,6 +53,8 @@ extension CoreState {
         }
         if !caching.copies.table.isEmpty { prepareCopies(index, forScript: request, arguments, on: core) }
         if holder != nil || core == id && !request.isExclusive && ordering.locks.isIdle {
+            holdPushes(of: index)
+            defer { releasePushes(of: index) }
             if runScript(request, arguments, under: holder, repliesAtOnce: true) { return .goOn }
             let ticket = awaitPlace(slot: index, for: call)
             scripting.suspended?.request.ticket = ticket

@@ -125,7 +125,7 @@ extension CoreState {
     /// Commands that wait for an instant at which nobody holds any key, or for what comes after this one.
     static func takesAllShards(_ command: CommandID) -> Bool {
         switch command {
-        case .bgsave, .bgrewriteaof, .debug, .migrate, .shutdown, .waitaof: true
+        case .bgsave, .bgrewriteaof, .debug, .migrate, .shutdown: true
         default: false
         }
     }

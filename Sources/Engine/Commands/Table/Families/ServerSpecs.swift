@@ -6,7 +6,7 @@ extension CommandTable {
         )
         .summary("Rewrites the append-only file in the background.", "O(1)")
 
-        CommandSpec(.waitaof, "waitaof", 4, [.noScript], .generic, since: "7.2.0")
+        CommandSpec(.waitaof, "waitaof", 4, [], .generic, since: "7.2.0")
             .summary("Waits until earlier writes are in the append-only file on the disk.", "O(1)")
             .tips("request_policy:all_shards", "response_policy:agg_min")
             .arguments(.integer("numlocal"), .integer("numreplicas"), .integer("timeout"))
