@@ -226,3 +226,20 @@ def test_sasl_logs_in_as_an_acl_user(cluster, through_proxy):
             $m->addServer('127.0.0.1', (int) $argv[1]); echo json_encode([$m->set('shop:p', 8), $m->get('shop:p'), $m->set('other', 1)]);
         """
         assert run("php", "-r", php, address[1]) == [True, 8, False]
+
+
+@pytest.mark.parametrize("default, stranger", [("+@all", 0), ("-@admin", 0x20)])
+def test_a_node_that_needs_no_login_ignores_that_of_an_unknown_user(start, default, stranger):
+    node = with_port(start)
+
+    def statuses(login):
+        with Connection(node.memcached) as connection:
+            return [each.status for each in converse(connection, packet(AUTH, b"PLAIN", value=login), packet(SET, b"a", FOREVER))]
+
+    assert statuses(b"\0shop\0secret") == [0, 0]
+    assert ask(node, "AUTH", "shop", "secret").startswith("WRONGPASS")
+    assert ask(node, "ACL", "SETUSER", "reader", "on", ">secret", "~*", "+@read") == b"OK"
+    assert statuses(b"\0reader\0secret") == [0, 0x20]
+    assert statuses(b"\0reader\0wrong")[0] == 0x20
+    assert ask(node, "ACL", "SETUSER", "default", default) == b"OK"
+    assert statuses(b"\0shop\0secret")[0] == stranger

@@ -51,6 +51,13 @@ package struct UserTable: Sendable, Equatable {
         return user.needsNoPassword || user.definition.passwords.contains(hash) ? user : nil
     }
 
+    /// Who a Memcached client is that logs in with an unknown name although no login is needed: memcached lets it go on. Nil if
+    /// the answer would tell a client which users exist, and `ACL USERS` would not.
+    package func guest(named name: [UInt8]) -> User? {
+        guard self[name] == nil, let user = anonymousUser else { return nil }
+        return user.mayRun(.aclUsers) || all.count == 1 ? user : nil
+    }
+
     /// Creates or changes a user. After an error nothing has changed.
     ///
     /// - Parameters:

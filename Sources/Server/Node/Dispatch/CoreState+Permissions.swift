@@ -38,7 +38,9 @@ extension CoreState {
 
     /// AUTH, and HELLO's option. Returns false if the login failed; that has been answered and logged.
     mutating func logIn(_ index: Int, name: [UInt8], password: [UInt8]) -> Bool {
-        guard let user = tuning.access.users.authenticate(name: name, password: password) else {
+        let guest =
+            connections[index].flags.contains(.memcached) ? tuning.access.users.guest(named: name) : nil
+        guard let user = guest ?? tuning.access.users.authenticate(name: name, password: password) else {
             recordDenial(
                 .failedLogin, user: String(decoding: name, as: UTF8.self), context: logContext(index),
                 client: clientDescription(index))
