@@ -28,6 +28,7 @@ package struct Administration {
     package var ringFeatures: RingFeatures?
     /// Changes from replica to primary; counted on the first core.
     package var promotions = 0
+    package var reserve = ClientReserve()
 
     let core: CoreID
     let coreCount: Int

@@ -39,6 +39,8 @@ package enum BusEvent: Sendable {
 
     // The answers to requests. None of these adds an action: the next `runBus` draws the conclusions.
     case promoted(roleChange: Int)
+    /// The primary's stream, which ends at this offset, names the node that is to take over.
+    case handOver(to: String, offset: Int64)
     case writesPaused(offset: Int64)
     case writesSettled(job: String)
     case copy(DataCopy)

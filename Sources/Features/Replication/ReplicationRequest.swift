@@ -62,6 +62,8 @@ package enum ReplicationRequest {
 
     /// Calls `connect(toNode:)` if the cluster has confirmed which node the primary is.
     case confirmPrimary
+    /// A Valkey primary that stops has named its successor. All of its stream before that has been applied.
+    case handOver(to: String, offset: Int64)
     /// The link to the primary is up.
     case linkEstablished
     /// The promotion that `becomePrimary(change:)` asked for is complete.

@@ -227,6 +227,10 @@ extension Directive {
             "maxclients", .integer(1...4_294_967_295), "10000", .live, .honoured, .clients,
             "maximum number of client connections"),
         .init(
+            "maxclients-reserve", .integer(0...256), "8", .atStart, .honoured, .clients,
+            "connections beyond maxclients for each of: the Unix socket, administrators, and other nodes; 0: refuse all at once"
+        ),
+        .init(
             "client-output-buffer-limit", .bufferLimits,
             "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60", .live, .honoured, .clients,
             "disconnect a client whose unread replies exceed the hard limit, or the soft limit for that many seconds; 0: no limit"

@@ -55,6 +55,7 @@ extension Settings {
         backgroundHertz = store.integer("hz")
 
         maxClients = store.integer("maxclients")
+        clientReserve = store.integer("maxclients-reserve")
         // A store holds only limits that were read once already.
         outputBufferLimits =
             (try? BufferLimits(store["client-output-buffer-limit"])) ?? BufferLimits.none

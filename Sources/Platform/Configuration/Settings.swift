@@ -148,6 +148,8 @@ public struct Settings: Sendable, Equatable {
     // Clients and limits.
     /// Connections at a time.
     public var maxClients: UInt32
+    /// `maxclients-reserve`
+    package var clientReserve: Int
     /// What may wait to be sent.
     public var outputBufferLimits: BufferLimits
     /// Bytes of an unfinished request.

@@ -7,6 +7,8 @@ package struct PrimaryCheck {
         case confirmID(String)
         /// For other servers.
         case askID(String)
+        /// Valkey hands over only to a replica that has told it its node ID.
+        case announceID(String)
         case askPosition(FullSyncRefusal, own: HistoryPosition, lastWrite: Int64?)
     }
 
@@ -15,6 +17,7 @@ package struct PrimaryCheck {
     package static let wrongNodeCode = "WRONGNODE"
 
     private var question: Question?
+    private var ownID: String?
     /// The length of the bulk reply whose first line has been taken.
     private var bulkBytes: Int?
 
@@ -22,7 +25,9 @@ package struct PrimaryCheck {
     package init() {}
 
     /// In a cluster: the server must be the member with this ID. Another may have taken over its address.
-    package init(nodeID: String) { question = .confirmID(nodeID) }
+    package init(nodeID: String, ownID: String? = nil) {
+        (question, self.ownID) = (.confirmID(nodeID), ownID)
+    }
 
     /// Outside a cluster, for a replica that holds keys.
     /// - Parameter lastWrite: the primary needs the stream only up to this offset.
@@ -35,6 +40,7 @@ package struct PrimaryCheck {
         switch question {
         case .confirmID(let id): ["REPLCONF", "primary-id", id]
         case .askID: ["CLUSTER", "MYID"]
+        case .announceID(let id): ["REPLCONF", "set-cluster-node-id", id]
         case .askPosition: ["INFO", "replication"]
         case nil: nil
         }
@@ -52,6 +58,9 @@ package struct PrimaryCheck {
             let isSilent = reply.hasPrefix("-NOPERM") || reply.hasPrefix("-ERR unknown command")
             if reply.hasPrefix("-NOAUTH") { throw Handshake.refusal(of: "CLUSTER MYID", reply) }
             guard reply == id || isSilent else { throw Self.wrongNode(id, reply) }
+            question = ownID.map { .announceID($0) }
+        // Redis does not know the option.
+        case .announceID: break
         case .askPosition(let refusal, let own, let lastWrite):
             guard let position = Self.position(inInfo: reply) else {
                 throw Handshake.refusal(of: "INFO, which replica-refuse-full-sync needs,", reply)

@@ -41,6 +41,8 @@ package struct ReplicaOptions: Sendable {
             // Coronet also announces Valkey's version, but before its capabilities. Valkey does so after them.
             guard server == .other, Int(value.prefix { $0 != "." }) ?? 0 >= 9 else { return }
             server = acceptsNewID ? .valkey9 : .coronet
+        // A Valkey replica names itself for Valkey's hand-over; this server hands over on the cluster bus.
+        case "set-cluster-node-id": break
         case "rdb-only":
             guard value == "0" || value == "1" else { throw .notInteger }
             wantsStream = value == "0"

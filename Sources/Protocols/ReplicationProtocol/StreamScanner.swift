@@ -20,6 +20,8 @@ package struct StreamScanner: ~Copyable {
         package var wantsAck = false
         /// Where the last write, or its block, ends. Nil if the batch changes no data.
         package var lastWriteEnd: Int?
+        /// The replica that a Valkey primary has asked to take over, with the last command of the batch.
+        package var successor: String?
     }
 
     /// The largest command or block.
@@ -118,6 +120,7 @@ package struct StreamScanner: ~Copyable {
     ) throws(ReplicationError) -> Verdict {
         let command = Arguments(bytes: bytes, ranges: ranges.span)
         let name = command[0]
+        batch.successor = isInBlock ? nil : Self.successor(namedBy: command)
         if command.count == 1 {
             if name.spells("ping") { return .skip }
             let opens = name.spells("multi")
@@ -129,6 +132,14 @@ package struct StreamScanner: ~Copyable {
         guard name.byteCount == 8, name.spells("replconf") else { return judge(command) }
         if command[1].spells("getack") { batch.wantsAck = true }
         return .skip
+    }
+
+    /// `CLUSTER FAILOVER FORCE REPLICAID id` goes to all replicas, as the last thing that a primary sends.
+    private static func successor(namedBy command: Arguments) -> String? {
+        guard command.count == 5, command[0].spells("cluster"), command[1].spells("failover"),
+            command[2].spells("force"), command[3].spells("replicaid")
+        else { return nil }
+        return command[4].text
     }
 
     /// For a command that a replica applies.

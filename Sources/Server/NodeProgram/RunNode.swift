@@ -1,3 +1,4 @@
+import Admin
 import Configuration
 import CShims
 import Glibc
@@ -75,7 +76,8 @@ package enum NodeProgram {
         node.tls.start(
             certificates, cpus: workerCPUs(beside: cpus), logger: logger,
             listenerCount: listeners.tlsListenerCount,
-            descriptorCount: settings.descriptorsNeeded(coreCount: cpus.count))
+            descriptorCount: settings.descriptorsNeeded(coreCount: cpus.count)
+                + settings.reserveDescriptors(coreCount: cpus.count))
         let gate = StartGate(coreCount: cpus.count)
         let metrics: HTTPServer?
         do {
@@ -205,8 +207,17 @@ package enum NodeProgram {
         _ store: SettingsStore, coreCount: Int, _ logger: Logger
     ) -> SettingsStore? {
         let settings = Settings(store)
-        let wanted = settings.descriptorsNeeded(coreCount: coreCount)
-        let granted = ProcessReport.raiseDescriptorLimit(to: wanted)
+        var (store, wanted) = (store, settings.descriptorsNeeded(coreCount: coreCount))
+        let forReserve = settings.reserveDescriptors(coreCount: coreCount)
+        let granted = ProcessReport.raiseDescriptorLimit(to: wanted + forReserve)
+        guard granted < wanted + forReserve else { return store }
+        // The reserve takes at most half of what is left for clients.
+        if granted + UInt(settings.maxClients) >= wanted + 2 * forReserve {
+            wanted += forReserve
+        } else {
+            logger.warning("the system allows only \(granted) open files: maxclients-reserve is 0 now")
+            store.assume("maxclients-reserve", "0")
+        }
         guard granted < wanted else { return store }
         let reserved = wanted - UInt(settings.maxClients)
         let need =
@@ -218,7 +229,6 @@ package enum NodeProgram {
         logger.warning(
             "\(need): maxclients is \(granted - reserved) now; raise the limit (ulimit -n, LimitNOFILE=) to allow more"
         )
-        var store = store
         store.assume("maxclients", "\(granted - reserved)")
         return store
     }

@@ -38,9 +38,12 @@ package enum RepeatedCommand: Equatable {
         }
     }
 
-    /// The keys of a slot migration arrive as ordinary writes, so the messages about its state are not needed.
+    /// The keys of a slot migration arrive as ordinary writes, so the messages about its state are not needed. A
+    /// hand-over concerns only the replica that it names, and stays in the stream that the others get from that one.
     private static func cluster(_ request: Arguments) -> RepeatedCommand {
-        if request[1].spells("setslot") || request[1].spells("syncslots") { return .withoutEffect }
+        if request[1].spells("setslot") || request[1].spells("syncslots") || request[1].spells("failover") {
+            return .withoutEffect
+        }
         guard request[1].spells("flushslot"), CommandID.trimslots.knowsOptions(of: request) else {
             return unknownOptions(request)
         }

@@ -45,7 +45,9 @@ package struct ConfigChange: Sendable {
     {
         if new.maxClients > old.maxClients {
             let reserved = ProcessReport.descriptorsReserved(coreCount: coreCount)
-            let granted = ProcessReport.raiseDescriptorLimit(to: UInt(new.maxClients) + reserved)
+            let granted = ProcessReport.raiseDescriptorLimit(
+                to: new.descriptorsNeeded(coreCount: coreCount) + new.reserveDescriptors(coreCount: coreCount)
+            )
             guard granted >= UInt(new.maxClients) + reserved else {
                 throw Failure(
                     "maxclients",

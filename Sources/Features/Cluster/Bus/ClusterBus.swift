@@ -143,6 +143,7 @@ final class ClusterBus {
             noteSaved(version: version, error: error, at: inputs.moment.instant, &actions)
         case .importClosed(let client): machine.migrations.disconnected(client: client)
         case .depart: machine.depart()
+        case .handOver(let successor, let offset): machine.primaryHandsOver(to: successor, at: offset)
         case .promoted(let change): if change == roleChanges { isPromoting = false }
         case .writesPaused(let offset): machine.writesPaused(at: offset)
         case .writesSettled(let job): machine.migrations.writesSettled(job: job)

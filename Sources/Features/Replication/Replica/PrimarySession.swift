@@ -73,9 +73,10 @@ extension ReplicationState {
     }
 
     /// Connects to the primary, which has to prove that it is this cluster node.
-    package func connect(toNode nodeID: String, _ links: inout Links) {
+    /// - Parameter ownID: this node's ID in the cluster.
+    package func connect(toNode nodeID: String, as ownID: String? = nil, _ links: inout Links) {
         if let address = primaryToConnect {
-            connect(to: address, check: PrimaryCheck(nodeID: nodeID), &links)
+            connect(to: address, check: PrimaryCheck(nodeID: nodeID, ownID: ownID), &links)
         }
     }
 

@@ -78,6 +78,9 @@ extension ReplicationState {
         relay(batch.length, of: &session.link.input)
         coordinator.streamDatabase = outcome.database
         if batch.wantsAck { acknowledge(session, &links) }
+        if isCluster, let successor = batch.successor {
+            request(.handOver(to: successor, offset: journal.offset))
+        }
     }
 
     mutating func commandFailed(_ error: String) throws(ReplicationError) {

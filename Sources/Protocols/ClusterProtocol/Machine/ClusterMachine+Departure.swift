@@ -42,6 +42,18 @@ extension ClusterMachine {
         if canTakeOver, manualFailover == nil { beginManualFailover(from: head, isForced: false) }
     }
 
+    /// A Valkey primary names its successor in the replication stream, and exits without another word on the bus.
+    ///
+    /// The request stays in the backlog of whoever replaces it, and may reach this node from there. A forced failover would then
+    /// lose the new primary's writes. That one has announced itself with an offset that includes the request.
+    package func primaryHandsOver(to successor: String, at offset: Int64) {
+        guard NodeID(successor) == myself.id, let head = primary(of: myself), head.offset < offset, hasCopy,
+            !options.neverFailsOver, departure == nil, !isStopping
+        else { return }
+        notice("node \(head.id) is shutting down, and has asked this node to take over")
+        beginManualFailover(from: head, isForced: true)
+    }
+
     func continueDeparture() {
         guard let departure else { return }
         if case .redirecting(let end) = departure {

@@ -64,7 +64,7 @@ struct Connection: ~Copyable {
         static let hindering: Flags = [
             .blocked, .throttled, .resuming, .closingAfterReply, .closing, .gathering, .ordering, .sampling,
             .inTransaction,
-            .executing, .awaitsReplicas, .subscribed, .restricted, .awaitsWatch,
+            .executing, .awaitsReplicas, .subscribed, .restricted, .awaitsWatch, .inReserve,
         ]
         /// `executePlain` takes the requests of a connection that is authenticated and has none of the others.
         @inline(__always) static var diverting: Flags {
@@ -84,6 +84,8 @@ struct Connection: ~Copyable {
         static let waitingForSend: Flags = [.closingAfterReply, .peerClosed, .throttled, .hasWaitingReads]
         /// Counts as a client: neither refused nor on its way out.
         static let counted = Flags(rawValue: 1 << 20)
+        /// It came to a full node, and `ClientReserve` judges its requests.
+        static let inReserve = Flags(rawValue: 1 << 39)
         /// Replies of it wait for the log to be on the disk.
         static let held = Flags(rawValue: 1 << 21)
         /// Its last command blocked it, so the next may too: what is parsed behind that would be parsed again.

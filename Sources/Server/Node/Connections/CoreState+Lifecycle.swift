@@ -1,3 +1,5 @@
+import Access
+import Admin
 import Buffers
 import BasicContainers
 import Commands
@@ -9,8 +11,8 @@ import Service
 import Wire
 
 extension Core where Ring: ~Copyable {
-    /// A connection came in. It is refused with a sentence when the node is full, or when it comes from elsewhere
-    /// and nobody has set a password.
+    /// A connection came in. It is refused with a sentence when it comes from elsewhere and nobody has set a password.
+    /// On a full node it is left to the reserve.
     @inline(never)
     mutating func accepted(_ event: Event) {
         let origin = ListenerIndex(listener: Int(event.count))
@@ -21,18 +23,9 @@ extension Core where Ring: ~Copyable {
             state.connections[Int(event.socket.slot)].flags.insert(.tls)
         }
         if state.node.connections > state.tuning.maxClients { makeRoom() }
-        if let refusal = state.refusal(descriptor: descriptor, through: origin) {
-            state.uncount(slot: Int(event.socket.slot))
-            state.connections[Int(event.socket.slot)].reply.error(refusal)
-            state.closeAfterReply(slot: Int(event.socket.slot))
-        } else {
-            state.statistics.counters.connectionsAccepted += 1
-            ring.startReceiving(event.socket)
-        }
+        if state.letIn(Int(event.socket.slot), through: origin) { ring.startReceiving(event.socket) }
     }
-}
 
-extension Core where Ring: ~Copyable {
     /// The node seems full: those whose peers have left in this very turn go first.
     private mutating func makeRoom() {
         executeBatch()
@@ -61,20 +54,90 @@ extension CoreState {
         reportAccepted(slot: slot)
     }
 
-    /// Why a new connection may not stay; nil if it may.
-    mutating func refusal(descriptor: Int32, through listener: ListenerIndex) -> StaticString? {
-        if node.connections > tuning.maxClients {
-            statistics.counters.connectionsRejected += 1
-            return "ERR max number of clients reached"
-        }
-        let mayComeFromElsewhere = !admitsLoopbackOnly || listener == .unix
-        if !mayComeFromElsewhere, !SocketAddress.isLoopback(peerOf: descriptor) {
-            statistics.counters.connectionsRejected += 1
+    /// Whether a new connection may stay.
+    fileprivate mutating func letIn(_ index: Int, through listener: ListenerIndex) -> Bool {
+        let descriptor = connections[index].descriptor
+        if admitsLoopbackOnly, listener != .unix, !SocketAddress.isLoopback(peerOf: descriptor) {
             // Who has gone already (a health check that ends with a reset) comes from nowhere: no warning for that.
             if !SocketAddress.hasPeer(descriptor) { admin.excuseRejection() }
-            return Refusal.protectedMode
+            turnAway(index, with: Refusal.protectedMode)
+        } else if node.connections <= tuning.maxClients {
+            statistics.counters.connectionsAccepted += 1
+        } else if listener == .memcached {
+            turnAway(index)
+        } else {
+            uncount(slot: index)
+            connections[index].flags.insert(.inReserve)
+            follow(
+                admin.reserve.enter(connections[index].socket, isLocal: listener == .unix, at: instant), index
+            )
+            if let surplus = admin.reserve.surplus { turnAway(Int(surplus.slot)) }
         }
-        return nil
+        return !connections[index].isLeaving
+    }
+
+    // MARK: Beyond maxclients
+
+    /// Before a request of a connection in the reserve. False if it has been turned away.
+    mutating func passesReserve(_ index: Int, _ command: CommandID?, _ arguments: Arguments) -> Bool {
+        let (client, user) = (connections[index].socket, loggedInUser(of: index))
+        if !takesFreePlace(index) {
+            follow(admin.reserve.judge(command, arguments, of: client, as: user, at: instant), index)
+        }
+        return !connections[index].isLeaving
+    }
+
+    /// Once a second.
+    mutating func reviewReserve() {
+        for client in admin.reserve.clients where !connections[Int(client.slot)].isLeaving {
+            let (index, user) = (Int(client.slot), loggedInUser(of: Int(client.slot)))
+            if !takesFreePlace(index) { follow(admin.reserve.review(client, as: user, at: instant), index) }
+        }
+    }
+
+    private func loggedInUser(of index: Int) -> User? {
+        connections[index].flags.contains(.authenticated) ? user(of: index) : nil
+    }
+
+    /// Makes it an ordinary client if the node is no longer full.
+    private mutating func takesFreePlace(_ index: Int) -> Bool {
+        let isCounted = connections[index].flags.contains(.counted)
+        guard node.connections + (isCounted ? 0 : 1) <= tuning.maxClients else { return false }
+        follow(.holds(displaced: nil), index)
+        leaveReserve(index)
+        return true
+    }
+
+    mutating func leaveReserve(_ index: Int) {
+        if connections[index].flags.remove(.inReserve) != nil {
+            admin.reserve.remove(connections[index].socket)
+        }
+    }
+
+    private mutating func follow(_ verdict: ClientReserve.Verdict, _ index: Int) {
+        if verdict == .refused { turnAway(index) }
+        guard case .holds(let displaced) = verdict else { return }
+        if let displaced { turnAway(Int(displaced.slot)) }
+        guard connections[index].flags.insert(.counted).inserted else { return }
+        connectionCount += 1
+        node.clientCount.value.add(1, ordering: .relaxed)
+        statistics.counters.connectionsAccepted += 1
+    }
+
+    private mutating func turnAway(
+        _ index: Int, with error: StaticString = "ERR max number of clients reached"
+    ) {
+        statistics.counters.connectionsRejected += 1
+        leaveReserve(index)
+        uncount(slot: index)
+        // One that is busy, or does not read, would keep its descriptor.
+        guard connections[index].flags.isDisjoint(with: [.refusing, .executing]),
+            connections[index].outputBytes < OutputSize.worthChecking
+        else { return requestClose(connections[index].socket) }
+        let start = beginReply(slot: index)
+        connections[index].reply.error(error)
+        endReply(slot: index, since: start)
+        closeAfterReply(slot: index)
     }
 
     // MARK: The end of the input
@@ -208,6 +271,7 @@ extension CoreState {
         endSubscriptions(of: slot)
         endCaching(slot, isClosed: true)
         if replication.isInUse { replication.clientClosed(socket) }
+        leaveReserve(slot)
         uncount(slot: slot)
         clientBudget.bytes -= connections[slot].countedBytes
         if connections[slot].countedBytes > 0 { publishClientBytes() }

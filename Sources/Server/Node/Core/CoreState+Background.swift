@@ -104,6 +104,7 @@ extension CoreState {
         reportWarnings()
         reportUse()
         visitConnections()
+        reviewReserve()
         evictClients()
         bufferPool.trim()
         trimConnections()

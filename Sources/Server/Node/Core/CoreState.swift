@@ -151,6 +151,7 @@ struct CoreState: ~Copyable {
         slice = TurnSlice(length: tuning.sliceCycles)
         statistics = CoreStatistics()
         admin = Administration(core: id, coreCount: node.coreCount, shared: node.admin)
+        admin.reserve = ClientReserve(size: tuning.clientReserve, coreCount: node.coreCount)
         memory = CoreMemory(id: id, node: node.memory)
         caching = CoreCaching(
             id: id, coreCount: node.coreCount, shared: node.caching, settings: tuning.caching)

@@ -13,7 +13,7 @@ extension CoreTuning {
         // No file of Redis's format has longer ones, and none could be loaded.
         parserLimits = RequestParser.Limits(maxBulkLength: Int(min(settings.maxBulkBytes, 512 << 20)))
         queryBufferLimit = Int(settings.queryBufferLimitBytes)
-        maxClients = Int(settings.maxClients)
+        (maxClients, clientReserve) = (Int(settings.maxClients), settings.clientReserve)
         cluster = ClusterSettings(settings)
         // As in Redis, no less than a few clients need.
         clientBytesMax =

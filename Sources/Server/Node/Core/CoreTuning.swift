@@ -13,6 +13,7 @@ struct CoreTuning: Sendable {
     var parserLimits = RequestParser.Limits.default
     var queryBufferLimit = 1 << 30
     var maxClients = 10_000
+    var clientReserve = 0
     /// Bytes that the buffers of all of them may take together; 0 for no limit.
     var clientBytesMax = 0
     /// Bytes that all shards may use together; 0 for no limit.

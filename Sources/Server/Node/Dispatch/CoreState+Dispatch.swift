@@ -198,6 +198,7 @@ extension CoreState {
     ) -> Progress? {
         let flags = connections[slot].flags
         guard flags.isDisjoint(with: .refusing) else { return .stopBefore }
+        if flags.contains(.inReserve), !passesReserve(slot, request.command, arguments) { return .stopAfter }
         if flags.contains(.awaitsReplicas), waitsBehindHeldWrites(slot, request.command) {
             return .stopBefore
         }

@@ -120,7 +120,9 @@ extension CoreState {
             withReplication { replication, _ in replication.sendFunctions(libraries, to: replica) }
 
         case .confirmPrimary:
-            if let nodeID = cluster.confirmedPrimaryID { withReplication { $0.connect(toNode: nodeID, &$1) } }
+            guard let nodeID = cluster.confirmedPrimaryID else { break }
+            withReplication { [own = cluster.routes.nodeID] in $0.connect(toNode: nodeID, as: own, &$1) }
+        case .handOver(let successor, let offset): tellBus(.handOver(to: successor, offset: offset))
         case .linkEstablished: cluster.noteSynced()
         case .promoted(let change): tellBus(.promoted(roleChange: change))
         case .writesPaused(let offset): tellBus(.writesPaused(offset: offset))
@@ -196,6 +198,7 @@ extension CoreState {
         case .joinedReplica:
             connections[index].flags.formUnion([.replicaLink, .replyOff])
             // The replica is one client: its first connection.
+            leaveReserve(index)
             uncount(slot: index)
         case .checkNodeID(let nodeID):
             refreshRoutes()
@@ -235,6 +238,7 @@ extension CoreState {
         unblock(client)
         guard isCurrent(client), !connections[index].isLeaving else { return }
         connections[index].flags.formUnion([.replicaLink, .replyOff])
+        admin.reserve.keep(replica: client)
         withReplication { replication, _ in replication.openFeed(replica) }
     }
 

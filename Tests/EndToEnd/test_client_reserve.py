@@ -1,0 +1,143 @@
+"""A node at `maxclients`: who still gets in, and that nobody else can keep them out."""
+
+import contextlib
+
+import pytest
+
+from support import settings
+from support.cluster import admin
+from support.memcached import with_port
+from support.replication import with_cores
+from support.resp import Connection, ConnectionClosed, encode
+from support.waiting import wait_for
+
+LIMIT = 10
+FULL = b"-ERR max number of clients reached\r\n"
+USERS = [
+    ("user", "default off"), ("user", "admin on >secret ~* &* +@all"), ("user", "app on >secret ~* +@all -@dangerous +info"),
+    ("user", "copy on >secret +psync +replconf +ping"),
+]
+RESTRICTED = [(name, rules.split()) for name, rules in USERS]
+
+
+@pytest.fixture
+def held():
+    """Keeps connections open until the test ends."""
+    with contextlib.ExitStack() as stack:
+        yield stack.enter_context
+
+
+def log_in(server, user):
+    connection = server.connect()
+    if user:
+        assert connection.ask("AUTH", user, "secret") == b"OK"
+    return connection
+
+
+def fill(server, held, user=None):
+    """Takes every place. The first connection is the test's own."""
+    own = held(log_in(server, user))
+
+    def clients():
+        return int(own.ask("INFO", "clients").split(b"connected_clients:")[1].split()[0])
+
+    wait_for(lambda: clients() == 1)
+    others = [held(log_in(server, user)) for _ in range(LIMIT - 1)]
+    wait_for(lambda: clients() == LIMIT)
+    return own, *others
+
+
+def test_an_application_is_refused_until_a_place_is_free(start, cores, held):
+    server = start({"maxclients": LIMIT}, cores=cores)
+    own, other, *_ = fill(server, held)
+    for request in [("SET", "k", 1), ("MULTI",), ("SUBSCRIBE", "news"), ("EVAL", "return redis.call('set', 'k', 1)", 0), ("NONSENSE",)]:
+        for opening in [(), [("PING",), ("CLIENT", "SETNAME", "a")], [("DBSIZE",)]]:
+            with server.connect() as late:
+                assert not any(reply.startswith(b"-") for reply in late.pipeline(opening))
+                late.send(encode(*request) + encode("SET", "k", 2))
+                assert late.read_to_close() == FULL
+    assert own.ask("EXISTS", "k") == 0
+    assert b"rejected_connections:15\r\n" in own.ask("INFO", "stats")
+    with server.connect() as operator:
+        assert operator.ask("CONFIG", "SET", "maxclients", LIMIT + 1) == b"OK"
+        wait_for(lambda: b"connected_clients:%d\r\n" % (LIMIT + 1) in other.ask("INFO", "clients"))
+        assert operator.ask("SET", "k", 1) == b"OK"
+
+
+def test_only_administrators_get_a_place_by_logging_in(start, cores, held):
+    server = start([("maxclients", LIMIT), *RESTRICTED], cores=cores)
+    fill(server, held, "app")
+    for user in (None, "app"):
+        with log_in(server, user) as late:
+            assert late.command("INFO") == FULL
+    with log_in(server, "admin") as pausing, log_in(server, "app") as idle:
+        assert idle.read_to_close() == FULL
+        assert len(pausing.ask("CLIENT", "LIST").splitlines()) == LIMIT + 1
+
+
+@pytest.mark.parametrize("words", [(), ("PING",), ("INFO", "server"), ("REPLCONF", "listening-port", 1), ("PSYNC", "?", "x")], ids=str)
+def test_nobody_can_sit_on_the_reserve(start, cores, held, words):
+    server = start({"maxclients": LIMIT, "repl-diskless-sync-delay": 0}, cores=cores)
+    own, *_ = fill(server, held)
+    for _ in range(100):
+        stranger = held(server.connect())
+        if words:
+            stranger.command(*words)
+    # Each kind has eight places.
+    assert len(own.ask("CLIENT", "LIST").splitlines()) <= LIMIT + 8
+    with server.connect() as operator:
+        assert operator.ask("CONFIG", "GET", "maxclients") == [b"maxclients", b"%d" % LIMIT]
+    replica = start({"replicaof": ["127.0.0.1", server.port]})
+    wait_for(lambda: replica.info("replication")["master_link_status"] == "up")
+
+
+def test_greetings_do_not_keep_a_connection(start, held):
+    server = start({"maxclients": LIMIT})
+    fill(server, held)
+    with server.connect() as late:
+        late.send(encode("PING") * 20)
+        assert late.read_to_close() == b"+PONG\r\n" * 16 + FULL
+
+
+def test_the_unix_socket_has_places_of_its_own(start, cores, held, tmp_path):
+    path = str(tmp_path / "socket")
+    server = start({"maxclients": LIMIT, "unixsocket": path}, cores=cores)
+    fill(server, held)
+    replies = [held(Connection(path)).command("SET", "k", 1) for _ in range(20)]
+    assert replies[0] == b"+OK\r\n" and set(replies[1:]) == {b"+OK\r\n", FULL} and replies.count(FULL) >= 12
+    assert held(Connection(path)).ask("CONFIG", "SET", "maxclients", 100) == b"OK"
+
+
+@pytest.mark.parametrize("binary", [None, settings.REDIS], ids=["coronet", "redis"])
+def test_a_replica_logs_in_and_is_not_displaced(start, held, binary):
+    server = start([*with_cores(4, maxclients=LIMIT).items(), ("repl-diskless-sync-delay", 0), *RESTRICTED], cores=4)
+    own, *_ = fill(server, held, "admin")
+    login = {"replicaof": ["127.0.0.1", server.port], "masteruser": "copy", "masterauth": "secret"}
+    replica = start(login, binary=binary, cores=2)
+    wait_for(lambda: replica.info("replication")["master_link_status"] == "up")
+    for _ in range(40):
+        with contextlib.suppress(ConnectionClosed):
+            held(log_in(server, "copy")).command("PSYNC", "?", "x")
+    assert own.ask("SET", "k", 1) == b"OK" and own.ask("WAIT", 1, 9000) == 1
+    assert b"sync_full:1\r\nsync_partial_ok:0\r\n" in own.ask("INFO", "stats")
+
+
+def test_a_full_node_takes_part_in_its_cluster(cluster, held):
+    full, other = cluster.start(2, {"maxclients": LIMIT, "cluster-node-timeout": 60000})
+    cluster.form(primaries=2)
+    key = next(full.keys())
+    own = held(full.connect())
+    assert own.ask("TAG.SET", key, "v", "TAGS", 1, "t") == b"OK"
+    assert own.ask("CONFIG", "SET", "maxclients", 1) == b"OK"
+    assert full.id[:6] in admin("status", full.endpoint)
+    other.run("TAG.INVALIDATE", "t")
+    assert own.ask("GET", key) is None
+
+
+def test_without_a_reserve_and_on_the_memcached_port_the_refusal_comes_first(start, held):
+    server = start({"maxclients": LIMIT, "maxclients-reserve": 0})
+    fill(server, held)
+    assert held(server.connect()).read_to_close() == FULL
+    server = with_port(start, {"maxclients": LIMIT})
+    fill(server, held)
+    assert held(Connection(server.memcached)).read_to_close() == b"SERVER_ERROR " + FULL[1:]
