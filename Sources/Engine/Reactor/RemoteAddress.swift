@@ -26,6 +26,8 @@ public struct RemoteAddress: Equatable, Hashable, Sendable, CustomStringConverti
     let host: String
     /// Encrypts connections to this address.
     package var security: (any ChannelSource)?
+    /// See `SocketOptions.prepareOutgoing`.
+    package var deadAfterSeconds: Int?
 
     var family: Int32 { Int32(storage.ss_family) }
 

@@ -15,11 +15,17 @@ class Connection {
     final var wantsInput = true
     final var isReceiving = false
     final var closesWhenSent = false
+    /// The peer reads no more, so `output` is dropped.
+    final var discardsOutput = false
     final var isClosed = false
 
     func received(_ bytes: RawSpan, _ router: Router) { input.append(bytes) }
 
     func peerClosed(_ router: Router) { failed("connection closed", router) }
+
+    /// A send or a receive has failed.
+    /// - Parameter mayReceiveMore: The kernel still delivers what it had received, and then reports the end.
+    func broke(_ reason: String, mayReceiveMore: Bool, _ router: Router) { failed(reason, router) }
 
     func failed(_ reason: String, _ router: Router) { isClosed = true }
 }

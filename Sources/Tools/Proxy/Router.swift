@@ -72,6 +72,7 @@ final class Router {
         context.commandsProcessed.add(exchange(&commandCount, with: 0), ordering: .relaxed)
         context.heldRequests.add(held.count - reportedHeld, ordering: .relaxed)
         reportedHeld = held.count
+        for client in clients.values where client.discardsOutput { reviewDeparted(client) }
         for backend in backends.values where !backend.requests.isEmpty {
             if backend.isReady, keepWaiting(on: backend) { continue }
             abandonOverdueRequests(on: backend)

@@ -112,6 +112,7 @@ final class Connection: Sendable {
             .connectTimeout(environment.timeout)
             .channelOption(.tcpOption(.tcp_nodelay), value: 1)
             .channelOption(.socketOption(.so_keepalive), value: 1)
+            .detectingDeadPeer(after: environment.timeout)
             .connect(host: endpoint.host, port: endpoint.port)
             .assumeIsolated()
             .whenComplete { [self] result in
@@ -119,6 +120,7 @@ final class Connection: Sendable {
                 do {
                     let channel = try result.get()
                     guard handler.adopt(channel) else { return }
+                    channel.resetOnClose()
                     try environment.tls?.add(to: channel, host: endpoint.host)
                     try channel.pipeline.syncOperations.addHandler(handler)
                     handler.sendHandshake()

@@ -275,6 +275,8 @@ final class ConnectionHandler: ChannelInboundHandler {
         timer?.task.cancel()
         timer = nil
         let exchanges = Array(sent) + unsent + connection.seal(reason)
+        // Before any caller hears of the failure, so that its next write cannot be followed by this one.
+        if !sent.isEmpty { channel.take()?.abort() }
         sent.removeAll()
         unsent = []
         // The node and the near caches learn of it before any caller tries again.

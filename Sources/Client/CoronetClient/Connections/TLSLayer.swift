@@ -20,7 +20,8 @@ import NIOCore
             // Without a name, NIOSSL matches the certificate against the peer's address.
             let isAddress = (try? SocketAddress(ipAddress: name, port: 0)) != nil
             try channel.pipeline.syncOperations.addHandler(
-                NIOSSLClientHandler(context: context.get(), serverHostname: isAddress ? nil : name))
+                NIOSSLClientHandler(context: context.get(), serverHostname: isAddress ? nil : name),
+                name: tlsHandlerName)
         }
 
         /// Whether an error comes from certificates or settings, so that trying again will not help.

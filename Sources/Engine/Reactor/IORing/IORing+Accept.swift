@@ -21,6 +21,7 @@ public struct Listeners {
     var nextResume: UInt64 = 0
     /// Held so that there is one to spend when there are no more; see `refuseWaiting`.
     var spareDescriptor: Int32 = -1
+    var refusesWaiting = true
 }
 
 // A listener is one multishot accept. It ends when the process or the machine is out of descriptors, and trying
@@ -43,6 +44,10 @@ extension IORing {
         listeners.entries[index].wanted = true
         armAccept(index)
     }
+
+    /// While there are no descriptors, connections wait in the listeners' queues and are not closed. For an owner that keeps
+    /// some descriptors free, and so can soon tell each client why it is refused.
+    package mutating func keepWaitingConnections() { listeners.refusesWaiting = false }
 
     /// Accepts no more from this listener.
     public mutating func stopListening(index: Int) {
@@ -94,7 +99,7 @@ extension IORing {
             counters.rearms &+= 1
             armAccept(index)
         case -EMFILE, -ENFILE, -ENOBUFS, -ENOMEM:
-            refuseWaiting(index)
+            if listeners.refusesWaiting { refuseWaiting(index) }
             rest(index)
             events.append(acceptFailure(index, -result))
         case -EINVAL:

@@ -22,6 +22,8 @@ package final class AdminClient {
         self.pause = pause
     }
 
+    deinit { disconnect() }
+
     /// Runs a command and returns its reply if that is text. An error reply is thrown.
     @discardableResult
     package func run(_ words: [String], on node: NodeAddress) throws -> String {
@@ -68,7 +70,10 @@ package final class AdminClient {
         }
     }
 
-    func disconnect() { connections.removeAll() }
+    func disconnect() {
+        for connection in connections.values { connection.allowOrderlyClose() }
+        connections.removeAll()
+    }
 
     /// The options with which MIGRATE logs in to another node.
     var migrateLogin: [String] { password.map { ["AUTH2", user ?? "default", $0] } ?? [] }

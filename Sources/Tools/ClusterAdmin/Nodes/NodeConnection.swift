@@ -34,6 +34,9 @@ final class NodeConnection {
         close(descriptor)
     }
 
+    /// Every request has been answered, so the connection need not end with a reset.
+    func allowOrderlyClose() { SocketOptions.setResetOnClose(descriptor, false) }
+
     /// Replaces the time limit.
     func allowSilence(seconds: Int) {
         limitSeconds = seconds
@@ -148,7 +151,9 @@ final class NodeConnection {
     /// A socket, or -1 and errno. On Linux the send time-out also limits connect(2).
     private static func timedSocket(family: Int32) -> Int32 {
         let descriptor = socket(family, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
-        if descriptor >= 0 { setTimeouts(of: descriptor, seconds: timeoutSeconds) }
+        guard descriptor >= 0 else { return descriptor }
+        setTimeouts(of: descriptor, seconds: timeoutSeconds)
+        SocketOptions.prepareOutgoing(descriptor)
         return descriptor
     }
 

@@ -201,5 +201,12 @@ final class Client: Connection {
         router.updateFlow(of: self)
     }
 
+    /// What it has sent still runs, as on a node.
+    override func broke(_ reason: String, mayReceiveMore: Bool, _ router: Router) {
+        discardsOutput = true
+        router.schedule(self)
+        if !mayReceiveMore { peerClosed(router) }
+    }
+
     override func failed(_ reason: String, _ router: Router) { router.close(self) }
 }

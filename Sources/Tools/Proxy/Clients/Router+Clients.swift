@@ -43,6 +43,15 @@ extension Router {
         schedule(client)
     }
 
+    /// Every tick, for a client that has left. Once one of its requests times out, the rest are dropped: each could wait as long
+    /// again, and would then run long after its client's newer writes.
+    func reviewDeparted(_ client: Client) {
+        guard let first = client.pending.first, now.nanoseconds(since: first.state.started) >= timeoutNanos
+        else { return }
+        warn("dropped the last requests of client \(client.id), which has left: no answer within --timeout")
+        close(client)
+    }
+
     func releaseBackends(of client: Client) {
         (client.subscriptions, client.shardSubscriptionCount, client.watch) = ([:], 0, nil)
         client.tracking = nil

@@ -1,3 +1,4 @@
+import Glibc
 import Hooks
 import Reactor
 import Synchronization
@@ -92,7 +93,12 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
             connection.isConnected = true
             router.schedule(connection)
         case .peerClosed: connection.peerClosed(router)
-        case .connectFailed, .receiveFailed, .sendFailed: connection.failed(errorName(event.count), router)
+        case .connectFailed: connection.failed(errorName(event.count), router)
+        case .receiveFailed: connection.broke(errorName(event.count), mayReceiveMore: false, router)
+        case .sendFailed:
+            connection.sending.clear(keeping: 0)
+            let isReset = event.count == EPIPE || event.count == ECONNRESET
+            connection.broke(errorName(event.count), mayReceiveMore: isReset, router)
         case .closed: connections[index] = nil
         default: break
         }
@@ -120,6 +126,7 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
         do throws(RemoteAddress.Failure) {
             var address = try RemoteAddress(host: backend.endpoint.host, port: backend.endpoint.port)
             address.security = router.context.tls.nodes
+            address.deadAfterSeconds = router.options.timeoutSeconds
             register(backend, as: try ring.connect(to: address))
         } catch {
             backend.failed(error.reason, router)
@@ -137,6 +144,11 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
         if connection.wantsInput != connection.isReceiving {
             connection.isReceiving = connection.wantsInput
             if connection.isReceiving { ring.startReceiving(socket) } else { ring.pauseReceiving(socket) }
+        }
+        if connection.discardsOutput {
+            connection.output.clear(keeping: 0)
+            if connection.closesWhenSent { connection.failed("closed", router) }
+            return
         }
         guard connection.sending.isEmpty else { return }
         if !connection.output.isEmpty {

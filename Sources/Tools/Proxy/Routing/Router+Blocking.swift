@@ -29,7 +29,12 @@ extension Router {
         guard let request = backend.requests.first, request.state.mayBlock else { return false }
         guard now.nanoseconds(since: backend.lastProgress) > Self.answerNanosMax else { return true }
         (request.state.isBlocked, request.state.started) = (true, now)
-        if let client = request.client, client.hasEndedInput { close(client) }
+        // The requests in front of it still run.
+        if let client = request.client, client.hasEndedInput || client.discardsOutput,
+            client.pending.first === (request.detailsIfAny?.parent ?? request)
+        {
+            close(client)
+        }
         return true
     }
 }

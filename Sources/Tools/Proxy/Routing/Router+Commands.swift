@@ -147,12 +147,13 @@ extension Router {
         }
     }
 
-    /// What a command touches; never empty. A script may use undeclared keys of its slot.
+    /// What a command touches; never empty. A script, or SORT with a pattern, may use undeclared keys of its slot.
     private func accesses(_ arguments: Arguments, _ spec: CommandSpec, _ slots: [Slot], by client: Client)
         -> [Access]
     {
         let isWrite = !spec.flags.contains(.readonly)
-        guard !spec.id.runsScript, (1...Access.keysMax).contains(slots.count) else {
+        let namesAllKeys = !spec.id.runsScript && !spec.id.readsUndeclaredKeys(arguments)
+        guard namesAllKeys, (1...Access.keysMax).contains(slots.count) else {
             let slot = slots.allSatisfy { $0 == slots[0] } ? slots.first : nil
             return [Access(key: nil, isWrite: isWrite, slot: slot)]
         }
