@@ -56,11 +56,12 @@ import Wire
         return unsafe SSL_get_error(handle, result) == SSL_ERROR_WANT_READ ? .needsInput : .failed(failure())
     }
 
-    /// After a request for another key share. Not in TLS 1.2, where the client's next message may be an alert worth logging.
+    /// At the start, and after a request for another key share. Not later in TLS 1.2, where the client's next message may be an alert
+    /// worth logging.
     package var owesHandshake: Bool {
+        guard let handle = unsafe handle else { return true }
         var unused: UInt8 = 0
-        return unsafe handle != nil && SSL_version(handle) == TLS1_3_VERSION
-            && SSL_get_finished(handle, &unused, 0) == 0
+        return unsafe SSL_version(handle) == TLS1_3_VERSION && SSL_get_finished(handle, &unused, 0) == 0
     }
 
     private func begin() -> Bool {

@@ -105,7 +105,7 @@ extension IORing {
         feedBacklog(socket)
         if socket.end == nil { startReceivingRaw(socket.id) }
         let isUrgent = socket.hasBegun || socket.listener == nil
-        socket.needsLivePeer = socket.listener != nil && (!socket.hasBegun || socket.channel.owesHandshake)
+        socket.needsLivePeer = socket.listener != nil && socket.channel.owesHandshake
         (socket.hasBegun, socket.isOnWorker) = (true, true)
         do {
             try socket.source.workers.submit(

@@ -9,7 +9,7 @@ package protocol SecureChannel: AnyObject {
     /// Advances the handshake as far as the bytes fed allow. Takes milliseconds, so a core never calls it.
     func handshake() -> HandshakeStep
 
-    /// On a server, after a step: whether the client needs more of the handshake before it can send requests.
+    /// On a server, before a step: whether the client needs more of the handshake before it can send requests.
     var owesHandshake: Bool { get }
 
     /// Decrypts into the front of `buffer`.
