@@ -9,6 +9,7 @@ from support.cluster import admin
 from support.memcached import with_port
 from support.replication import with_cores
 from support.resp import Connection, ConnectionClosed, encode
+from support.slots import slot
 from support.waiting import wait_for
 
 LIMIT = 10
@@ -141,3 +142,14 @@ def test_without_a_reserve_and_on_the_memcached_port_the_refusal_comes_first(sta
     server = with_port(start, {"maxclients": LIMIT})
     fill(server, held)
     assert held(Connection(server.memcached)).read_to_close() == b"SERVER_ERROR " + FULL[1:]
+
+
+def test_a_slot_moves_to_a_full_node(cluster, held):
+    full, other = cluster.start(2, {"cluster-node-timeout": 60000})
+    cluster.form(primaries=2)
+    key = next(other.keys())
+    other.run("SET", key, "v")
+    own = held(full.connect())
+    assert own.ask("CONFIG", "SET", "maxclients", 1) == b"OK"
+    other.run("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot(key.encode()), slot(key.encode()), "NODE", full.id)
+    wait_for(lambda: own.ask("GET", key) == b"v")

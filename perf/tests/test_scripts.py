@@ -99,7 +99,8 @@ def test_a_peer_takes_the_latency_target_too():
 
 def test_overload(tmp_path):
     line = [sys.executable, servers.ROOT / "perf/overload", "--coronet", settings.CORONET, "--only", "coronet", "--seconds", "1"]
-    output = subprocess.run([*line, "--timeout", "1000", "--out", tmp_path / "chart.svg"], stdout=subprocess.PIPE, text=True, check=True).stdout
+    line += ["--timeout", "1000", "--out", tmp_path / "chart.svg"]
+    output = subprocess.run(line, stdout=subprocess.PIPE, text=True, check=True).stdout
     rows = [[cell.strip() for cell in row.split("|")] for row in output.splitlines() if row.startswith("| Coronet")]
     assert len(rows) == 2 and rows[0][2] == "default" and all(row[4] != "0" for row in rows)
     assert "Replies that arrive in time" in (tmp_path / "chart.svg").read_text()
