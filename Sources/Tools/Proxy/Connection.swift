@@ -19,6 +19,13 @@ class Connection {
     final var discardsOutput = false
     final var isClosed = false
 
+    /// Its socket is gone. Unanswered requests may keep the object for long.
+    func freeBuffers() {
+        input.clear(keeping: 0)
+        output.clear(keeping: 0)
+        sending.clear(keeping: 0)
+    }
+
     func received(_ bytes: RawSpan, _ router: Router) { input.append(bytes) }
 
     func peerClosed(_ router: Router) { failed("connection closed", router) }

@@ -58,6 +58,9 @@ final class ProxyContext: Sendable {
     let runID = (0..<40).map { _ in String(Int.random(in: 0..<16), radix: 16) }.joined()
 
     let clientCount = Atomic(0)
+    /// The sockets of all threads' clients and backends, and how many files the process may open.
+    let socketCount = Atomic(0)
+    let fileLimit = Atomic(Int.max)
     let connectionsReceived = Atomic(0)
     let commandsProcessed = Atomic(0)
     let redirects = Atomic(0)
@@ -66,6 +69,7 @@ final class ProxyContext: Sendable {
     let clientBufferBytes = Atomic(0)
     let evictedClients = Atomic(0)
     let forcedMisses = Atomic(0)
+    let replicaFailures = Atomic(0)
     let hotKeyCount = Atomic(0)
     let hotKeyHits = Atomic(0)
     let writeVersions: WriteVersions?

@@ -48,6 +48,7 @@ extension ProxyContext {
                 "proxy_hot_key_hits:\(hotKeyHits.load(ordering: .relaxed))",
                 "proxy_slots_uncovered:\(Slot.count - covered)",
                 "proxy_forced_misses:\(forcedMisses.load(ordering: .relaxed))",
+                "proxy_replica_failures:\(replicaFailures.load(ordering: .relaxed))",
             ],
             "Keyspace": [],
         ]

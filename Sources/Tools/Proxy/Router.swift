@@ -26,8 +26,9 @@ final class Router {
     var spareRequests: [Request] = []
     var argumentRanges: [ArgumentRange] = []
     var commandCount = 0
-    /// This thread's part of `ProxyContext.clientBufferBytes`.
-    var reportedBufferBytes = 0
+    var memory: MemoryUse
+    /// At most one per replica.
+    var replicaHealth: [Endpoint: ReplicaHealth] = [:]
     /// Nil without `--hot-keys`.
     let hotCopies: HotCopies?
     /// Nil without `--miss-after-ms`.
@@ -49,6 +50,7 @@ final class Router {
         self.context = context
         self.log = log
         options = context.options
+        memory = MemoryUse(options)
         hotCopies = options.copiesHotKeys ? HotCopies() : nil
     }
 
@@ -75,12 +77,18 @@ final class Router {
         for client in clients.values where client.discardsOutput { reviewDeparted(client) }
         for backend in backends.values where !backend.requests.isEmpty {
             if backend.isReady, keepWaiting(on: backend) { continue }
+            if isSlowReplica(backend) {
+                avoidReplica(at: backend.endpoint)
+                close(backend, because: "the replica is slow")
+                continue
+            }
             abandonOverdueRequests(on: backend)
             let limit = backend.isReady ? timeoutNanos : min(timeoutNanos, Backend.connectNanosMax)
             if now.nanoseconds(since: backend.lastProgress) > limit { close(backend, because: "timed out") }
         }
         for client in clients.values where client.tracking != nil { reviewTracking(of: client) }
-        limitClientMemory()
+        if !replicaHealth.isEmpty { probeReplicas() }
+        limitMemory()
         retryHeldRequests()
         advanceWaitingReads()
         if let hotCopies { reviewHotKeys(hotCopies) }
@@ -95,7 +103,14 @@ final class Router {
         for login in logins.values { login.backendCache = [] }
         let refusing = map.refusedLogins.filter { old.refusedLogins[$0.key] == nil }.values
         let failed = Set(map.topology.nodes.filter { $0.failed }.map { $0.id })
+        let members = Set(map.topology.nodes.map { $0.id })
+        applyReplicaHealth()
         for backend in backends.values {
+            // A client would wait there for ever. Other requests get their replies or time out.
+            if let id = backend.nodeID, !members.contains(id), backend.isWaitingForEvents {
+                close(backend, because: "the node has left")
+                continue
+            }
             backend.nodeID = map.nodeIDs[backend.endpoint] ?? backend.nodeID
             if refusing.contains(backend.endpoint.host) {
                 close(backend, because: "the password has changed")

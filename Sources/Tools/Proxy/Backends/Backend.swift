@@ -18,6 +18,8 @@ final class Backend: Connection {
         case tracking
         /// Receives the invalidations for a `tracking` connection in RESP2.
         case invalidations
+        /// Carries nothing but its handshake, to test a replica.
+        case probe
     }
 
     struct Key: Hashable {
@@ -90,6 +92,8 @@ final class Backend: Connection {
     var saysShared: Bool { [.shared, .replicaReads, .watch, .isolated, .tracking].contains(key.purpose) }
     var awaitsSharedReply: Bool { saysShared && handshakeReplies == (key.purpose == .tracking ? 2 : 1) }
     var isReady: Bool { handshakeReplies == 0 }
+    /// It carries subscriptions or a blocking command.
+    var isWaitingForEvents: Bool { key.purpose == .subscriber || requests.first?.state.mayBlock == true }
     var isFull: Bool { requests.count >= Self.requestsMax || requestBytes >= Self.requestBytesMax }
 
     func write(_ request: Request) {
@@ -118,6 +122,7 @@ final class Backend: Connection {
         if isReady, !isClosed, router.map.primaries.contains(where: { $0.id == nodeID }) {
             router.doubtUnconfirmedWrites()
         }
+        if key.purpose == .replicaReads, !isClosed, !requests.isEmpty { router.avoidReplica(at: endpoint) }
         router.close(self, because: reason)
     }
 }

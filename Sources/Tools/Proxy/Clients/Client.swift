@@ -1,4 +1,5 @@
 import Memcached
+import Reactor
 import Wire
 
 /// A connection from an application.
@@ -11,6 +12,16 @@ final class Client: Connection {
     static let backlogBytesMax = 64 << 10
     /// What a `Request` object counts for in the byte limits.
     static let requestOverheadBytes = 256
+    /// The same for a part of a request, which has `Request.Details` and buffers of its own.
+    static let partOverheadBytes = 768
+
+    /// How much it is likely to send next. A socket that is read hands over all that it has, so while memory is short only
+    /// clients that send little are read.
+    enum Appetite {
+        /// It is new, or its last input was large. At the next tick the kernel is asked how much is waiting.
+        case unknown
+        case small, large
+    }
 
     final class Translator {
         var session: MemcachedSession
@@ -26,6 +37,11 @@ final class Client: Connection {
     /// The next request waits for earlier ones.
     var isStalled = false
     var isResumable = false
+    var appetite = Appetite.unknown
+    /// It is read until its current request is whole, although memory is short.
+    var mayFinishSince: Instant?
+    /// At the last count of memory, that had taken over a second.
+    var isSlowToFinish = false
     /// Nothing more is read.
     var hasEndedInput = false
     /// Nothing more is parsed.
@@ -59,7 +75,7 @@ final class Client: Connection {
     var pending = RequestQueue()
     /// Replies that are still arriving, or that wait for earlier ones.
     var heldReplyBytes = 0
-    private var pendingBytes = 0
+    private(set) var pendingBytes = 0
     /// Those of `pending`, from `firstAccess` on, side by side for a fast search.
     private var accesses: [Access] = []
     private var firstAccess = 0
@@ -191,6 +207,14 @@ final class Client: Connection {
         } else {
             output.append(reply)
         }
+    }
+
+    override func freeBuffers() {
+        super.freeBuffers()
+        parser = RequestParser()
+        (parsedBytes, isStalled) = (0, false)
+        readWaits?.output.clear(keeping: 0)
+        memcached?.session = MemcachedSession(needsLogin: true)
     }
 
     override func received(_ bytes: RawSpan, _ router: Router) { router.receive(bytes, from: self) }

@@ -18,8 +18,15 @@ extension Router {
         schedule(client)
         if context.clientCount.add(1, ordering: .relaxed).newValue > options.clientsMax {
             dismiss(client) { $0.error("ERR max number of clients reached") }
+        } else if !hasFileForClient {
+            warn("refused a client: the limit of open files is nearly reached")
+            dismiss(client) {
+                $0.error("ERR max number of clients reached: the proxy is short of open files")
+            }
         } else if !isLocal, options.password == nil, !context.isUnprotected.load(ordering: .relaxed) {
             dismiss(client) { $0.error(Self.protectedMode) }
+        } else if memory.pressure != .none {
+            client.wantsInput = false
         }
         return client
     }
@@ -37,7 +44,7 @@ extension Router {
         clients[client.id] = nil
         context.directory.withLock { $0[client.id] = nil }
         context.clientCount.subtract(1, ordering: .relaxed)
-        client.pending = RequestQueue()
+        (client.pending, client.transaction) = (RequestQueue(), nil)
         client.login?.clientCount -= 1
         releaseBackends(of: client)
         schedule(client)
@@ -74,6 +81,14 @@ extension Router {
         updateFlow(of: client)
     }
 
+    /// Has `resumeClients` look at the client at the end of the turn.
+    @inline(__always)
+    func resumeLater(_ client: Client) {
+        guard !client.isResumable else { return }
+        client.isResumable = true
+        resumable.append(client)
+    }
+
     /// Continues with the deferred and unparsed requests of the clients that got replies in this turn.
     func resumeClients() {
         while let client = resumable.popLast() {
@@ -87,6 +102,7 @@ extension Router {
             }
             if client.isStalled { parseInput(of: client) }
             updateFlow(of: client)
+            if memory.isCountDue { limitMemory() }
         }
     }
 
@@ -98,7 +114,10 @@ extension Router {
             client.closesWhenSent = true
             return schedule(client)
         }
-        let wantsInput = !client.isStalled || client.input.count - client.parsedBytes < Client.backlogBytesMax
+        let wantsInput =
+            memory.pressure == .none
+            ? !client.isStalled || client.input.count - client.parsedBytes < Client.backlogBytesMax
+            : memory.admitsInput(of: client)
         guard wantsInput != client.wantsInput else { return }
         client.wantsInput = wantsInput
         schedule(client)
@@ -112,7 +131,14 @@ extension Router {
         if client.parsedBytes * 2 >= input.count {
             input.removePrefix(exchange(&client.parsedBytes, with: 0))
         }
-        if input.isEmpty { input.clear() }
+        if input.isEmpty {
+            input.clear()
+        } else if used > 0, input.capacity > 4 * max(input.count, Client.backlogBytesMax) {
+            // The start of the next request must not keep the memory of a large one.
+            var rest = ByteBuffer()
+            rest.append(contentsOf: input)
+            swap(&input, &rest)
+        }
         swap(&input, &client.input)
     }
 
@@ -121,9 +147,21 @@ extension Router {
         var ranges = exchange(&argumentRanges, with: [])
         defer { if ranges.capacity <= 4096 { argumentRanges = ranges } }
         var used = 0
+        let countBefore = commandCount
+        defer {
+            // Each request is copied, and again into its backend's buffer.
+            memory.growth += 2 * used + (commandCount - countBefore) * Client.requestOverheadBytes
+            if used > 0 {
+                client.mayFinishSince = nil
+                client.appetite = bytes.byteCount <= MemoryUse.smallRequestBytesMax ? .small : .unknown
+            }
+        }
         client.isStalled = false
         while used < bytes.byteCount, !client.isQuitting {
-            if client.isPipelineFull {
+            if client.isPipelineFull
+                || memory.pressure != .none
+                    && !memory.admitsRequest(of: client, unparsedBytes: bytes.byteCount - used)
+            {
                 client.isStalled = true
                 break
             }

@@ -1,30 +1,187 @@
+import Reactor
 import Synchronization
 import Wire
 
-// `--total-buffer-mb`: clients that each stay below their own limit must not exhaust the proxy's memory together.
-extension Router {
-    /// Once a tick. Disconnects the largest clients while this thread's clients exceed its share of the limit.
-    func limitClientMemory() {
-        var total = clients.values.reduce(0) { $0 + $1.bufferedBytes }
+/// One thread's share of `--total-buffer-mb`, and its use at the last count.
+///
+/// Requests free their memory when a node answers or they time out, so the proxy waits for that by reading less. Unread
+/// replies, open transactions and blocked commands may stay for ever, so their clients are disconnected. Each of the two
+/// kinds may fill the share.
+struct MemoryUse {
+    enum Pressure {
+        case none
+        /// Requests fill half of the share. Clients are served one small request at a time.
+        case high
+        /// They fill all of it. No new request is read.
+        case full
+    }
+
+    static let smallRequestBytesMax = 4096
+    /// What a key counts for while its command is split and the replies are merged.
+    static let splitKeyBytes = 64
+    /// What the ring can receive in one turn, before any client is paused.
+    static let burstBytes = RingConfiguration().bufferCount * RingConfiguration().bufferSize
+
+    let share: Int
+    /// A spare request keeps up to 8 KiB.
+    let spareRequestsMax: Int
+    fileprivate(set) var pressure = Pressure.none
+    /// Parsed requests, with their copies in the backends' buffers.
+    fileprivate var requestBytes = 0
+    /// An estimate of what has been added since the last count.
+    var growth = 0
+    /// This thread's part of `ProxyContext.clientBufferBytes`.
+    fileprivate var reportedBytes = 0
+
+    init(_ options: ProxyOptions) {
         // One client may always use its own limit.
-        let share = max(options.totalBytesMax / (options.cpus?.count ?? 1), options.clientBytesMax)
-        if total > share {
-            for client in clients.values.sorted(by: { $0.bufferedBytes > $1.bufferedBytes }) {
-                guard total > share else { break }
-                total -= client.bufferedBytes
-                warn("closed client \(client.id): all clients' buffers together exceed --total-buffer-mb")
-                context.evictedClients.add(1, ordering: .relaxed)
-                close(client)
-                client.output.clear(keeping: 0)
+        share = max(options.totalBytesMax / (options.cpus?.count ?? 1), options.clientBytesMax)
+        spareRequestsMax = min(4096, share / 4 / 8192)
+    }
+
+    /// Under pressure, large requests are taken only below this many `requestBytes`. The rest of the share is for small ones.
+    fileprivate var largeRequestsMax: Int { share / 4 }
+
+    var isCountDue: Bool { growth > share >> 3 }
+
+    /// Under pressure: whether the client's next request may be parsed, if `unparsedBytes` of its input are left.
+    func admitsRequest(of client: Client, unparsedBytes: Int) -> Bool {
+        client.pending.isEmpty
+            && requestBytes + growth <= (unparsedBytes > Self.smallRequestBytesMax ? largeRequestsMax : share)
+    }
+
+    /// Under pressure: whether the client's socket is read.
+    func admitsInput(of client: Client) -> Bool {
+        guard !client.isStalled else { return false }
+        if client.mayFinishSince != nil { return true }
+        return pressure == .high && client.appetite == .small
+            && client.unparsedBytes <= Self.smallRequestBytesMax
+    }
+}
+
+extension Router {
+    /// At every tick, and whenever the use may have grown by an eighth of the share.
+    func limitMemory() {
+        var (requests, unparsed, kept, spare) = (0, 0, 0, 0)
+        for client in clients.values {
+            if client.isStalled { client.mayFinishSince = nil }
+            client.isSlowToFinish = client.mayFinishSince.map { now >= $0.advanced(byMillis: 1000) } ?? false
+            kept += client.keptBytes
+            spare += client.spareBytes
+            guard !client.isBlocked else { continue }
+            requests += client.requestBytes
+            if !client.isSlowToFinish { unparsed += client.inputCapacity }
+        }
+        for backend in backends.values {
+            requests += backend.output.count + backend.sending.count + abandonedBytes(on: backend)
+            spare += backend.spareBytes
+        }
+        if kept > memory.share { kept = evictClients(keeping: kept) }
+        if spare > memory.share / 4 {
+            for client in clients.values { client.freeSpareBuffers() }
+            for backend in backends.values { backend.freeSpareBuffers() }
+        }
+        let total = requests + unparsed + kept
+        context.clientBufferBytes.add(
+            total - exchange(&memory.reportedBytes, with: total), ordering: .relaxed)
+        (memory.requestBytes, memory.growth) = (requests, 0)
+        adjustFlow(waitingBytes: requests + unparsed)
+    }
+
+    /// The requests on a slow connection that no client accounts for any more.
+    private func abandonedBytes(on backend: Backend) -> Int {
+        guard let first = backend.requests.first, now.nanoseconds(since: first.state.started) > 50_000_000
+        else { return 0 }
+        return backend.requests.all.reduce(0) {
+            $1.client?.isClosed == false ? $0 : $0 + $1.command.count + Client.requestOverheadBytes
+        }
+    }
+
+    /// Disconnects the largest clients until the rest fit. Returns what those keep.
+    private func evictClients(keeping bytes: Int) -> Int {
+        var kept = bytes
+        for client in clients.values.sorted(by: { $0.keptBytes > $1.keptBytes }) where kept > memory.share {
+            kept -= client.keptBytes
+            warn("closed client \(client.id): all clients' buffers together exceed --total-buffer-mb")
+            context.evictedClients.add(1, ordering: .relaxed)
+            close(client)
+            client.output.clear(keeping: 0)
+        }
+        return kept
+    }
+
+    private func adjustFlow(waitingBytes: Int) {
+        let pressure: MemoryUse.Pressure =
+            waitingBytes > memory.share + MemoryUse.burstBytes
+            ? .full : waitingBytes > memory.share / 2 ? .high : .none
+        guard exchange(&memory.pressure, with: pressure) != .none || pressure != .none else { return }
+        if pressure != .none {
+            warn("reading less from clients: waiting requests fill half of --total-buffer-mb")
+            letRequestsFinish()
+        }
+        for client in clients.values { resumeLater(client) }
+    }
+
+    /// Requests that have arrived in part free nothing until the rest is read. So the oldest clients may finish theirs, as far as
+    /// there is room. One that takes over a second no longer holds up the others.
+    private func letRequestsFinish() {
+        // A request and its copy.
+        var room = (memory.largeRequestsMax - memory.requestBytes) / 2
+        var waiting: [Client] = []
+        for client in clients.values where !client.isStalled && client.unparsedBytes > 0 {
+            if client.mayFinishSince != nil {
+                if !client.isSlowToFinish { room -= client.expectedBytes }
+            } else {
+                waiting.append(client)
             }
         }
-        context.clientBufferBytes.add(total - exchange(&reportedBufferBytes, with: total), ordering: .relaxed)
+        for client in waiting.sorted(by: { $0.id < $1.id }) where room > 0 {
+            client.mayFinishSince = now
+            room -= client.expectedBytes
+        }
+    }
+}
+
+extension Connection {
+    /// What its empty buffers keep for their next use.
+    fileprivate var spareBytes: Int {
+        (input.isEmpty ? input.capacity : 0) + (output.isEmpty ? output.capacity : 0)
+            + (sending.isEmpty ? sending.capacity : 0)
+    }
+
+    fileprivate func freeSpareBuffers() {
+        if input.isEmpty { input.clear(keeping: 0) }
+        if output.isEmpty { output.clear(keeping: 0) }
+        if sending.isEmpty { sending.clear(keeping: 0) }
     }
 }
 
 extension Client {
-    /// Unread replies, unfinished requests and a queued transaction.
-    fileprivate var bufferedBytes: Int {
-        heldReplyBytes + outputBytes + input.count + (transaction?.commands.count ?? 0)
+    fileprivate var unparsedBytes: Int { input.count - parsedBytes + (memcached?.session.pendingBytes ?? 0) }
+
+    fileprivate var inputBytes: Int { input.count + (memcached?.session.pendingBytes ?? 0) }
+
+    /// With the room to grow, which a heap in use has mostly touched already.
+    fileprivate var inputCapacity: Int { inputBytes + (input.isEmpty ? 0 : input.capacity - input.count) }
+
+    /// The size of its unfinished request, as far as that is known. Memcached clients seldom store more than 1 MiB.
+    fileprivate var expectedBytes: Int {
+        memcached == nil
+            ? unparsedBytes + parser.missingBytes(after: unparsedBytes) : max(unparsedBytes, 1 << 20)
+    }
+
+    fileprivate var requestBytes: Int { pendingBytes + pending.count * Self.requestOverheadBytes }
+
+    /// Its oldest request may wait for any length of time, and the others wait for that one.
+    fileprivate var isBlocked: Bool {
+        guard let first = pending.first else { return false }
+        guard let details = first.detailsIfAny else { return first.state.mayBlock }
+        return first.state.mayBlock || details.poll != nil || details.parts.first?.state.mayBlock == true
+    }
+
+    /// What only the client itself can free.
+    fileprivate var keptBytes: Int {
+        heldReplyBytes + outputBytes + (transaction?.commands.count ?? 0)
+            + (isBlocked ? requestBytes + inputBytes : isSlowToFinish ? inputBytes : 0)
     }
 }

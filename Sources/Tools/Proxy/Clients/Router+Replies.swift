@@ -114,10 +114,7 @@ extension Router {
         }
         guard staysWithinLimit(client) else { return }
         schedule(client)
-        if client.isStalled || client.deferredCount > 0, !client.isResumable {
-            client.isResumable = true
-            resumable.append(client)
-        }
+        if client.isStalled || client.deferredCount > 0 { resumeLater(client) }
         if client.isQuitting || client.hasEndedInput { updateFlow(of: client) }
     }
 

@@ -50,12 +50,24 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
         router.adoptLatestMap()
         router.openMailbox()
         for index in 0..<events.count { handle(events[index]) }
-        if router.now >= router.nextTick { router.tick() }
+        if router.now >= router.nextTick {
+            if router.memory.pressure != .none { admitSmallClients() }
+            router.tick()
+        }
         if router.now >= router.readRepeats.next { router.advanceWaitingReads() }
         flush()
         if router.now >= nextTrim {
             ring.trim()
             nextTrim = router.now.advanced(byMillis: 1000)
+        }
+    }
+
+    /// While memory is short, a client is still served if what it has sent is small.
+    private mutating func admitSmallClients() {
+        for client in router.clients.values where client.appetite == .unknown {
+            guard let socket = client.socket else { continue }
+            let bytes = SocketOptions.unreadBytes(of: ring.descriptor(of: socket))
+            client.appetite = bytes <= MemoryUse.smallRequestBytesMax ? .small : .large
         }
     }
 
@@ -86,6 +98,8 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
                 connection.received(ring.bytes(of: event.buffer, count: Int(event.count)), router)
             }
             ring.recycle(event.buffer)
+            router.memory.growth += Int(event.count)
+            if router.memory.isCountDue { router.limitMemory() }
         case .sent:
             connection.sending.clear()
             if !connection.output.isEmpty || connection.closesWhenSent { router.schedule(connection) }
@@ -99,7 +113,10 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
             connection.sending.clear(keeping: 0)
             let isReset = event.count == EPIPE || event.count == ECONNRESET
             connection.broke(errorName(event.count), mayReceiveMore: isReset, router)
-        case .closed: connections[index] = nil
+        case .closed:
+            connections[index] = nil
+            router.context.socketCount.subtract(1, ordering: .relaxed)
+            connection.freeBuffers()
         default: break
         }
     }
@@ -108,6 +125,7 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
         while connections.count <= Int(socket.slot) { connections.append(nil) }
         connections[Int(socket.slot)] = connection
         connection.socket = socket
+        router.context.socketCount.add(1, ordering: .relaxed)
     }
 
     private mutating func flush() {
@@ -123,6 +141,9 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
 
     private mutating func dial(_ backend: Backend) {
         guard !backend.isClosed else { return }
+        guard router.hasFile(for: backend) else {
+            return router.close(backend, because: "the proxy is short of open files")
+        }
         do throws(RemoteAddress.Failure) {
             var address = try RemoteAddress(host: backend.endpoint.host, port: backend.endpoint.port)
             address.security = router.context.tls.nodes

@@ -31,8 +31,9 @@ package struct ProxyProgram {
         }
         // Subscribers and clients that use WATCH have backend connections of their own.
         let files = ProcessReport.raiseDescriptorLimit(to: UInt(options.clientsMax * 4 + 4096))
-        if files < options.clientsMax {
-            log.warning("the limit of \(files) open files is below --maxclients")
+        context.fileLimit.store(Int(clamping: files), ordering: .relaxed)
+        if files - files / 8 < options.clientsMax {
+            log.warning("the limit of \(files) open files is too low for --maxclients")
         }
 
         let metrics = try ProxyMetrics.serve(context)
@@ -79,6 +80,7 @@ package struct ProxyProgram {
         let listeners = try listen(reusePort: true)
         try start("proxy", on: cpu) { [context, runningCores, log] in
             var ring = try IORing.make(RingConfiguration(), backend: .auto)
+            ring.keepWaitingConnections()
             for index in listeners.indices where listeners[index].isTLS {
                 guard let source = context.tls.clients else {
                     throw Failure(description: "TLS is not configured")

@@ -118,7 +118,7 @@ extension Router {
     }
 
     func recycle(_ request: Request) {
-        guard request.detailsIfAny == nil, spareRequests.count < 4096 else { return }
+        guard request.detailsIfAny == nil, spareRequests.count < memory.spareRequestsMax else { return }
         request.client = nil
         request.command.clear(keeping: 4096)
         request.reply.clear(keeping: 4096)

@@ -199,6 +199,11 @@ extension Router {
         _ arguments: Arguments, _ spec: CommandSpec, _ slots: [Slot], _ merge: Merge, _ accesses: [Access],
         of client: Client
     ) -> Bool {
+        let overhead =
+            slots.count * MemoryUse.splitKeyBytes + min(slots.count, Slot.count) * Client.partOverheadBytes
+        guard overhead <= memory.share else {
+            return refuse(client, "ERR the command has too many keys for the proxy's --total-buffer-mb")
+        }
         guard let pieces = CommandPieces(arguments, spec, slots, merge) else {
             return refuse(client, "ERR wrong number of arguments for '\(spec.name)' command")
         }
@@ -250,11 +255,12 @@ extension Router {
         let whole = makeRequest(for: client)
         whole.state.isRepeatable = parts.allSatisfy { $0.state.isRepeatable }
         (whole.details.parts, whole.details.merge) = (parts, merge)
+        memory.growth += parts.count * Client.partOverheadBytes
         return whole
     }
 
     static func byteCount(of parts: [Request]) -> Int {
-        parts.reduce(0) { $0 + $1.command.count + Client.requestOverheadBytes }
+        parts.reduce(0) { $0 + $1.command.count + Client.partOverheadBytes }
     }
 
     /// A part for each primary that has slots.

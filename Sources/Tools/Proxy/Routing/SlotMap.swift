@@ -25,8 +25,9 @@ struct SlotMap: Sendable {
 
     private(set) var endpoints: [Endpoint] = []
     private(set) var nodeIDs: [Endpoint: String] = [:]
-    /// For each endpoint, the endpoints of its live replicas.
+    /// For each endpoint, the endpoints of its live replicas that are not avoided.
     private(set) var replicas: [[Int]] = []
+    private var publishedReplicas: [[Int]] = []
     private var indices: [Endpoint: Int] = [:]
     private var owners = [Int32](repeating: -1, count: Slot.count)
     private var publishedOwners: [Int32] = []
@@ -44,7 +45,7 @@ struct SlotMap: Sendable {
                 for slot in core.slots.joined() { owners[slot] = Int32(index) }
             }
         }
-        publishedOwners = owners
+        (publishedOwners, publishedReplicas) = (owners, replicas)
     }
 
     /// False if a slot has changed its owner, even if it has come back since.
@@ -63,6 +64,13 @@ struct SlotMap: Sendable {
     mutating func move(_ slot: Slot, to endpoint: Int) { owners[Int(slot.rawValue)] = Int32(endpoint) }
 
     mutating func forgetMoves() { owners = publishedOwners }
+
+    /// Leaves these out of `replicas`, and no others.
+    mutating func avoidReplicas(_ avoided: Set<Endpoint>) {
+        for (index, followers) in publishedReplicas.enumerated() {
+            replicas[index] = followers.filter { !avoided.contains(endpoints[$0]) }
+        }
+    }
 
     /// The index of an endpoint that the topology lists. A redirect is followed to no other.
     func member(at endpoint: Endpoint) -> Int? { nodeIDs[endpoint] == nil ? nil : indices[endpoint] }

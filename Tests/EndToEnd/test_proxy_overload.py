@@ -1,0 +1,149 @@
+"""The proxy with clients that leave early, and short of memory or files."""
+
+import contextlib
+import os
+import re
+import resource
+import socket
+import struct
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from support.cluster import Cluster, eventually
+from support.proxy import Proxy
+from support.resp import Connection, ErrorReply, encode
+from support.slots import slot
+
+LIMIT_MB = 32
+LIMITS = ["--client-buffer-mb", 16, "--total-buffer-mb", LIMIT_MB, "--timeout", 600]
+
+
+@pytest.fixture(scope="module")
+def two():
+    with Cluster() as cluster:
+        cluster.start(2, {"cluster-node-timeout": 600_000}, cores=1)
+        yield cluster.form(primaries=2).nodes
+
+
+@pytest.fixture
+def nodes(two):
+    for node in two:
+        node.run("FLUSHALL")
+    return two
+
+
+def leave(client, resets):
+    client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", resets, 0))
+    client.close()
+
+
+PIPELINES = {
+    "one key": encode("INCR", "count") * 500,
+    "transactions": (encode("MULTI") + encode("INCR", "count") + encode("EXEC")) * 500,
+    "scripts": encode("EVAL", "return redis.call('INCR', KEYS[1])", 1, "count") * 500,
+    "split and broadcast": (encode("MSET", "a", 1, "b", 2) + encode("DBSIZE") + encode("INCR", "count")) * 500,
+    "memcached": b"set count 0 0 1\r\n0\r\n" + b"incr count 1\r\n" * 500,
+}
+
+
+@pytest.mark.parametrize("resets", [False, True])
+@pytest.mark.parametrize("name", PIPELINES)
+def test_what_a_departed_client_has_sent_runs(nodes, name, resets):
+    with Proxy("--cluster", nodes[0]) as proxy:
+        client = Connection(proxy.memcached_address if name == "memcached" else proxy.address)
+        # After a reset the kernel no longer tells whether a connection is local, so it must have been accepted.
+        client.send(b"version\r\n" if name == "memcached" else encode("PING"))
+        client.read_until(b"\r\n")
+        client.send(PIPELINES[name])
+        leave(client, resets)
+        eventually(lambda: proxy.ask("GET", "count") == b"500", "writes were dropped")
+        eventually(lambda: proxy.info("clients")["connected_clients"] == "1", "the client is kept")
+
+
+def test_a_departed_client_waits_for_one_time_out_only(nodes):
+    key = next(nodes[0].keys())
+    with Proxy("--cluster", nodes[1], "--timeout", 1) as proxy, nodes[0].frozen():
+        client = proxy.connect()
+        assert client.ask("PING") == b"PONG"
+        client.send(encode("INCR", key) * 500)
+        leave(client, True)
+        proxy.wait_for_log("which has left")
+        eventually(lambda: "connected_clients:1\r" in proxy.ask("INFO", "clients").decode(), "the client is kept")
+
+
+@pytest.mark.parametrize("read", ["SORT {b}cart BY nosort GET {b}price:*", "SORT_RO {b}cart BY nosort GET {b}price:*"])
+def test_a_read_of_unnamed_keys_waits_for_a_retried_write(nodes, read):
+    source, target = nodes
+    number = slot(b"b")
+    with Proxy("--cluster", source) as proxy, proxy.connect(timeout=60) as client:
+        assert client.ask("RPUSH", "{b}cart", 1) == 1 and client.ask("SET", "{b}price:1", "old") == b"OK"
+        source.run("CLUSTER", "SETSLOT", number, "MIGRATING", target.id)
+        client.send(encode("MSET", "{b}price:1", "new", "{b}price:2", "new") + encode(*read.split()))
+        eventually(lambda: proxy.info("proxy")["proxy_held_requests"] == "1", "the write is not refused")
+        source.run("CLUSTER", "SETSLOT", number, "STABLE")
+        assert [client.read(), client.read()] == [b"+OK\r\n", b"*1\r\n$3\r\nnew\r\n"]
+
+
+FLOODS = {
+    "shared": lambda key: encode("SET", key, b"x" * 400_000),
+    "own connection": lambda key: encode("SET", key, b"x" * 600_000),
+    "pipeline": lambda key: encode("SET", key, b"x" * 4000) * 100,
+    "split": lambda key: encode("MGET", key, *(f"{number:040}" for number in range(150))),
+    "memcached": lambda key: b"set %s 0 0 400000\r\n%s\r\n" % (key.encode(), b"x" * 400_000),
+}
+
+
+@pytest.mark.parametrize("name", FLOODS)
+def test_departed_clients_of_a_stalled_node_do_not_fill_the_memory(nodes, name):
+    stalled, healthy = nodes
+    key, other = next(stalled.keys()), next(healthy.keys())
+    request = FLOODS[name](key)
+    with Proxy("--cluster", healthy, *LIMITS) as proxy, proxy.connect(timeout=60) as bystander:
+        assert bystander.ask("MSET", key, 0, other, 0) == b"OK"
+        before = proxy.rss()
+        with stalled.frozen():
+            for _ in range(300):
+                with socket.create_connection(proxy.memcached_address if name == "memcached" else proxy.address) as client:
+                    client.setblocking(False)
+                    client.send(request)
+            proxy.wait_for_log("reading less from clients")
+            assert bystander.ask("INCR", other) == 1 and proxy.ask("INCR", other) == 2
+        eventually(lambda: proxy.info("clients")["connected_clients"] == "2", "the departed clients are kept")
+        assert proxy.info("stats")["evicted_clients"] == "0"
+        assert proxy.peak_rss() - before < 2.5 * (LIMIT_MB << 20)
+
+
+def test_uploads_beyond_the_limit_take_turns(nodes):
+    with Proxy("--cluster", nodes[0], *LIMITS) as proxy, ThreadPoolExecutor(64) as pool:
+        before, value = proxy.rss(), b"x" * (2 << 20)
+        assert list(pool.map(lambda number: proxy.ask("SET", number % 4, value), range(128))) == [b"OK"] * 128
+        assert proxy.peak_rss() - before < 3 * LIMIT_MB << 20
+
+
+def test_a_command_with_more_keys_than_fit_is_refused(nodes):
+    with Proxy("--cluster", nodes[0], "--client-buffer-mb", 1, "--total-buffer-mb", 1) as proxy:
+        assert "too many keys" in proxy.ask("MGET", *range(5000))
+        assert proxy.ask("MGET", *range(500)) == [None] * 500
+
+
+class ProxyWithFewFiles(Proxy):
+    def arguments(self):
+        # Without the capability, root cannot raise the hard limit either.
+        unprivileged = ["setpriv", "--bounding-set", "-sys_resource"] if os.geteuid() == 0 else []
+        return ["prlimit", "--nofile=128:128", *unprivileged, *super().arguments()]
+
+
+def test_out_of_files_new_clients_are_refused_and_old_ones_served(nodes):
+    with ProxyWithFewFiles("--cluster", nodes[0]) as proxy, contextlib.ExitStack() as stack:
+        assert resource.prlimit(proxy.process.pid, resource.RLIMIT_NOFILE) == (128, 128)
+        old = stack.enter_context(proxy.connect(timeout=60))
+        assert old.ask("PING") == b"PONG"
+        crowd = [stack.enter_context(proxy.connect(timeout=60)) for _ in range(300)]
+        replies = [client.ask("PING") for client in crowd]
+        refusals = [reply for reply in replies if reply != b"PONG"]
+        assert len(refusals) > 172 and all(isinstance(reply, ErrorReply) and "open files" in reply for reply in refusals)
+        for client in [client for client, reply in zip(crowd, replies) if reply == b"PONG"]:
+            client.send(encode("BLPOP", "jobs", 0))
+        proxy.wait_for_log(re.compile(r"\d: the proxy is short of open files"))
+        assert [old.ask("SET", next(node.keys()), 1) for node in nodes] == [b"OK", b"OK"]
