@@ -174,6 +174,8 @@ class _Reader:
         first = b"-"
         while page := self.client.run(*command, first, "+", *count):
             yield page
+            if len(page) < PAGE:
+                return
             first = b"(" + page[-1][0]
 
     def _stream(self, key: bytes) -> Entry:

@@ -60,7 +60,8 @@ extension CollectionView {
     package var header: StreamHeader {
         guard count > 0 else { return StreamHeader() }
         let first = self[0]
-        return first.key.byteCount == 1 ? StreamHeader(first.value) : StreamHeader()
+        // A stream that never had an entry has no header, and its first key may be any other.
+        return first.key.byte(at: 0) == 0 ? StreamHeader(first.value) : StreamHeader()
     }
 
     /// See `StreamFields`. Only a stream with a header has them.
