@@ -18,6 +18,7 @@
 #include "cycles.h"
 #include "checksum.h"
 #include "kernels.h"
+#include "crash_report.h"
 
 // malloc_trim: the Glibc module leaves this header out.
 #include <malloc.h>

@@ -41,6 +41,7 @@ public struct PinnedThread: ~Copyable {
                 guard let argument = unsafe argument else { return nil }
                 let start = unsafe Unmanaged<Start>.fromOpaque(argument).takeRetainedValue()
                 unsafe coronet_name_this_thread(start.name)
+                coronet_reserve_crash_stack()
                 if let cpu = start.cpu { Affinity.pinThisThread(to: cpu) }
                 start.body()
                 return nil

@@ -14,4 +14,9 @@ struct Coronet: ParsableCommand {
             DoctorCommand.self,
             TopCommand.self, BenchCommand.self, FollowPostgresCommand.self,
         ])
+
+    static func main() {
+        CrashReport.install()
+        main(nil)
+    }
 }

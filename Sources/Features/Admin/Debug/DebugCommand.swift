@@ -1,4 +1,5 @@
 import Commands
+import Service
 import Wire
 
 /// A subcommand of DEBUG that needs the node. Test suites use them.
@@ -42,6 +43,7 @@ package enum DebugCommand: Sendable {
         case ("help", 2): reply.debugHelp()
         case ("protocol", 3): reply.sample(of: arguments[2].text.lowercased())
         case ("error", 3): reply.error(arguments[2])
+        case ("segfault", 2): CrashReport.crash()
         case ("stringmatch-len", 4): matchString(arguments, reply: &reply)
         default:
             reply.error(

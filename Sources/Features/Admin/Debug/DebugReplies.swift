@@ -76,6 +76,7 @@ extension ReplyWriter {
             "OBJECT key", "    Shows how a value is kept.",
             "PROTOCOL type", "    Answers with a sample of a reply type.",
             "RELOAD [NOSAVE]", "    Saves, empties everything and loads the file.",
+            "SEGFAULT", "    Crashes the node.",
             "SET-ACTIVE-EXPIRE 0|1", "    Stops or starts removing expired keys that nobody asks for.",
             "SLEEP seconds", "    Lets the node hang.",
             "STRINGMATCH-LEN length pattern", "    Says whether a run of so many letters a matches.",

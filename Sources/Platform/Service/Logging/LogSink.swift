@@ -38,6 +38,7 @@ public final class LogSink: Sendable {
         isFile = !path.isEmpty
         levelIndex = Atomic(LogSink.index(of: level))
         let file = try LogFile(path: path)
+        CrashReport.copy(toLog: path, format: format)
         guard let pipe = Pipe() else { throw ConfigFiles.Refusal.last() }
         // A full pipe wakes well enough: nobody waits to write to it.
         _ = fcntl(pipe.write, F_SETFL, O_NONBLOCK)
