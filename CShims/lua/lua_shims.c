@@ -8,7 +8,7 @@
 #include "machine.h"
 
 enum { instructions_per_tick = 10000, buffer_bytes_kept = 16 << 10, garbage_bytes_kept = 4 << 20 };
-enum { steps_per_tick = 10000, allocated_bytes_per_tick = 1 << 20 };
+enum { allocated_bytes_per_tick = 1 << 20 };
 // What stays on the main thread's stack between scripts.
 enum { handler_index = 1, job_index = 2 };
 
@@ -147,12 +147,6 @@ size_t coronet_lua_used(const coronet_lua *lua) { return lua->used; }
 void machine_yield(coronet_lua *lua, coronet_lua_event event) {
     lua->event = event;
     coronet_fiber_leave(lua->fiber);
-}
-
-void machine_step(coronet_lua *lua) {
-    if (++lua->steps < steps_per_tick) return;
-    lua->steps = 0;
-    machine_yield(lua, coronet_lua_ticked);
 }
 
 static void tick(lua_State *L, lua_Debug *unused) {

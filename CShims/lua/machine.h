@@ -62,8 +62,16 @@ static inline coronet_lua *machine_of(lua_State *L) {
 // Returns to the caller of `run` or `resume`, and comes back with the answer.
 void machine_yield(coronet_lua *lua, coronet_lua_event event);
 
-// One step of a loop in C whose length the script controls. Ticks as Lua code does, so that the script can be killed.
-void machine_step(coronet_lua *lua);
+enum { steps_per_tick = 10000 };
+
+// Steps of a loop in C whose length the script controls. Ticks as Lua code does, so that the script can be killed.
+static inline void machine_steps(coronet_lua *lua, size_t count) {
+    if ((lua->steps += count) < steps_per_tick) return;
+    lua->steps = 0;
+    machine_yield(lua, coronet_lua_ticked);
+}
+
+static inline void machine_step(coronet_lua *lua) { machine_steps(lua, 1); }
 
 // The output buffer. These raise a Lua error at the memory limit.
 void output_grow(lua_State *L, coronet_lua *lua, size_t more);
@@ -95,6 +103,11 @@ void reply_push_error(lua_State *L, const char *text, size_t length);
 void open_redis(lua_State *L);
 void open_cmsgpack(lua_State *L);
 void open_struct(lua_State *L);
+// The string functions that take patterns.
+int string_find(lua_State *L);
+int string_match(lua_State *L);
+int string_gmatch(lua_State *L);
+int string_gsub(lua_State *L);
 // Fills the globals and makes them read-only.
 void open_sandbox(lua_State *L);
 // Gives the chunk on top of the stack, which has just been compiled, faster access to the globals if it only reads them.

@@ -11,8 +11,8 @@
 #include <lua5.1/lua-bitop.h>
 #include <lua5.1/lua-cjson.h>
 
-// The lexer and cjson count bytes in `int`, and the pattern matcher recurses once per operator.
-enum { source_bytes_max = 64 << 20, pattern_operators_max = 5000, json_bytes_max = 256 << 20 };
+// The lexer and cjson count bytes in `int`.
+enum { source_bytes_max = 64 << 20, json_bytes_max = 256 << 20 };
 enum { json_text_bytes_max = 1 << 30 };
 
 int load_text(lua_State *L, const char *source, size_t length, const char *name) {
@@ -114,15 +114,6 @@ static int guard_collector(lua_State *L) {
     return 1;
 }
 
-static int guard_pattern(lua_State *L) {
-    size_t length, operators = 0;
-    const char *pattern = luaL_checklstring(L, 2, &length);
-    for (size_t index = 0; length > pattern_operators_max && index < length; index++) {
-        if (pattern[index] && strchr("?*+-()", pattern[index])) operators++;
-    }
-    return operators > pattern_operators_max ? luaL_error(L, "pattern too complex") : proceed(L);
-}
-
 // Lua would append an empty string two billion times, or fill the memory before it fails.
 static int guard_repeat(lua_State *L) {
     size_t length;
@@ -155,8 +146,6 @@ static int guard_all_indices(lua_State *L) {
     check_range(L, 1);
     return proceed(L);
 }
-
-static int guard_find(lua_State *L) { return lua_toboolean(L, 4) ? proceed(L) : guard_pattern(L); }
 
 static int guard_tohex(lua_State *L) {
     if (lua_isnumber(L, 2) && !(fabs(lua_tonumber(L, 2)) <= 8)) {
@@ -386,12 +375,14 @@ static void open_base(lua_State *L) {
 }
 
 static void open_strings(lua_State *L) {
-    static const char *const matchers[] = {"match", "gmatch", "gfind", "gsub"};
     push_library(L, luaopen_string);
     put(L, "dump", NULL);
-    guard(L, "find", guard_find);
+    put(L, "find", string_find);
+    put(L, "match", string_match);
+    put(L, "gmatch", string_gmatch);
+    put(L, "gfind", string_gmatch);
+    put(L, "gsub", string_gsub);
     guard(L, "rep", guard_repeat);
-    for (size_t index = 0; index < sizeof matchers / sizeof *matchers; index++) guard(L, matchers[index], guard_pattern);
     install(L, "string");
     lua_pushliteral(L, "");
     lua_getmetatable(L, -1);
