@@ -27,6 +27,7 @@ let clientDependencies: [Target.Dependency] = [
 ]
 
 let containers = Target.Dependency.product(name: "BasicContainers", package: "swift-collections")
+let hashTrees = Target.Dependency.product(name: "HashTreeCollections", package: "swift-collections")
 let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
 
 /// Enough for some features, which then compile beside Access, Configuration and Service instead of after them.
@@ -182,7 +183,7 @@ let package = Package(
         module("Features/PubSub", hooksAndBelow, for: .speed),
         module("Features/Regions", belowFeatures, for: .speed),
         module("Features/Replication", belowFeatures, for: .speed),
-        module("Features/Scripting", belowFeatures + ["CLua"], for: .speed),
+        module("Features/Scripting", belowFeatures + ["CLua", hashTrees], for: .speed),
 
         module("Server/Node", belowFeatures + features + ["Buffers", "Locking"], for: .eventLoop),
         module(

@@ -131,3 +131,20 @@ def test_a_library_that_fails_later_does_not_keep_a_node_from_its_keys(start, fo
     assert ask(node, "FUNCTION", "LIST", "WITHCODE")[0][5::2] == [[], broken.encode()]
     assert ask(node, "FUNCTION", "LOAD", "REPLACE", library("one")) == b"one"
     assert functions(node) == ["one"]
+
+
+@pytest.mark.long
+def test_loading_and_calling_take_no_longer_among_many_libraries(start):
+    node = start()
+    seconds = []
+    with node.connect(timeout=600) as connection:
+        for first in range(0, 20_000, 1000):
+            before = node.cpu_seconds()
+            for number in range(first, first + 1000):
+                code = f"#!lua name=l{number}\nredis.register_function('f{number}', function() return {number} end)"
+                assert connection.ask("FUNCTION", "LOAD", code) == b"l%d" % number
+                assert connection.ask("FCALL", f"f{number}", 0) == number
+            seconds.append(node.cpu_seconds() - before)
+    print("CPU seconds for each thousand:", *(f"{each:.2f}" for each in seconds))
+    if settings.TIMED:
+        assert sum(seconds[-3:]) < 2 * sum(seconds[:3])

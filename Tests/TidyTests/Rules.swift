@@ -21,7 +21,7 @@ enum Rules {
     .merging(otherImports) { _, own in own }
 
     private static let otherImports: [String: Set<String>] = [
-        "Scripting": belowFeatures.union(["CLua"]),
+        "Scripting": belowFeatures.union(["CLua", "HashTreeCollections"]),
         "Node": belowFeatures.union(features).union(["Buffers", "Locking"]),
         "NodeProgram": belowFeatures.union(["Admin", "Monitoring", "Node", "Persistence"]),
         "CacheTables": ["Glibc", "Synchronization", "Wire"],
@@ -120,6 +120,7 @@ enum Rules {
         "Journal/Segment.swift": "several cores copy to and from ranges of one segment at once",
         "Service/Logging/LogSink.swift": "a pipe's system calls take buffers",
         "Service/Logging/LogFile.swift": "system calls that take paths and buffers",
+        "Service/Process/CrashReport.swift": "the crash handler takes C strings",
         "Service/Process/Pipe.swift": "pipe(2) fills two integers",
         "Service/Process/Signals.swift": "signal sets are C structs",
         "Service/Process/ServiceManager.swift": "getenv(3), and a datagram from arrays",

@@ -23,8 +23,8 @@ package struct CoreScripts {
     private var compiledEpoch: UInt64 = 0
     private var functions = FunctionSet()
     private var functionsVersion: UInt64 = 0
-    /// `functionsVersion` when the function interpreter last forgot removed libraries.
-    private var loadedVersion: UInt64 = 0
+    /// `functions.removals` when the function interpreter last forgot removed libraries.
+    private var removalsSeen = 0
     private var recentDigests = RecentScripts(by: .name)
     private var recentTexts = RecentScripts(by: .text)
     private var recentFunctions = RecentScripts(by: .name)
@@ -185,8 +185,8 @@ package struct CoreScripts {
         interpreter.limit = limit
         if script.isFunction {
             refreshFunctions()
-            if loadedVersion != functionsVersion { interpreter.keepOnly(functions) }
-            loadedVersion = functionsVersion
+            if removalsSeen != functions.removals { interpreter.keepOnly(functions) }
+            removalsSeen = functions.removals
         } else {
             forgetFlushedScripts()
         }
@@ -199,7 +199,7 @@ package struct CoreScripts {
         forgetRemoved()
         scripts.forgetRemoved(from: shared.scripts)
         refreshFunctions()
-        if functions.libraries.isEmpty { functionInterpreter.abandon() }
+        if functions.libraryCount == 0 { functionInterpreter.abandon() }
     }
 
     private mutating func forgetFlushedScripts() {

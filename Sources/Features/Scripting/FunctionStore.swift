@@ -1,6 +1,9 @@
+import HashTreeCollections
 import Synchronization
 
 /// Libraries whose function names do not collide.
+///
+/// Cores and transactions keep the set as it was. Its tables are persistent, so a change copies only the paths that it touches.
 package struct FunctionSet: Sendable {
     /// What FUNCTION LOAD, DELETE, FLUSH or RESTORE does.
     package enum Change: Sendable {
@@ -12,15 +15,21 @@ package struct FunctionSet: Sendable {
     /// Bytes of code that all libraries may have together.
     static var bytesMax: Int { 256 << 20 }
 
-    /// Oldest first.
-    package private(set) var libraries: [Library] = []
+    /// By name, each with the number of libraries that were added before it.
+    private var loaded: TreeDictionary<String, (library: Library, order: Int)> = [:]
     /// By the name in lower case.
-    private var functions: [[UInt8]: Script] = [:]
+    private var functions: TreeDictionary<[UInt8], Script> = [:]
+    private var additions = 0
+    package private(set) var bytes = 0
 
     package init() {}
 
+    /// Oldest first. Sorts them.
+    package var libraries: [Library] { loaded.values.sorted { $0.order < $1.order }.map(\.library) }
+    package var libraryCount: Int { loaded.count }
     package var functionCount: Int { functions.count }
-    package var bytes: Int { libraries.reduce(0) { $0 + $1.source.text.count } }
+    /// Libraries that have been deleted or replaced so far.
+    var removals: Int { additions - loaded.count }
 
     package func find(_ name: [UInt8]) -> Script? { functions[name] ?? functions[Self.folded(name)] }
 
@@ -30,7 +39,9 @@ package struct FunctionSet: Sendable {
     func applying(_ change: Change) throws(ScriptError) -> FunctionSet {
         var changed = self
         switch change {
-        case .replaceAll(let new): return try FunctionSet().applying(.add(new, replacing: false))
+        case .replaceAll(let new):
+            (changed.loaded, changed.functions, changed.bytes) = ([:], [:], 0)
+            return try changed.applying(.add(new, replacing: false))
         case .delete(let name):
             guard changed.remove(name) else { throw ScriptError("ERR Library not found") }
         case .add(let new, let replacing):
@@ -44,19 +55,22 @@ package struct FunctionSet: Sendable {
     }
 
     private mutating func add(_ library: Library) throws(ScriptError) {
-        guard !libraries.contains(where: { $0.name == library.name }) else {
+        guard loaded[library.name] == nil else {
             throw ScriptError("ERR Library '\(library.name)' already exists")
         }
         for function in library.functions
         where functions.updateValue(function, forKey: Self.folded(function.name)) != nil {
             throw ScriptError("ERR Function \(String(decoding: function.name, as: UTF8.self)) already exists")
         }
-        libraries.append(library)
+        loaded[library.name] = (library, additions)
+        additions += 1
+        bytes += library.source.text.count
     }
 
     private mutating func remove(_ name: String) -> Bool {
-        guard let index = libraries.firstIndex(where: { $0.name == name }) else { return false }
-        for function in libraries.remove(at: index).functions { functions[Self.folded(function.name)] = nil }
+        guard let library = loaded.removeValue(forKey: name)?.library else { return false }
+        for function in library.functions { functions[Self.folded(function.name)] = nil }
+        bytes -= library.source.text.count
         return true
     }
 }

@@ -110,8 +110,7 @@ import Wire
     /// Forgets the libraries that are not in `functions`.
     package func keepOnly(_ functions: FunctionSet) {
         forgetRecent()
-        let kept = Set(functions.libraries.map(\.source.id))
-        for (id, handles) in libraries where !kept.contains(id) {
+        for (id, handles) in libraries where handles.keys.first.flatMap(functions.find)?.source.id != id {
             for handle in handles.values { unsafe coronet_lua_forget(machine, handle) }
             libraries[id] = nil
         }

@@ -31,7 +31,7 @@ package final class SharedScripting: Sendable {
         info.field("used_memory_scripts_eval", cached.bytes)
         info.field("number_of_cached_scripts", cached.count)
         info.field("number_of_functions", functions.functionCount)
-        info.field("number_of_libraries", functions.libraries.count)
+        info.field("number_of_libraries", functions.libraryCount)
         info.field("used_memory_vm_functions", functionBytes)
         info.field("used_memory_vm_total", scriptBytes + functionBytes)
         info.field("used_memory_vm_total_human", FixedText.human(scriptBytes + functionBytes))

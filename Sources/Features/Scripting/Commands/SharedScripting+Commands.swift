@@ -141,7 +141,7 @@ extension SharedScripting {
         reply.bulk("LUA" as StaticString)
         reply.map(2)
         reply.bulk("libraries_count" as StaticString)
-        reply.integer(functions.libraries.count)
+        reply.integer(functions.libraryCount)
         reply.bulk("functions_count" as StaticString)
         reply.integer(functions.functionCount)
     }
