@@ -7,6 +7,7 @@ import pytest
 
 from support import settings
 from support.resp import ErrorReply
+from support.snapshots import crc64, payload_of
 
 
 def values():
@@ -201,10 +202,54 @@ def with_footer(body: bytes) -> bytes:
     return payload + crc64(payload).to_bytes(8, "little")
 
 
-def crc64(data: bytes) -> int:
-    value = 0
-    for byte in data:
-        value ^= byte
-        for _ in range(8):
-            value = value >> 1 ^ (0x95AC9329AC4BC9B5 if value & 1 else 0)
-    return value
+def compressed_payload(redis, kind, value):
+    """Redis compresses strings of any length."""
+    write = {"string": ("SET", "big", value), "list": ("RPUSH", "big", value), "hash": ("HSET", "big", "field", value)}[kind]
+    with redis.connect(timeout=60) as theirs:
+        theirs.ask("DEL", "big")
+        theirs.ask(*write)
+        payload = theirs.ask("DUMP", "big")
+        theirs.ask("DEL", "big")
+    assert len(payload) < len(value) // 50
+    return payload
+
+
+@pytest.mark.parametrize(("kind", "read", "copies"), [
+    ("string", ("GET", "k"), 1), ("list", ("LINDEX", "k", 0), 2), ("hash", ("HGET", "k", "field"), 2),
+])
+def test_restore_holds_few_copies_of_a_compressed_value(start, redis, kind, read, copies):
+    value = b"abcdefgh" * (5 << 20)
+    payload = compressed_payload(redis, kind, value)
+    node = start({"huge-pages": "no"})
+    with node.connect(timeout=60) as connection:
+        connection.ask("SADD", "k", "old")
+        node.forget_peak()
+        before = node.rss()
+        assert connection.ask("RESTORE", "k", 100_000_000, payload, "REPLACE") == b"OK"
+        assert node.peak_rss() - before < (copies + 0.4) * len(value)
+        assert connection.ask(*read) == value and connection.ask("TTL", "k") > 0 and connection.ask("DBSIZE") == 1
+
+
+@pytest.mark.parametrize("kind", ["string", "list", "hash"])
+@pytest.mark.parametrize("megabytes", [4, 40])
+def test_restore_counts_a_compressed_value_at_its_full_size(start, redis, kind, megabytes):
+    payload = compressed_payload(redis, kind, bytes(megabytes << 20))
+    node = start({"huge-pages": "no"})
+    with node.connect(timeout=60) as connection:
+        connection.ask("SET", "k", "old")
+        connection.ask("CONFIG", "SET", "maxmemory", int(node.info()["used_memory"]) + (3 << 20))
+        node.forget_peak()
+        before = node.rss()
+        assert connection.ask("RESTORE", "k", 0, payload, "REPLACE").startswith("OOM")
+        assert node.peak_rss() - before < 20 << 20
+        assert connection.ask("GET", "k") == b"old"
+
+
+def test_a_long_string_that_does_not_decompress_replaces_nothing(start):
+    with start().connect() as connection:
+        connection.ask("SET", "k", "old")
+        # It refers to bytes before its beginning.
+        packed = b"\xe0\xff\x00" * 4000
+        body = b"\x00\xc3\x80" + len(packed).to_bytes(4, "big") + b"\x80" + (264 * 4000).to_bytes(4, "big") + packed
+        assert connection.ask("RESTORE", "k", 0, payload_of(body), "REPLACE") == "ERR Bad data format"
+        assert connection.ask("GET", "k") == b"old"

@@ -83,3 +83,18 @@ def check_rdb(path):
     run = subprocess.run(["redis-check-rdb", str(path)], capture_output=True, text=True)
     assert run.returncode == 0, run.stdout + run.stderr
     assert "RDB looks OK" in run.stdout, run.stdout
+
+
+def crc64(data: bytes) -> int:
+    value = 0
+    for byte in data:
+        value ^= byte
+        for _ in range(8):
+            value = value >> 1 ^ (0x95AC9329AC4BC9B5 if value & 1 else 0)
+    return value
+
+
+def payload_of(value: bytes) -> bytes:
+    """What DUMP gives for a serialised value."""
+    data = value + b"\x0a\x00"
+    return data + crc64(data).to_bytes(8, "little")

@@ -40,6 +40,10 @@ extension Keys {
         let plain = DumpPayload.plainString(in: call.arguments[3])
         if let outcome = DumpPayload.build(&large, from: call.arguments[3], in: &shard) {
             try check(outcome)
+        } else if let outcome = DumpPayload.buildString(
+            &large, from: call.arguments[3], key: call.key, expires: ttl != 0, in: &shard, at: call.now)
+        {
+            try check(outcome)
         } else if plain == nil, !DumpPayload.unpack(call.arguments[3], into: &value) {
             collection = DumpPayload.collection(in: call.arguments[3])
             guard collection != nil else { throw .payloadFormat }
@@ -85,6 +89,14 @@ extension Keys {
         if let idle = options.idleSeconds {
             shard.setIdle(of: id, seconds: Int(clamping: idle), at: call.now)
         }
+    }
+}
+
+extension CommandID {
+    /// What the compressed strings in a request unpack to.
+    package func unpackedBytes(in arguments: Arguments) -> Int {
+        guard self == .restore || self == .restoreAsking, arguments.count > 3 else { return 0 }
+        return DumpPayload.unpackedBytes(in: arguments[3])
     }
 }
 

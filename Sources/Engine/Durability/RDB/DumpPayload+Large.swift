@@ -1,9 +1,44 @@
+import CacheTables
 import Keyspace
 import Wire
 
 extension DumpPayload {
     /// Members are sorted and merged into their trees so many bytes at a time. Fewer would be inserted one by one.
     private static var batchBytes: Int { 2 << 20 }
+
+    /// What the compressed strings of a payload unpack to, as far as it is intact. Unpacks none of them.
+    package static func unpackedBytes(in payload: RawSpan) -> Int {
+        guard payload.byteCount > footerLength else { return 0 }
+        var cursor = RDBCursor(payload, at: 1)
+        // RESTORE reports the damage.
+        try? cursor.skipValue(type: payload.byte(at: 0), version: version(of: payload))
+        return min(cursor.unpackedBytes, payload.byteCount * Int(LZF.ratioMax))
+    }
+
+    /// Decompresses a long string straight into a shard's arena. The payload and the result are as for `build`.
+    package static func buildString(
+        _ value: inout PartialValue, from payload: RawSpan, key: RawSpan, expires: Bool,
+        in shard: inout Shard,
+        at now: UnixMillis
+    ) -> LoadOutcome? {
+        var cursor = RDBCursor(payload)
+        guard (try? cursor.byte()) == RDB.typeString,
+            case .packed(let range, let length)? = try? cursor.string(),
+            length > RDBSplitter.wholeStringBytesMax
+        else { return nil }
+        guard LZF.isPossible(length: length, from: range.count), let tags = tags(of: payload) else {
+            return .duplicate
+        }
+        guard
+            shard.beginString(
+                &value, key: key, length: length, tag: tag(of: payload), tags: tags, expires: expires, at: now
+            )
+        else { return .noRoom }
+        let packed = payload.extracting(range)
+        if shard.fill(&value, { LZF.decompress(packed, into: &$0) }) { return .stored }
+        shard.discard(&value)
+        return .duplicate
+    }
 
     /// Decodes a large collection into a shard's arena in batches, so that there is no copy of it beside the payload.
     /// - Parameter payload: one that `isWhole`.

@@ -47,6 +47,15 @@ public enum LZF {
         let start = buffer.count
         buffer.append(0, repeating: length)
         var target = buffer.mutableBytes
+        if decompress(bytes, into: &target, from: start) { return true }
+        buffer.truncate(to: start)
+        return false
+    }
+
+    /// Fills `target` from an offset to its end. False where `bytes` is no compressed string of that length.
+    static func decompress(_ bytes: RawSpan, into target: inout MutableRawSpan, from start: Int = 0) -> Bool {
+        let length = target.byteCount - start
+        guard start >= 0, length > 0, isPossible(length: length, from: bytes.byteCount) else { return false }
         // Unsafe: the library checks every reference against both lengths (it is built with CHECK_INPUT).
         let written = unsafe target.withUnsafeMutableBytes { output in
             unsafe bytes.withUnsafeBytes { input -> Int in
@@ -55,13 +64,11 @@ public enum LZF {
                     lzf_decompress(from, UInt32(input.count), to + start, UInt32(length)))
             }
         }
-        if written == length { return true }
-        buffer.truncate(to: start)
-        return false
+        return written == length
     }
 
     /// A length beyond `ratioMax` is a lie, for which nothing is allocated.
-    private static func isPossible(length: Int, from count: Int) -> Bool {
+    static func isPossible(length: Int, from count: Int) -> Bool {
         count > 0 && count <= Int(UInt32.max) && length <= Int(UInt32.max) && length / Int(ratioMax) <= count
     }
 }

@@ -94,6 +94,8 @@ extension RDBCursor {
         var packed = ByteBuffer()
         try readText(into: &packed)
         let items = try PackedItems(format, packed.bytes)
+        // The items have their own copy, and one of them may be huge.
+        packed = ByteBuffer()
         let step = hasDeadlines ? 3 : image.kind == .hash || image.kind == .sortedSet ? 2 : 1
         guard items.count % step == 0 else {
             throw .value("a \(format.rawValue) ends in the middle of an element")
@@ -157,6 +159,8 @@ struct ElementReader: ~Copyable {
     mutating func read(_ cursor: inout RDBCursor, into image: inout CollectionImage) throws(RDBError) {
         if type == 14 { return try cursor.readPacked(.ziplist, into: &image) }
         if type == 18 { return try cursor.readQuicklistNode(into: &image) }
+        // A huge element must not be held here too while the shard copies it from the image.
+        defer { if key.count + value.count > 1 << 20 { key = ByteBuffer(); value = ByteBuffer() } }
         var deadline = type == 24 || type == 22 && !isValkey ? try cursor.length() : 0
         if deadline != 0 { deadline &+= deadlineBase }
         if type <= 5, try readPlain(&cursor, into: &image) { return }

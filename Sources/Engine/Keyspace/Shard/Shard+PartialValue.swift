@@ -148,9 +148,22 @@ extension Shard {
         value.content = .string(block, filled: filled + bytes.byteCount)
     }
 
+    /// Has `write` fill all of a string that has just been begun. Returns whether it has.
+    package mutating func fill(_ value: inout PartialValue, _ write: (inout MutableRawSpan) -> Bool) -> Bool {
+        guard case .string(let block, filled: 0) = value.content, !isFlushed(value) else {
+            preconditionFailure("only a new string is filled at once")
+        }
+        // Unsafe: no key holds the entry yet, and the span does not leave the closure.
+        let memory = unsafe Entry(block, arena.addresses).valueBytes
+        var bytes = unsafe MutableRawSpan(_unsafeBytes: memory)
+        guard write(&bytes) else { return false }
+        value.content = .string(block, filled: Entry(block, arena.addresses).valueLength)
+        return true
+    }
+
     // MARK: The end
 
-    /// Makes a key hold the value, which is empty afterwards. A collection replaces what the key held; a string's key must be new.
+    /// Makes a key hold the value, which is empty afterwards. It replaces what the key held, but a load's string needs a new key.
     /// - Returns: `duplicate` where a deadline has no field.
     package mutating func store(
         _ value: inout PartialValue, _ key: RawSpan, _ hash: KeyHash, expiry: UnixMillis?, at now: UnixMillis
@@ -165,6 +178,9 @@ extension Shard {
         case .string(let block, let filled):
             precondition(
                 filled == Entry(block, arena.addresses).valueLength, "a string is stored when it is complete")
+            if !isLoad, let old = locateToReplace(key, hash, in: index, at: now) {
+                discard(old, index.number)
+            }
             guard locate(key, hash, in: index) == nil else { return .duplicate }
             end(&value)
             return insert(block: block, key, hash, index.number, expiry) == nil ? .noRoom : .stored

@@ -100,7 +100,7 @@ extension CoreState {
             connections[index].order.count < Self.chainLengthMax, mayAwaitMore(index),
             let command = request.command,
             case let profile = commands.profile(of: command), profile.flags.contains(.blocking),
-            profile.accepts(argumentCount: arguments.count), !isOverMemory(with: arguments),
+            profile.accepts(argumentCount: arguments.count), !isOverMemory(with: command, arguments),
             command.blocks(arguments), !flags.contains(.tracking) || profile.flags.contains(.write),
             !flags.contains(.restricted)
                 || user(of: index).check(command, arguments, database: connections[index].database.number)

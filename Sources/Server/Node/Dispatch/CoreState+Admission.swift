@@ -14,7 +14,8 @@ extension CoreState {
     ) -> Progress? {
         // As in Redis, a full node queues no command at all.
         let isOverLimit =
-            isQueued ? isOverMemory : profile.flags.contains(.denyOOM) && isOverMemory(with: arguments)
+            isQueued
+            ? isOverMemory : profile.flags.contains(.denyOOM) && isOverMemory(with: command, arguments)
         guard
             isOverLimit || !conditions.isEmpty || pause.isActive || snapshots.isWalking
                 || connections[slot].flags.intersection([.authenticated, .monitor]) != .authenticated
@@ -56,10 +57,11 @@ extension CoreState {
             demand.pausesAs = nil
         }
         let needsMemory = isOverLimit && (isQueued || flags?.contains(.denyOOM) == true)
-        let isTooLarge = needsMemory && !pause.isTimed && isTooLarge(arguments)
+        let isTooLarge = needsMemory && !pause.isTimed && isTooLarge(command, arguments)
         if needsMemory, !isTooLarge {
             let keys = (isQueued ? .set : command).keyIndices(in: arguments).count
-            demand.bytesOverLimit = WriteCost.bytesBrought(byteCount: arguments.byteCount, keys: keys)
+            let bytes = arguments.byteCount + command.unpackedBytes(in: arguments)
+            demand.bytesOverLimit = WriteCost.bytesBrought(byteCount: bytes, keys: keys)
         }
         var admission = admit(demand)
         switch admission {
@@ -123,18 +125,18 @@ extension CoreState {
 
     /// The node is above its limit, or would be with the value that a request brings.
     @inline(__always)
-    func isOverMemory(with arguments: Arguments) -> Bool {
-        isOverMemory || arguments.bytes.byteCount > Self.largeBytes && isTooLarge(arguments)
+    func isOverMemory(with command: CommandID, _ arguments: Arguments) -> Bool {
+        isOverMemory || arguments.bytes.byteCount > Self.largeBytes / 128 && isTooLarge(command, arguments)
     }
 
-    /// Smaller values are let in to the last.
+    /// Smaller values are let in to the last. A compressed one takes more than a 128th of its size.
     private static var largeBytes: Int { 64 << 10 }
 
     /// Where nothing is evicted, a value that does not fit would keep all later writes out.
     @inline(never)
-    private func isTooLarge(_ arguments: Arguments) -> Bool {
+    private func isTooLarge(_ command: CommandID, _ arguments: Arguments) -> Bool {
         guard tuning.maxMemory > 0, tuning.eviction.policy == .noEviction else { return false }
-        let bytes = arguments.byteCount
+        let bytes = arguments.byteCount + command.unpackedBytes(in: arguments)
         return bytes > Self.largeBytes && pressure.used + bytes > tuning.maxMemory
     }
 

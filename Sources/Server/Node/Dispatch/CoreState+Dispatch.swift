@@ -24,7 +24,7 @@ extension CoreState {
             case let profile = commands.profile(of: command), case .firstKey = profile.route,
             profile.accepts(argumentCount: arguments.count), command != .leaseGet,
             !caching.stampedePrefixes.isOn || !caching.protects(command, arguments),
-            !profile.flags.contains(.denyOOM) || !isOverMemory(with: arguments)
+            !profile.flags.contains(.denyOOM) || !isOverMemory(with: command, arguments)
         else { return nil }
         if profile.flags.contains(.write), !connections[slot].order.isEmpty { requestFence() }
         let call = Call(
