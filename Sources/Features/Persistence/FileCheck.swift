@@ -1,9 +1,13 @@
 /// A look through a file that a stopped node has left behind.
-public protocol FileCheck {
+package protocol FileCheck {
     /// Whether there is nothing to repair.
     var isWhole: Bool { get }
-    /// Why no node of this version starts with it, though it may be whole; nil if one does.
+    /// What it holds that this version does not support; nil if there is nothing of that kind.
     var obstacle: String? { get }
+    /// What a node has to load to show that it starts with the whole file; nil while a running node may change it.
+    var trial: TrialLoad? { get }
+    /// The last line of the report on a file that is whole and loads.
+    var verdict: String { get }
     /// The command that repairs it, and what that does.
     var remedy: String { get }
     /// What was found, for people.

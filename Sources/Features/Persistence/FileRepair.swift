@@ -42,6 +42,11 @@ struct FileRepair {
         guard fsync(descriptor) == 0 else { throw DiskError(errno: errno) }
     }
 
+    static func hasOtherNames(_ path: String) -> Bool {
+        var facts = Glibc.stat()
+        return unsafe stat(path, &facts) == 0 && facts.st_nlink > 1
+    }
+
     /// A name for a backup of `path` that nothing has.
     private static func backupName(beside path: String) -> String {
         var name = "\(path).backup"

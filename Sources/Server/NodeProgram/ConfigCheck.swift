@@ -32,11 +32,25 @@ package struct ConfigCheck {
         checkResources()
         problems += NodeHandle.obstacles(to: settings)
         if let path = NodeHandle.lockedFile(settings) { inUse.append(path) }
-        if let obstacle = StartCheck.obstacle(settings, isInUse: !inUse.isEmpty) { problems.append(obstacle) }
+        checkData()
         guard !inUse.isEmpty else { return }
         notes.append(
             "in use: \(inUse.joined(separator: ", ")). The start fails unless that is the node to be restarted. "
                 + "The contents of the data files were not checked.")
+    }
+
+    private mutating func checkData() {
+        var unfinished: String?
+        let obstacle = StartCheck.obstacle(settings, isInUse: !inUse.isEmpty) { [settings] trial in
+            switch NodeProgram.load(trial, databases: settings.databases) {
+            case .refused(let reason): return reason
+            case .unfinished(let reason): unfinished = reason
+            case .loaded: break
+            }
+            return nil
+        }
+        if let obstacle { problems.append(obstacle) }
+        if let unfinished { notes.append("The data files were not loaded to their end: \(unfinished)") }
     }
 
     private mutating func fail(_ directive: String, _ text: String) {

@@ -1,4 +1,6 @@
 import ArgumentParser
+import Configuration
+import NodeProgram
 import Persistence
 
 /// `coronet check`: looks at the files that a node leaves behind, while no node uses them.
@@ -13,7 +15,8 @@ struct CheckRDBCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "rdb", abstract: "Check an RDB snapshot.",
         discussion: """
-            Reports the contents of the file and the offset of any damage. --fix rewrites the file with its valid \
+            Reports the contents of the file and the offset of any damage, then loads it as a node would. \
+            --fix rewrites the file with its valid \
             entries and keeps the original beside it. Exit status: 0 if the file is valid or was repaired, 1 \
             otherwise.
             """)
@@ -32,17 +35,43 @@ extension CheckCommand {
     static func perform<Check: FileCheck>(
         _ fix: Bool, _ open: () throws(CheckFailure) -> Check
     ) throws {
-        let check: Check
+        var check: Check
         do throws(CheckFailure) {
             check = try open()
             for line in check.lines { Terminal.say(line) }
-            if fix { for line in try check.fix() { Terminal.say(line) } }
+            if fix {
+                for line in try check.fix() { Terminal.say(line) }
+                if !check.isWhole { check = try open() }
+            }
         } catch {
             Terminal.fail("\(error)")
         }
-        let isDamaged = !fix && !check.isWhole
-        if isDamaged { Terminal.say(check.remedy) }
+        if !check.isWhole { Terminal.say(check.remedy) }
         if let obstacle = check.obstacle { Terminal.say(obstacle) }
-        if isDamaged || check.obstacle != nil { throw ExitCode(1) }
+        guard check.isWhole, check.obstacle == nil else { throw ExitCode(1) }
+        guard let trial = check.trial else {
+            return Terminal.say("no damage found; not loaded while it is in use")
+        }
+        switch load(trial) {
+        case .loaded(let skipped):
+            if skipped > 0 { Terminal.say("commands that fail and are skipped: \(skipped)") }
+            Terminal.say(check.verdict)
+        case .unfinished(let reason): Terminal.say("no damage found, but not loaded to its end: \(reason)")
+        case .refused(let reason):
+            Terminal.say("this version of Coronet cannot load it: \(reason)")
+            throw ExitCode(1)
+        }
+    }
+
+    /// Loads with the default settings, and says so if the files need more databases than those have.
+    private static func load(_ trial: TrialLoad) -> TrialLoad.Outcome {
+        let usual = Settings(SettingsStore()).databases
+        let outcome = NodeProgram.load(trial, databases: usual)
+        guard case .refused(let reason) = outcome else { return outcome }
+        let retried = NodeProgram.load(trial, databases: NodeProgram.databasesMax)
+        if case .loaded = retried {
+            Terminal.say("a node needs 'databases' above \(usual) for it: \(reason)")
+        }
+        return retried
     }
 }

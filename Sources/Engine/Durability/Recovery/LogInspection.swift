@@ -39,6 +39,10 @@ public struct LogInspection: ~Copyable {
     private var damage: (place: Int, reason: String)?
     /// What lies behind that.
     private var remains: LogRemains?
+    /// The damage is of a kind that no power cut causes.
+    private var hasUnixLineEnds = false
+    /// Commands and transactions behind `certainEnd`.
+    private var unsummedWrites = 0
     private var isInTransaction = false
     /// How much of the file was on the disk, by its own account.
     private var synced = 0
@@ -82,6 +86,7 @@ public struct LogInspection: ~Copyable {
                 noteForeign(rest)
                 noteSelect(rest)
                 noteTransaction(rest)
+                if !isInTransaction, LogSelect.isSummed(word(of: rest)) == nil { unsummedWrites += 1 }
             case .annotation(let count):
                 length = count
                 let line = rest.extracting(0..<count)
@@ -92,6 +97,13 @@ public struct LogInspection: ~Copyable {
                     needsSum = true
                 }
                 if let bytes = LogAnnotation.synced(in: line) { synced = max(synced, bytes) }
+            case .incomplete where TornRecord.hasUnixLineEnd(rest),
+                .broken where TornRecord.hasUnixLineEnd(rest):
+                damage = (
+                    place, "lines end with LF instead of CR LF: restore the file, or undo the conversion"
+                )
+                hasUnixLineEnds = true
+                continue
             case .incomplete: return taken
             case .broken(let reason):
                 damage = (place, reason)
@@ -112,7 +124,7 @@ public struct LogInspection: ~Copyable {
 
     private mutating func noteEnd() {
         end = place
-        if !needsSum || batchStart == place { certainEnd = place }
+        if !needsSum || batchStart == place { (certainEnd, unsummedWrites) = (place, 0) }
     }
 
     private mutating func noteForeign(_ record: RawSpan) {
@@ -152,6 +164,7 @@ public struct LogInspection: ~Copyable {
     ///   - isAfterRestart: whether the machine has been started anew since the file was written. Perhaps power was cut: then of
     ///     what was not synced any page may be missing, also one before others that are there, and the file ends at the first.
     public func conclude(rest: RawSpan, isAfterRestart: Bool = false) -> Finding {
+        if hasUnixLineEnds, let damage { return broken(damage) }
         let remains = remains ?? self.remains(in: rest)
         let finding = conclude(rest, remains)
         guard isAfterRestart else { return finding }
@@ -159,6 +172,18 @@ public struct LogInspection: ~Copyable {
             return damage >= max(synced, remains.synced) ? .torn(end: end) : finding
         }
         return certainEnd < end ? .torn(end: certainEnd) : finding
+    }
+
+    /// For a file that is torn by `conclude`: the damage, if it has been edited instead. It then ends with several whole commands that
+    /// lack their checksum. A write that a crash interrupts ends in preallocation or with a sector, and hardly with a command.
+    package func editing(fileSize: Int) -> Finding? {
+        guard end == fileSize, fileSize % 512 != 0, unsummedWrites > 1, !hasOneSum else { return nil }
+        return broken(
+            (
+                certainEnd,
+                "\(unsummedWrites) whole commands have no checksum, so the file has been edited; "
+                    + "to load them, append the command SELECT 0 in capital letters"
+            ))
     }
 
     private func remains(in rest: RawSpan) -> LogRemains {
@@ -178,6 +203,15 @@ public struct LogInspection: ~Copyable {
                 damage ?? (place, "a record overlaps the checksum at \(place + check)"))
         }
         if let damage, !remains.isCutOff { return broken(damage) }
+        if damage == nil {
+            if let flaw = TornRecord.flaw(in: rest.extracting(0..<LogRoom.start(in: rest))) {
+                return broken((place, flaw))
+            }
+            if !needsSum, TornRecord.endsWithRecord(rest) {
+                return broken(
+                    (place, "a length reaches beyond the end of the file, over the records behind it"))
+            }
+        }
         // Nobody has been told of a batch whose sum is not there, and half of it may be half of a transaction.
         return .torn(end: certainEnd)
     }

@@ -163,6 +163,8 @@ extension AOFState {
     private func empty(_ increments: [LogManifest.File]) {
         for file in increments {
             let path = shared.folder.path(of: file.name)
+            // A hard link is somebody's backup.
+            if FileRepair.hasOtherNames(path) { continue }
             do throws(DiskError) {
                 try shared.folder.disk.truncate(path, to: 0)
             } catch {

@@ -30,16 +30,6 @@ package struct ForeignRecord: Error {
     private static let remedy =
         "run BGREWRITEAOF on the server that wrote it to get an AOF without this command"
 
-    /// The same for those who only look: nil where a node starts with the record.
-    package static func reason(_ record: Arguments) -> String? {
-        do throws(ForeignRecord) {
-            _ = try command(of: record)
-            return nil
-        } catch {
-            return error.reason
-        }
-    }
-
     /// A known command may bring what is not held.
     private static func obstacle(to command: CommandID, _ record: Arguments) -> RDBError? {
         switch command {

@@ -47,18 +47,14 @@ public struct LogCheck: FileCheck {
         isInUse = Self.isInUse(folder)
         guard name.hasSuffix(".manifest") else {
             let inspector = LogInspector(
-                folder: folder, names: LogNames(stem: name), singlePath: path, disk: disk,
-                obstacle: ForeignRecord.reason)
-            var listed = LogManifest.File(name: name, sequence: 1, kind: .base)
-            listed.core = Self.core(of: name, listedIn: folder)
-            var file = inspector.inspectBase(LogReport.File(listed: listed, path: path))
-            file.mayEndTorn = true
+                folder: folder, names: LogNames(stem: name), singlePath: path, disk: disk)
+            let file = inspector.inspectSingle(core: Self.core(of: name, listedIn: folder))
             (files, report, base) = ([file], nil, try Self.snapshot(in: [file]))
             return
         }
         let inspector = LogInspector(
             folder: folder, names: LogNames(stem: String(name.dropLast(".manifest".count))),
-            singlePath: "", disk: disk, obstacle: ForeignRecord.reason)
+            singlePath: "", disk: disk)
         let found = inspector.inspect(wantsLog: true, loadsTruncated: true, snapshot: .none)
         (files, report) = (found.files, found)
         base = try Self.snapshot(in: found.files)
@@ -97,15 +93,11 @@ public struct LogCheck: FileCheck {
         return base?.isWhole != false && files.allSatisfy { $0.error == nil && $0.finding?.isWhole != false }
     }
 
-    /// A command that this version does not have, or a value that it does not hold.
-    public var obstacle: String? {
-        if let obstacle = base?.obstacle { return obstacle }
-        guard let file = files.first(where: { $0.foreign != nil }), let foreign = file.foreign else {
-            return nil
-        }
-        return
-            "this version of Coronet cannot load it: \(file.path): offset \(foreign.offset): \(foreign.reason)"
-    }
+    /// Values in the base that this version does not hold.
+    public var obstacle: String? { base?.obstacle }
+
+    package var trial: TrialLoad? { isInUse ? nil : TrialLoad(files) }
+    package var verdict: String { "valid" }
 
     /// What was found, line by line.
     public var lines: [String] {
@@ -117,7 +109,7 @@ public struct LogCheck: FileCheck {
             lines += report.problems.filter { problem in !files.contains { problem.hasPrefix($0.path) } }
             for name in report.unlisted { lines.append("\(name): not in the manifest, never loaded") }
         }
-        if !isWhole { lines.append("damaged") } else if obstacle == nil { lines.append("valid") }
+        if !isWhole { lines.append("damaged") }
         return lines
     }
 

@@ -33,9 +33,14 @@ extension LogFolder {
         guard isMissing(names.manifest), let found = try? disk.list(path).map(\.name),
             let bytes = try? disk.read(path(of: names.temporaryManifest), from: 0, count: 16 << 20)
         else { return }
-        if let manifest = try? LogManifest(parsing: bytes), manifest.base != nil, !manifest.increments.isEmpty
-        {
-            return moveBack(path(of: names.temporaryManifest), to: path(of: names.manifest), logger)
+        if let manifest = try? LogManifest(parsing: bytes), !manifest.increments.isEmpty {
+            if manifest.base != nil {
+                return moveBack(path(of: names.temporaryManifest), to: path(of: names.manifest), logger)
+            }
+            // Such increments are empty until their manifest has its name. If they are not, it has been lost.
+            if manifest.increments.contains(where: { (try? disk.size(path(of: $0.name))) ?? 0 > 0 }) {
+                return
+            }
         }
         let removed = remove(found.filter(names.isNumbered).sorted(), logger)
         if !removed.isEmpty {

@@ -135,6 +135,7 @@ package final class LogFolder: Sendable {
         var new = manifest
         let sequence = max(manifest.lastSequence, lastNumber.load(ordering: .relaxed)) + 1
         let name = names.increment(sequence)
+        try setAside(name)
         try disk.create(path(of: name))
         lastNumber.store(sequence, ordering: .relaxed)
         // Recovery requires checksums of a file that names a core.

@@ -30,8 +30,6 @@ public struct LogReport: Sendable {
         var hasOneSum = false
         /// Nothing was written behind it by the same core, so that it may end torn.
         public var mayEndTorn = false
-        /// The first record with which no node starts, and why, if somebody wanted to know.
-        public var foreign: (offset: Int, reason: String)?
         /// Why it could not be read.
         public var error: DiskError?
 
@@ -66,14 +64,11 @@ public struct LogInspector {
     package let disk: any Disk
     /// Who is told how far it is.
     private let logger: Logger?
-    private let obstacle: (Arguments) -> String?
 
     /// Looks at the log in a folder.
     public init(
-        folder: String, names: LogNames, singlePath: String, disk: any Disk, logger: Logger? = nil,
-        obstacle: @escaping (Arguments) -> String? = { _ in nil }
+        folder: String, names: LogNames, singlePath: String, disk: any Disk, logger: Logger? = nil
     ) {
-        self.obstacle = obstacle
         self.folder = folder
         self.logger = logger
         self.names = names
@@ -212,6 +207,24 @@ public struct LogInspector {
         }
     }
 
+    /// Makes a report that has found the single file into the one that a start gets once it has adopted that.
+    func inspectAdopted(_ report: inout LogReport) {
+        let file = inspectSingle()
+        (report.files, report.findings.log, report.findings.base) = ([file], .listed, .there)
+        note(file, &report)
+        judge(file, &report.findings)
+    }
+
+    /// Looks at the file at `singlePath`, as if it were a whole AOF.
+    /// - Parameter core: which has written it, if a manifest says so.
+    func inspectSingle(core: Int? = nil) -> LogReport.File {
+        var listed = LogManifest.File(name: names.stem, sequence: 1, kind: .base)
+        listed.core = core
+        var file = inspectBase(LogReport.File(listed: listed, path: singlePath))
+        file.mayEndTorn = true
+        return file
+    }
+
     /// Looks at a file that may be a snapshot, or begin with one.
     func inspectBase(_ file: LogReport.File, _ progress: InspectionProgress? = nil) -> LogReport.File {
         var file = file
@@ -265,7 +278,7 @@ public struct LogInspector {
     func inspectRecords(_ file: LogReport.File, _ progress: InspectionProgress? = nil) -> LogReport.File {
         var file = file
         var inspection = LogInspection(
-            from: file.recordsStart, isOurs: file.listed.core != nil, obstacle: obstacle)
+            from: file.recordsStart, isOurs: file.listed.core != nil)
         var window = ByteBuffer()
         var offset = file.recordsStart
         do throws(DiskError) {
@@ -282,15 +295,13 @@ public struct LogInspector {
             file.error = error
             return file
         }
-        file.finding = inspection.conclude(
-            rest: window.bytes, isAfterRestart: file.listed.boot.map { $0 != disk.boot } ?? false)
+        let isAfterRestart = file.listed.boot.map { $0 != disk.boot } ?? false
+        let editing = isAfterRestart ? nil : inspection.editing(fileSize: file.size)
+        file.finding = editing ?? inspection.conclude(rest: window.bytes, isAfterRestart: isAfterRestart)
         file.records = inspection.records
         file.recordsEnd = inspection.end
         file.hasSums = inspection.hasSums
         file.hasOneSum = inspection.hasOneSum
-        // A damaged word is none of another version.
-        let end = file.hasOneSum ? file.recordsEnd : file.finding?.end ?? 0
-        file.foreign = inspection.foreign.flatMap { $0.offset < end ? $0 : nil }
         return file
     }
 }

@@ -15,6 +15,9 @@ extension Snapshots {
         if job.incoming != nil { return actions.request(.fullSyncLoaded(outcome.summary)) }
         status.endLoad(nowSeconds: moment.unixSeconds)
         if let failure = outcome.failure {
+            if let trial = status.trial.withLock({ $0 }) {
+                return trial.snapshotFailed(failure, path: job.path)
+            }
             logFailure(failure, of: job)
             if let waiter = job.waiter { refuseReload(waiter) }
             // Without its data the node would look empty, and its next snapshot would replace the file.

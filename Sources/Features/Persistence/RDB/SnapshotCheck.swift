@@ -30,6 +30,9 @@ public struct SnapshotCheck: FileCheck {
         return "this version of Coronet cannot load it: it holds \(held.joined(separator: ", "))"
     }
 
+    package var trial: TrialLoad? { TrialLoad(snapshot: path, size: size) }
+    package var verdict: String { "a node can load it" }
+
     private static func name(ofType type: UInt8) -> String { RDB.typeName(type) ?? "type \(type)" }
 
     /// The command that repairs it, and what that does.

@@ -12,13 +12,16 @@ package enum SnapshotRemains {
 
     /// Removes what nobody writes any more, and says so.
     /// - Parameter mayOwn: this process has not begun a snapshot yet. Once it has, that may be what has its number.
+    /// - Parameter snapshot: `dbfilename`, which stays whatever it is called.
     /// - Returns: after how many seconds there may be more to remove; nil if all is gone.
-    package static func remove(from folder: String, mayOwn: Bool, _ disk: any Disk, _ logger: Logger)
+    package static func remove(
+        from folder: String, mayOwn: Bool, besides snapshot: String = "", _ disk: any Disk, _ logger: Logger
+    )
         -> Int64?
     {
         guard let entries = try? disk.list(folder) else { return nil }
         var secondsLeft: Int64?
-        for entry in entries where isOrphan(entry.name, mayOwn: mayOwn) {
+        for entry in entries where entry.name != snapshot && isOrphan(entry.name, mayOwn: mayOwn) {
             let path = "\(folder)/\(entry.name)"
             do throws(DiskError) {
                 let idleSeconds = try disk.idleSeconds(path)

@@ -33,6 +33,8 @@ package final class SnapshotStatus: Sendable {
 
     /// The file that is being loaded.
     package let load = Mutex<LoadJob?>(nil)
+    /// Set in a node that only tries to load files.
+    let trial = Mutex<TrialLoad?>(nil)
     /// How far the last load was when it ended: the cores learn of the end one by one, and an AOF replay counts on from there.
     let loaded: Mutex<LoadFigures>
     /// The temporary file of the job under way: removed if the node ends before it does.

@@ -74,6 +74,15 @@ package enum ProcessReport {
         return String(decoding: path.prefix(max(0, count)).map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }()
 
+    /// The lower of `ulimit -v` and `ulimit -d`.
+    package static var mappedBytesMax: UInt64 {
+        [RLIMIT_AS, RLIMIT_DATA].reduce(UInt64.max) { least, resource in
+            var limit = rlimit()
+            let isKnown = unsafe getrlimit(__rlimit_resource_t(resource.rawValue), &limit) == 0
+            return isKnown ? min(least, UInt64(limit.rlim_cur)) : least
+        }
+    }
+
     /// Lets this process open so many files. Returns how many it may open, which is less if the system says no.
     package static func raiseDescriptorLimit(to wanted: UInt) -> UInt {
         let resource = __rlimit_resource_t(RLIMIT_NOFILE.rawValue)

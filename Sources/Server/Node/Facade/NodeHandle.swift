@@ -63,6 +63,8 @@ package struct NodeHandle: Sendable {
         return !preparation.isRefused(withinMillis: Self.preparationMillisMax)
     }
 
+    package func prepare(_ trial: TrialLoad) { trial.prepare(context.aof, context.persistence) }
+
     package var coreCount: Int { context.coreCount }
     package var admin: SharedAdministration { context.admin }
     package var tls: SharedTLS { context.tls }

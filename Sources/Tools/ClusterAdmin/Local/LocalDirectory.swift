@@ -48,8 +48,12 @@ struct LocalDirectory {
         let lines = ([["dir", home(of: node)]] + directives).map {
             $0.map(ConfigLine.quoted).joined(separator: " ") + "\n"
         }
-        try Self.write(
-            "# Rewritten by every `coronet cluster local`.\n" + lines.joined(), to: configFile(of: node))
+        let (file, mark) = (configFile(of: node), "# Rewritten by every `coronet cluster local`.\n")
+        if Self.exists(file), try !Self.read(file).hasPrefix(mark) {
+            throw AdminError(
+                "\(file) was not written by `coronet cluster local`; move it away, or use another --dir")
+        }
+        try Self.write(mark + lines.joined(), to: file)
     }
 
     /// The last lines of a node's log, indented, for an error message.

@@ -73,6 +73,7 @@ package final class Replay {
     {
         guard reply.byteCount > 0, reply.byte(at: 0) == UInt8(ascii: "-") else { return }
         let error = String(decoding: reply.copied().dropFirst().prefix { $0 != 0x0D }, as: UTF8.self)
+        if error.hasPrefix("OOM ") { job.lacksMemory.store(true, ordering: .relaxed) }
         if error.hasPrefix("OOM ") || error == "ERR syntax error" || error == "ERR Bad data format" {
             throw failure(of: record, "'\(arguments[0].text)' answers: \(error)")
         }
@@ -132,6 +133,7 @@ package final class Replay {
             try judge(reply.buffer.bytes, to: record, arguments)
             for write in writes where job.owner(of: arguments[write.keyIndex]) == core {
                 guard MultiKey.apply(write, of: call, on: &shard, effects: &unread) else {
+                    job.lacksMemory.store(true, ordering: .relaxed)
                     throw failure(of: record, "no memory")
                 }
             }

@@ -51,6 +51,9 @@ package final class ReplayJob: Sendable {
         return other.map { place.end <= $0.end } ?? false
     }
 
+    /// A record has failed because a shard is full.
+    let lacksMemory = Atomic<Bool>(false)
+
     /// Records that change nothing, because they answer an error.
     private let skipped = Atomic<Int>(0)
     /// So many of them are logged one by one.

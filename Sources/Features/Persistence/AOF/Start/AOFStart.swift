@@ -37,14 +37,17 @@ extension AOFStart {
             snapshot: snapshot(settings.snapshotFile, disk, logger))
         let decision = report.findings.decision
         for problem in report.problems { logger.error("append-only file: \(problem)") }
-        folder.remove(report.unlisted.filter { folder.names.isTemporary($0) }, logger)
+        // A temporary manifest may help whoever has to repair the folder.
+        if decision.outcome != .refuse {
+            folder.remove(report.unlisted.filter(folder.names.isTemporary), logger)
+        }
         switch decision.outcome {
         case .empty, .snapshot: return settings.log.isOn ? .replay([], base: nil, cuts: []) : .off
         case .snapshotThenLog: return .beginWithData(snapshot: settings.snapshotFile)
         case .adopt: return adopt(folder, disk, logger) ? prepare(settings, folder, disk, logger) : nil
         case .log, .cutThenLog:
             folder.take(report.manifest)
-            return .replay(filesToReplay(report), base: snapshotBase(report), cuts: cuts(report))
+            return .replay(filesToReplay(report.files), base: snapshotBase(report.files), cuts: cuts(report))
         case .refuse:
             logger.critical(
                 "not started (row \(decision.row) of the recovery table). \(remedy(decision.row, settings, folder))"
@@ -68,8 +71,8 @@ extension AOFStart {
         }
     }
 
-    private static func filesToReplay(_ report: LogReport) -> [ReplayJob.File] {
-        report.files.compactMap { file in
+    static func filesToReplay(_ files: [LogReport.File]) -> [ReplayJob.File] {
+        files.compactMap { file in
             guard let finding = file.finding, finding.end > file.recordsStart else { return nil }
             let writer = file.listed.core.map { (core: $0, generation: file.listed.sequence - Int64($0)) }
             return ReplayJob.File(
@@ -85,8 +88,8 @@ extension AOFStart {
     }
 
     /// The base, if it is a snapshot or begins with one.
-    static func snapshotBase(_ report: LogReport) -> ReplayJob.File? {
-        report.files.first { $0.listed.kind == .base && ($0.finding == nil || $0.recordsStart > 0) }
+    static func snapshotBase(_ files: [LogReport.File]) -> ReplayJob.File? {
+        files.first { $0.listed.kind == .base && ($0.finding == nil || $0.recordsStart > 0) }
             .map { ReplayJob.File(path: $0.path, end: $0.finding == nil ? $0.size : $0.recordsStart) }
     }
 

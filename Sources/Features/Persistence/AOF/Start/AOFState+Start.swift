@@ -44,6 +44,9 @@ extension AOFState {
 
     /// The AOF has been replayed on all cores, or cannot be.
     mutating func replayEnded(_ failure: String?, at moment: Moment) {
+        if let trial = snapshots.trial.withLock({ $0 }) {
+            return trial.replayEnded(shared.replay.withLock { $0 }, failure: failure)
+        }
         if let failure { return refuseStart("not started. \(failure)") }
         if let load = shared.loadFigures(snapshots, nowSeconds: moment.now.rawValue / 1000) {
             snapshots.loaded.withLock { $0 = load }
@@ -115,8 +118,14 @@ extension AOFState {
             do throws(DiskError) {
                 try truncate(cut)
             } catch {
-                return refuseStart("\(cut.path) cannot be truncated: \(error)")
+                return refuseStart("the end of \(cut.path) cannot be saved and truncated: \(error)")
             }
+        }
+        do throws(DiskError) {
+            try folder.setAsideUnlisted(besides: folder.manifest, logger)
+        } catch {
+            return refuseStart(
+                "files in \(folder.path) that the manifest does not list cannot be renamed: \(error)")
         }
         let removed = folder.removeHistory(logger) + folder.removeUnlisted(logger)
         if !removed.isEmpty {
@@ -138,11 +147,25 @@ extension AOFState {
         let disk = shared.folder.disk
         if cut.isTorn {
             let lost = try disk.recordBytes(of: cut.path, behind: cut.end, size: cut.size)
+            var saved = ""
+            if lost > 0 { saved = try ", which are saved in " + saveEnd(of: cut, bytes: lost) }
             logger.warning(
-                "append-only file: \(cut.path) ends in \(lost > 0 ? "the middle of a record" : "zeros"): truncated at offset \(cut.end) (\(lost) bytes lost); set aof-load-truncated to no to refuse instead"
+                "append-only file: \(cut.path) ends in \(lost > 0 ? "the middle of a record" : "zeros"): truncated at offset \(cut.end) (\(lost) bytes lost)\(saved); set aof-load-truncated to no to refuse instead"
             )
         }
         try disk.truncate(cut.path, to: cut.end)
+    }
+
+    /// Copies what a cut removes. Returns the path of the copy.
+    private func saveEnd(of cut: AOFStart.Cut, bytes: Int) throws(DiskError) -> String {
+        let part = cut.end..<cut.end + bytes
+        do throws(DiskError) {
+            return try shared.folder.saveCopy(of: part, in: cut.path)
+        } catch  where error.errno == ENOSPC || error.errno == EDQUOT {
+            // On a full disk the preallocation behind it makes room.
+            try shared.folder.disk.truncate(cut.path, to: part.upperBound)
+            return try shared.folder.saveCopy(of: part, in: cut.path)
+        }
     }
 
     /// On every core, in a step on all shards.

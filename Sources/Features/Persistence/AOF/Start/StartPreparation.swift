@@ -49,8 +49,10 @@ package final class StartPreparation: Sendable {
 
     private func run(_ gate: StartGate, _ isStopping: () -> Bool, _ stopNode: () -> Void) {
         let isReady = (!settings.log.isOn || claimFolder(isStopping)) && decide()
-        let (folder, disk) = (workingFolder(), aof.folder.disk)
-        var secondsLeft = isReady ? SnapshotRemains.remove(from: folder, mayOwn: true, disk, logger) : nil
+        let (folder, disk, snapshot) = (workingFolder(), aof.folder.disk, settings.snapshotFile)
+        var secondsLeft =
+            isReady
+            ? SnapshotRemains.remove(from: folder, mayOwn: true, besides: snapshot, disk, logger) : nil
         if isReady {
             aof.isPreparing.store(false, ordering: .releasing)
         } else {
@@ -63,7 +65,7 @@ package final class StartPreparation: Sendable {
         // writes, since another system may share this folder. Nothing waits for this thread, so it sleeps.
         while let seconds = secondsLeft {
             sleep(UInt32(seconds))
-            secondsLeft = SnapshotRemains.remove(from: folder, mayOwn: false, disk, logger)
+            secondsLeft = SnapshotRemains.remove(from: folder, mayOwn: false, besides: snapshot, disk, logger)
         }
     }
 
