@@ -4,7 +4,7 @@ import contextlib
 import os
 import subprocess
 import sys
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 import pytest
@@ -15,6 +15,7 @@ from support.proxy import Proxy
 
 HERE = Path(__file__).parent
 DEBIAN_PYTHON = "/usr/bin/python3"
+PYPI_PYTHON = str(HERE.parents[1] / ".build-tests/job-queues/bin/python")
 SPLIT = ("--split-transactions",)
 
 
@@ -28,6 +29,7 @@ class Application:
     is_long: bool = True
     # Succeeds where `tuning/setup long` has installed the library.
     probe: list | None = None
+    environment: dict = field(default_factory=dict)
 
 
 APPLICATIONS = {
@@ -46,6 +48,12 @@ APPLICATIONS = {
     "celery": Application(
         [DEBIAN_PYTHON, "celery_jobs.py"], "49 2470", SPLIT, folder="job_queues",
         worker=[DEBIAN_PYTHON, "-m", "celery", "-A", "celery_jobs", "worker", "--pool", "solo", "--without-mingle"]),
+    "rq-from-pypi": Application([PYPI_PYTHON, "rq_jobs.py"], "55 True 6", environment={"RQ_KEY_PREFIX": "{rq}"}),
+    "rq-from-pypi-one-queue": Application(
+        [PYPI_PYTHON, "rq_one_queue.py"], "102 True 8 1", is_long=False, environment={"RQ_KEY_PREFIX": "{rq}"}),
+    "celery-from-pypi": Application(
+        [PYPI_PYTHON, "celery_jobs.py"], "49 2470", folder="job_queues", environment={"KEY_PREFIX": "{celery}:"},
+        worker=[PYPI_PYTHON, "-m", "celery", "-A", "celery_jobs", "worker", "--pool", "solo"]),
     "sidekiq": Application(
         ["ruby", "sidekiq_jobs.rb"], "2870 0", SPLIT, folder="job_queues",
         worker=["sidekiq", "-r", "./sidekiq_jobs.rb", "-c", "4", "-q", "urgent", "-q", "default"]),
@@ -65,7 +73,7 @@ def check(application, server, folder):
     if application.probe and subprocess.run(application.probe, capture_output=True, timeout=60).returncode:
         pytest.skip("its library is not installed: run tuning/setup long")
     settings = {"REDIS_URL": f"redis://127.0.0.1:{server.port}/0", "PYTHONDONTWRITEBYTECODE": "1", "NODE_PATH": "/usr/share/nodejs"}
-    options = {"cwd": HERE / application.folder, "env": {**os.environ, **settings}}
+    options = {"cwd": HERE / application.folder, "env": {**os.environ, **settings, **application.environment}}
     log = folder / "worker.log"
     with contextlib.ExitStack() as stack:
         output = stack.enter_context(log.open("w"))

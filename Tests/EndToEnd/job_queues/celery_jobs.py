@@ -5,6 +5,9 @@ import os
 from celery import Celery, chord
 
 app = Celery("celery_jobs", broker=os.environ["REDIS_URL"], backend=os.environ["REDIS_URL"])
+if prefix := os.environ.get("KEY_PREFIX"):
+    app.conf.broker_transport_options = {"global_keyprefix": prefix}
+    app.conf.result_backend_transport_options = {"global_keyprefix": prefix}
 
 
 @app.task(name="square")
@@ -20,3 +23,5 @@ def total(numbers: list[int]) -> int:
 if __name__ == "__main__":
     print(square.apply_async((7,), priority=6, countdown=0.2).get(timeout=60))
     print(chord(square.s(number) for number in range(20))(total.s()).get(timeout=60))
+    if prefix:
+        assert app.control.ping(timeout=60, limit=1), "the worker does not answer remote control"
