@@ -261,10 +261,37 @@ struct ArenaTests {
                 for handle in handles { arena.free(handle) }
             }
         }
-        #expect(arena.usedBytes == 0 && arena.heldBytes > 32 << 20)
+        #expect(arena.usedBytes == 0 && arena.heldBytes > 16 << 20)
         let one = arena.allocate(100, heap: 3)
-        #expect(arena.returnEmptySlabs() == 8 * BlockSize.classCount - 1)
+        #expect(
+            arena.returnEmptySlabs() == 2 * BlockSize.classCount - 1, "those of heap 0, and the shared ones")
         #expect(one != nil && arena.heldBytes <= 64 << 10 && arena.checkInvariants() == [])
+    }
+
+    /// Each heap has one block of every small size; then one grows and shrinks again.
+    @Test func smallHeapsShareSlabs() throws {
+        var arena = makeArena(256 << 20, heaps: 500)
+        for heap in 1..<500 {
+            for size in stride(from: 24, to: 1000, by: 40) {
+                _ = try present(arena.allocate(size, heap: heap))
+            }
+        }
+        #expect(arena.heldBytes < arena.usedBytes * 5 / 4)
+        let small = arena.usedBytes(ofHeap: 7)
+        let blocks = try (0..<2000).map { _ in try present(arena.allocate(1000, heap: 7)) }
+        #expect(
+            blocks.count { arena.heap(of: $0) == 7 } == 2000
+                && arena.usedBytes(ofHeap: 7) == small + 2000 * 1024)
+        for (number, block) in blocks.enumerated() where number % 100 != 99 { arena.free(block) }
+        let moving = arena.markLeaving(heap: 7)
+        #expect(moving == 18, "all that are not in shared slabs go back there")
+        arena.unmarkLeaving(heap: 7)
+        #expect(arena.checkInvariants() == [])
+        let before = arena.usedBytes
+        arena.reset(heap: 8)
+        #expect(arena.usedBytes == before - small && arena.usedBytes(ofHeap: 9) == small)
+        for heap in 0..<500 { arena.reset(heap: heap) }
+        #expect(arena.usedBytes == 0 && arena.heldBytes == 0 && arena.checkInvariants() == [])
     }
 
     /// Pages of empty slabs are no reason to refuse a block.

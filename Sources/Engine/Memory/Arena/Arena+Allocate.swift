@@ -15,6 +15,7 @@ extension Arena {
         // Unsafe: span numbers in lists are numbers of live spans (checkInvariants holds them to it).
         var index = unsafe lists[list]
         if index == Span.none {
+            if mayShare(1, of: sizeClass, heap: heap) { return allocateShared(size, sizeClass, heap: heap) }
             guard let opened = openSlab(sizeClass, heap: heap) else { return nil }
             index = opened
         }
@@ -65,7 +66,8 @@ extension Arena {
         unsafe span.pointee.heap = UInt16(truncatingIfNeeded: heap)
         unsafe span.pointee.freeHead = 0
         unsafe span.pointee.blocksUsed = 0
-        unsafe span.pointee.blocksFresh = UInt16(slabCapacity(sizeClass))
+        unsafe span.pointee.blocksFresh = UInt16(slabCapacity(sizeClass, heap: heap))
+        unsafe lists[hasHadSlabs(heap)] = 1
         let first = unsafe Int(span.pointee.firstPage)
         for page in first..<first + pages { unsafe pageMap[page] = index }
         link(index, into: listIndex(heap, sizeClass))
@@ -73,8 +75,9 @@ extension Arena {
         return index
     }
 
-    func slabCapacity(_ sizeClass: Int) -> Int {
-        BlockSize.spanPages(ofClass: sizeClass) &<< Arena.pageShift / BlockSize.size(ofClass: sizeClass)
+    func slabCapacity(_ sizeClass: Int, heap: Int) -> Int {
+        let bytes = BlockSize.size(ofClass: sizeClass) &+ (heap == sharedHeap ? Arena.linkBytes : 0)
+        return BlockSize.spanPages(ofClass: sizeClass) &<< Arena.pageShift / bytes
     }
 
     func listIndex(_ heap: Int, _ sizeClass: Int) -> Int {

@@ -57,13 +57,14 @@ extension Arena {
         }
         if blocks != blockCount { faults.append("there are \(blocks) blocks, but \(blockCount) are counted") }
         checkLists(into: &faults)
+        checkSharedBlocks(into: &faults)
         return faults
     }
 
     /// A slab's used, fresh and freed blocks make up all of its blocks.
     private func checkSlab(_ index: UInt32, _ span: Span, into faults: inout [String]) {
         let sizeClass = Int(span.sizeClass)
-        let capacity = slabCapacity(sizeClass)
+        let capacity = slabCapacity(sizeClass, heap: Int(span.heap))
         let first = span.firstPage << pageGranuleShift
         var freed = 0
         var next = span.freeHead
@@ -88,7 +89,8 @@ extension Arena {
 
     /// Every list holds spans of its kind, doubly linked.
     private func checkLists(into faults: inout [String]) {
-        for list in 0..<Arena.binCount + heapCount * Arena.heapStride {
+        for list in 0..<Arena.binCount + heapCount * Arena.heapStride
+        where (list - Arena.binCount) % Arena.heapStride < Arena.listCount {
             var previous = Span.none
             var index = unsafe lists[list]
             while index != Span.none {

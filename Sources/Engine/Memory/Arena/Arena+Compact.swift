@@ -16,9 +16,19 @@ extension Arena {
     /// have to move. Looks at 4096 slabs of each class at most: the next plan begins behind them.
     public mutating func markLeaving(heap: Int) -> Int {
         precondition(heap < heapCount, "compacting a heap that does not exist")
+        guard unsafe lists[hasHadSlabs(heap)] != 0 else { return 0 }
         var blocks = 0
         for sizeClass in 0..<BlockSize.classCount { blocks += markLeaving(sizeClass, heap: heap) }
         return blocks
+    }
+
+    /// `markLeaving` for the slabs that heaps share.
+    package mutating func markSharedLeaving() -> Int {
+        sharedHeap < heapCount ? markLeaving(heap: sharedHeap) : 0
+    }
+
+    package mutating func unmarkSharedLeaving() {
+        if sharedHeap < heapCount { unmarkLeaving(heap: sharedHeap) }
     }
 
     /// Takes the marks off the slabs that are not empty yet.
@@ -45,10 +55,19 @@ extension Arena {
 
     private mutating func markLeaving(_ sizeClass: Int, heap: Int) -> Int {
         let list = listIndex(heap, sizeClass)
-        let capacity = slabCapacity(sizeClass)
+        let capacity = slabCapacity(sizeClass, heap: heap)
         let first = whereToBegin(list, sizeClass, heap: heap)
         let survey = survey(from: first, capacity)
         surveyed[list] = survey.end == Span.none ? nil : survey.end
+        // What is left of a heap's blocks of this size goes back into shared slabs.
+        if case let left = survey.slabs * capacity - survey.free, left <= capacity, survey.end == Span.none,
+            unsafe first == lists[list], mayShare(left, of: sizeClass, heap: heap)
+        {
+            while case let index = unsafe lists[list], index != Span.none {
+                leave(index, from: list, heap: heap)
+            }
+            return left
+        }
         let blockBytes = BlockSize.size(ofClass: sizeClass)
         let spanBytes = BlockSize.spanPages(ofClass: sizeClass) << Arena.pageShift
         guard survey.slabs > 1, survey.free * blockBytes >= 2 * spanBytes else { return 0 }

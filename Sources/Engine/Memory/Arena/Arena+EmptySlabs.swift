@@ -6,13 +6,19 @@ extension Arena {
     @discardableResult
     public mutating func returnEmptySlabs() -> Int {
         var count = 0
-        for heap in 0..<heapCount {
-            for sizeClass in 0..<BlockSize.classCount {
-                let index = unsafe lists[listIndex(heap, sizeClass)]
-                guard index != Span.none, unsafe spans[Int(index)].blocksUsed == 0 else { continue }
-                returnSlab(index, from: listIndex(heap, sizeClass))
-                count += 1
-            }
+        for heap in 0..<heapCount { count += returnEmptySlabs(of: heap) }
+        return count
+    }
+
+    @discardableResult
+    mutating func returnEmptySlabs(of heap: Int) -> Int {
+        guard unsafe lists[hasHadSlabs(heap)] != 0 else { return 0 }
+        var count = 0
+        for sizeClass in 0..<BlockSize.classCount {
+            let index = unsafe lists[listIndex(heap, sizeClass)]
+            guard index != Span.none, unsafe spans[Int(index)].blocksUsed == 0 else { continue }
+            returnSlab(index, from: listIndex(heap, sizeClass))
+            count += 1
         }
         return count
     }

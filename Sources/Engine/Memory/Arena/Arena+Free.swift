@@ -31,6 +31,7 @@ extension Arena {
             unsafe span.pointee.freeHead == 0
             && span.pointee.blocksFresh == 0
         precondition(unsafe span.pointee.blocksUsed > 0, "freeing into a slab that has no block in use")
+        if heap == sharedHeap { unlinkShared(handle, sizeClass) }
         // Unsafe: the block is ours again; its first word links the slab's free blocks.
         let first = unsafe span.pointee.firstPage &<< pageGranuleShift
         unsafe addresses.address(of: handle).storeBytes(of: span.pointee.freeHead, as: UInt32.self)
@@ -57,7 +58,8 @@ extension Arena {
     public func heap(of handle: Handle) -> Int {
         let page = handle.rawValue >> pageGranuleShift
         precondition(page < frontier, "asking for the heap of a handle beyond the arena's frontier")
-        return unsafe Int(spans[Int(pageMap[Int(page)])].heap)
+        let heap = unsafe Int(spans[Int(pageMap[Int(page)])].heap)
+        return heap == sharedHeap ? self.heap(ofShared: handle) : heap
     }
 
     /// Lets a block beyond `BlockSize.slabMax` belong to another heap. Smaller ones share their pages with others of theirs.
@@ -75,7 +77,8 @@ extension Arena {
 
     /// Gives up every block of a heap at once, in time by the span.
     public mutating func reset(heap: Int) {
-        precondition(heap < heapCount, "resetting a heap that does not exist")
+        precondition(heap < sharedHeap, "resetting a heap that does not exist")
+        freeSharedBlocks(of: heap)
         for list in listsOfSpans(heap) {
             while true {
                 let index = unsafe lists[list]
@@ -92,7 +95,7 @@ extension Arena {
     /// The sizes of a heap's blocks, in bytes; in time by the span.
     public func usedBytes(ofHeap heap: Int) -> Int {
         precondition(heap < heapCount, "asking for a heap that does not exist")
-        var sum = 0
+        var sum = sharedBytes(of: heap)
         for list in listsOfSpans(heap) {
             var index = unsafe lists[list]
             while index != Span.none {

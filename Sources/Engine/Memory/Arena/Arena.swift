@@ -8,7 +8,7 @@ import Synchronization
 ///  pageMap  | one UInt32 for each page: the index of its span (exact at a span's first and last page,
 ///  |          and at every page of a slab)
 ///  spans    | 32 bytes for each span: free run, slab of one size class, or run of pages for one large block
-///  heaps    | for each heap: lists of its slabs with room, its full slabs by class, and its runs
+///  heaps    | for each heap: lists of its slabs with room, its full slabs by class, its runs, and its blocks in shared slabs
 /// ```
 /// A *heap* is a set of blocks that can be given up together (one heap per database): flushing costs time by the
 /// span, not by the block. Freed pages stay dirty for reuse until `giveBack` returns them to the kernel, in
@@ -71,6 +71,7 @@ import Synchronization
         precondition(heaps >= 1 && heaps <= 32768, "an arena has 1 to 32768 heaps")
         let bytes = (byteCount + Arena.pageBytes - 1) & ~(Arena.pageBytes - 1)
         let pages = bytes / Arena.pageBytes
+        let heapCount = min(heaps + 1, 32768)
         var shift = 3
         while bytes >> shift > 1 << 32 { shift += 1 }
         precondition(shift <= 6, "an arena is at most 256 GiB")
@@ -79,7 +80,7 @@ import Synchronization
             let spanRegion = Region(
                 byteCount: (pages + 2) * MemoryLayout<Span>.stride, alignment: 4096, numaNode: numaNode),
             let listRegion = Region(
-                byteCount: (Arena.binCount + heaps * Arena.heapStride) * 4, alignment: 4096,
+                byteCount: (Arena.binCount + heapCount * Arena.heapStride) * 4, alignment: 4096,
                 numaNode: numaNode)
         else { return nil }
         // Unsafe: fresh mappings are zero, which is a valid UInt32 and a valid unused Span.
@@ -87,7 +88,7 @@ import Synchronization
         unsafe self.pageMap = pageMapRegion.base.bindMemory(to: UInt32.self, capacity: pages + 1)
         unsafe self.spans = spanRegion.base.bindMemory(to: Span.self, capacity: pages + 2)
         unsafe self.lists = listRegion.base.bindMemory(
-            to: UInt32.self, capacity: Arena.binCount + heaps * Arena.heapStride)
+            to: UInt32.self, capacity: Arena.binCount + heapCount * Arena.heapStride)
         unsafe feeder = PageFeeder(base: region.base, byteCount: bytes, enabled: hugePages)
         self.region = region
         self.pageMapRegion = pageMapRegion
@@ -96,10 +97,14 @@ import Synchronization
         self.granuleShift = shift
         pageCount = UInt32(pages)
         pageLimit = UInt32(min(pages, (limit ?? bytes) / Arena.pageBytes))
-        self.heapCount = heaps
+        self.heapCount = heapCount
+        sharedHeap = heaps
     }
 
+    /// Includes `sharedHeap`, if a span can name that.
     let heapCount: Int
+    /// The heap that the shared slabs hang in: see `Arena+SharedSlabs`.
+    let sharedHeap: Int
     /// By how many bits the number of a page is shorter than that of its first granule.
     @inline(__always) var pageGranuleShift: UInt32 { UInt32(Arena.pageShift &- granuleShift) }
 
@@ -128,7 +133,9 @@ import Synchronization
     static var pageBytes: Int { 4096 }
     static var pageShift: Int { 12 }
     static var binCount: Int { 128 }
-    static var heapStride: Int { 192 }
+    static var heapStride: Int { 256 }
+    /// A heap's first so many words are lists of spans.
+    static var listCount: Int { runList + 2 }
     static var runList: Int { 2 * BlockSize.classCount }
 
     mutating func count(_ bytes: Int, blocks: Int) {
