@@ -131,9 +131,10 @@ package enum NodeProgram {
         _ node: NodeHandle, _ gate: StartGate, _ sink: LogSink, _ logger: Logger,
         _ notifier: inout ServiceNotifier
     ) {
+        var trimmer = HeapTrimmer()
         while true {
-            switch Signals.next(withinNanos: notifier.intervalNanos) {
-            case .nothing: break
+            switch Signals.next(withinNanos: min(notifier.intervalNanos ?? .max, HeapTrimmer.intervalNanos)) {
+            case .nothing: trimmer.trimIfDue { SystemClock.monotonic.nanoseconds }
             case .reopenLog:
                 sink.reopen()
                 node.reloadCertificates()
