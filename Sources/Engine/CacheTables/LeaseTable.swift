@@ -157,7 +157,7 @@ package struct LeaseTable {
         }
     }
 
-    /// Removes expired leases, and frees the table once it is empty.
+    /// Removes expired leases, and shrinks the table once it is nearly empty.
     package mutating func sweep(at now: Int64) {
         if now >= earliestDeadline {
             (sweptAt, earliestDeadline) = (now, .max)
@@ -172,7 +172,9 @@ package struct LeaseTable {
             for name in expired { removeIfExpired(name, at: now) }
         }
         stampede.sweep(at: now)
-        if leases.isEmpty { leases = [:] }
+        if leases.count <= leases.capacity / 8 {
+            leases = Dictionary(uniqueKeysWithValues: leases.lazy.map { $0 })
+        }
     }
 
     private mutating func insert(_ lease: Lease, _ name: LeaseName, at now: Int64) -> Bool {

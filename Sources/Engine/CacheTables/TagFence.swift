@@ -4,6 +4,8 @@
 /// Bound: twice `namesMax` tags, and `prefixesMax` prefixes. What is forgotten fences all tagged loads that began before it.
 package struct TagFence {
     package static var namesMax: Int { 32_768 }
+    /// Lower under `maxmemory`.
+    package var namesMax = Self.namesMax
     package static var prefixesMax: Int { 256 }
 
     /// The last token that had been granted when a tag was invalidated.
@@ -22,7 +24,7 @@ package struct TagFence {
     }
 
     package mutating func note(tag: LeaseName, after token: Int64) {
-        if recent.count >= Self.namesMax {
+        if recent.count >= namesMax {
             floor = max(floor, latestOfOlder)
             (older, recent, latestOfOlder) = (recent, [:], token)
         }

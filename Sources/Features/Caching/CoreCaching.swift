@@ -114,23 +114,25 @@ package struct CoreCaching {
         (self.id, self.coreCount, self.shared, self.settings) = (id, coreCount, shared, settings)
     }
 
+    var shares: TableShares { TableShares(maxMemory: maxMemory, coreCount: coreCount) }
+
     /// Follows the settings and the shard's role.
     package mutating func apply(
         _ settings: CachingSettings, maxMemory: Int, on shard: inout Shard,
         at now: UnixMillis
     ) {
         (self.settings, self.maxMemory) = (settings, maxMemory)
-        shard.observation.leases.countMax = (settings.leasesMax - 1) / coreCount + 1
+        shard.observation.leases.countMax = min((settings.leasesMax - 1) / coreCount + 1, shares.leases)
+        shard.tagging.fence.namesMax = shares.fencedTags
         shard.tagging.countMax = settings.tagsMax
         if shard.isReplica { shard.observation.leases.voidExplicit() }
         if shard.observation.leases.refusal != nil { shard.observation.leases.voidAll { _, _ in true } }
         stampedePrefixes = StampedePrefixes(settings.stampedePrefixes)
         shard.observation.leases.setStampedePrefixes(stampedePrefixes)
         shard.observation.leases.stampede.leaseMillis = Int64(settings.stampedeLeaseMillis)
-        // Plain reads leave half of the table to LEASE.GET. With their history they take about a 32nd of `maxmemory` at most.
+        // Plain reads leave half of the table to LEASE.GET.
         shard.observation.leases.stampede.countMax = max(
-            1,
-            min(shard.observation.leases.countMax / 2, maxMemory > 0 ? (maxMemory / coreCount) >> 13 : .max))
+            1, min(shard.observation.leases.countMax / 2, shares.implicitLeases))
         if !settings.copiesHotKeys { chooseCopiedKeys(on: &shard, at: now) }
         guard settings.samplesKeys != (shard.observation.sketch != nil) else { return }
         shard.observation.sketch = settings.samplesKeys ? HotKeySketch() : nil

@@ -37,8 +37,9 @@ extension CoreCaching {
         let limit = settings.trackedKeysMax
         let keysMax = limit == 0 ? Int.max : (limit - 1) / coreCount + 1
         // Long keys and many readers per key must not lift the limit.
+        let bytesMax = keysMax > .max / 1024 ? .max : max(1 << 20, keysMax * 1024)
         isTrimming = shard.observation.tracking.trim(
-            keysMax: keysMax, bytesMax: keysMax > .max / 1024 ? .max : max(1 << 20, keysMax * 1024))
+            keysMax: keysMax, bytesMax: min(bytesMax, shares.trackingBytes))
         dispatchInvalidations(of: &shard, at: instant, endsTurn: true)
         if let flush, instant >= flush.deadline { invalidateEverything() }
     }
