@@ -143,7 +143,7 @@ def test_out_of_files_new_clients_are_refused_and_old_ones_served(nodes):
         replies = [client.ask("PING") for client in crowd]
         refusals = [reply for reply in replies if reply != b"PONG"]
         assert len(refusals) > 172 and all(isinstance(reply, ErrorReply) and "open files" in reply for reply in refusals)
-        for client in [client for client, reply in zip(crowd, replies) if reply == b"PONG"]:
+        for client in [client for client, reply in zip(crowd, replies, strict=True) if reply == b"PONG"]:
             client.send(encode("BLPOP", "jobs", 0))
         proxy.wait_for_log(re.compile(r"\d: the proxy is short of open files"))
         assert [old.ask("SET", next(node.keys()), 1) for node in nodes] == [b"OK", b"OK"]

@@ -114,7 +114,7 @@ def is_told(client):
 
 def start_waiting(stack, proxy, commands):
     clients = [stack.enter_context(proxy.connect(timeout=60)) for _ in commands]
-    for client, command in zip(clients, commands):
+    for client, command in zip(clients, commands, strict=True):
         client.send(encode(*command.split()))
         if "SUBSCRIBE" in command:
             client.read()

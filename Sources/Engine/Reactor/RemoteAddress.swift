@@ -26,7 +26,8 @@ public struct RemoteAddress: Equatable, Hashable, Sendable, CustomStringConverti
     let host: String
     /// Encrypts connections to this address.
     package var security: (any ChannelSource)?
-    /// See `SocketOptions.prepareOutgoing`.
+    /// Connections to it carry commands, and get `SocketOptions.prepareOutgoing`. Others deliver what was sent before a close.
+    package var isNode = false
     package var deadAfterSeconds: Int?
 
     var family: Int32 { Int32(storage.ss_family) }

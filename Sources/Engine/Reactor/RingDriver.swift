@@ -42,8 +42,6 @@ public protocol RingDriver: FileDriver, ~Copyable {
 
     /// Opens a connection, TCP or Unix: `.connected` or `.connectFailed` comes in a later turn, and until then the socket can
     /// only be closed. Throws when there is no descriptor left for it.
-    ///
-    /// Closing such a TCP connection resets it: what the peer has not received by then is discarded.
     mutating func connect(to address: RemoteAddress) throws(RemoteAddress.Failure) -> SocketID
 
     /// Lets received bytes flow, at first or after `pauseReceiving`. Each `.received` hands over one buffer, to be given back with `recycle`.

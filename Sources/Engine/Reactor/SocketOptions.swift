@@ -1,7 +1,7 @@
 import CShims
 import Glibc
 
-/// Options of connected sockets. Every TCP connection that a Coronet program opens to a node passes `prepareOutgoing`.
+/// Options of connected sockets. The links of a node, the proxy and the operator's tools all connect with `prepareOutgoing`.
 package enum SocketOptions {
     /// Makes closing the socket reset the connection, and has the kernel look for a dead peer.
     ///

@@ -20,7 +20,9 @@ extension IORing {
         }
         if address.family != AF_UNIX {
             _ = coronet_set_socket_option(descriptor, Int32(IPPROTO_TCP), TCP_NODELAY, 1)
-            SocketOptions.prepareOutgoing(descriptor, deadAfterSeconds: address.deadAfterSeconds)
+            if address.isNode {
+                SocketOptions.prepareOutgoing(descriptor, deadAfterSeconds: address.deadAfterSeconds)
+            }
         }
         let socket = sockets.insert(descriptor)
         if let source = address.security, let secure {

@@ -61,7 +61,7 @@ package struct Links {
     ) {
         switch outcome {
         case .found(var address):
-            address.security = security
+            (address.security, address.isNode) = (security, true)
             link.address = address
             queue(link)
         case .failed(let reason): close(link, reason: reason)

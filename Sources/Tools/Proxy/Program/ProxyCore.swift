@@ -147,7 +147,7 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
         do throws(RemoteAddress.Failure) {
             var address = try RemoteAddress(host: backend.endpoint.host, port: backend.endpoint.port)
             address.security = router.context.tls.nodes
-            address.deadAfterSeconds = router.options.timeoutSeconds
+            (address.isNode, address.deadAfterSeconds) = (true, router.options.timeoutSeconds)
             register(backend, as: try ring.connect(to: address))
         } catch {
             backend.failed(error.reason, router)
