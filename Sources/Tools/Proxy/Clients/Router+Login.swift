@@ -27,6 +27,8 @@ final class Login {
 /// A node's answer to the question that was asked before a client's next command.
 enum Verdict {
     case allowed
+    /// A Memcached login has failed, but none is needed: the client goes on as one that has not logged in.
+    case guest
     case refused(String)
 }
 
@@ -89,6 +91,8 @@ extension Router {
         }
         guard reply.byte(at: 0) == UInt8(ascii: "-") else { return client.verdict = .allowed }
         let error = reply.extracting(1..<(reply.byteCount - 2)).text
+        let isWrongLogin = error.hasPrefix("ERR AUTH") || error.hasPrefix("WRONGPASS")
+        if isWrongLogin, client.memcached != nil, options.password == nil { return client.verdict = .guest }
         client.verdict = .refused(error.hasPrefix("ERR AUTH") ? Self.wrongPassword : error)
     }
 
@@ -128,7 +132,7 @@ extension Router {
     func logIn(_ client: Client, _ credentials: Credentials, isVerified: Bool) -> Bool {
         guard isVerified || isAcceptedLocally(credentials) == true else { return false }
         client.isAuthenticated = true
-        guard isVerified else {
+        guard isVerified, case .allowed = client.verdict else {
             setLogin(nil, of: client)
             return true
         }
