@@ -10,8 +10,10 @@ import Synchronization
     static func main() async throws {
         let arguments = CommandLine.arguments
         guard arguments.count > 3,
-            let scenario = [clientScenarios, cacheScenarios, commandScenarios, invalidationScenarios]
-                .lazy.compactMap({ $0[arguments[1]] }).first
+            let scenario = [
+                clientScenarios, cacheScenarios, commandScenarios, invalidationScenarios, faultScenarios,
+            ]
+            .lazy.compactMap({ $0[arguments[1]] }).first
         else { fail("usage: client-checks SCENARIO single|cluster|sentinel HOST:PORT...") }
         let endpoints = arguments[3...].compactMap { Endpoint(parsing: $0) }
         let deployment: Deployment =

@@ -7,9 +7,11 @@ import pytest
 from support import settings
 from support.cluster import admin
 from support.memcached import with_port
+from support.proxy import Proxy
 from support.replication import with_cores
 from support.resp import Connection, ConnectionClosed, encode
 from support.slots import slot
+from support.swift_checks import Scenario
 from support.waiting import wait_for
 
 LIMIT = 10
@@ -153,3 +155,35 @@ def test_a_slot_moves_to_a_full_node(cluster, held):
     assert own.ask("CONFIG", "SET", "maxclients", 1) == b"OK"
     other.run("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot(key.encode()), slot(key.encode()), "NODE", full.id)
     wait_for(lambda: own.ask("GET", key) == b"v")
+
+
+def wait_for_refusals(operator, count):
+    def refusals():
+        return int(operator.ask("INFO", "stats").split(b"rejected_connections:")[1].split()[0])
+
+    goal = refusals() + count
+    wait_for(lambda: refusals() >= goal, "nobody tries again", seconds=60)
+
+
+def test_the_swift_client_waits_for_room(start):
+    node = start()
+    with node.connect() as operator:
+        assert operator.ask("CONFIG", "SET", "maxclients", 1) == b"OK"
+        with Scenario("full-node", node) as scenario, scenario.asks("make room"):
+            wait_for_refusals(operator, 2)
+            assert operator.ask("CONFIG", "SET", "maxclients", 100) == b"OK"
+
+
+def test_the_proxy_waits_for_room(cluster):
+    cluster.start(1)
+    [node] = cluster.form(primaries=1).nodes
+    with Proxy("--cluster", node) as proxy, proxy.connect(timeout=60) as client, node.connect() as operator:
+        assert operator.ask("CONFIG", "SET", "maxclients", 1) == b"OK"
+        client.send(b"".join(encode("INCR", f"key{number}") for number in range(5)))
+        client.send(encode("EVAL", "return redis.call('INCR', 'n')", 1, "n"))
+        wait_for_refusals(operator, 2)
+        assert operator.ask("CONFIG", "SET", "maxclients", 100) == b"OK"
+        assert [client.read() for _ in range(6)] == [b":1\r\n"] * 6
+        forged = "redis.call('INCR', 'n') return {err = 'ERR max number of clients reached'}"
+        assert client.ask("EVAL", forged, 1, "n").startswith("ERR max number")
+        assert client.ask("GET", "n") == b"2"

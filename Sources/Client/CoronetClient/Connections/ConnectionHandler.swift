@@ -149,6 +149,11 @@ final class ConnectionHandler: ChannelInboundHandler {
 
     private func receive(_ reply: Reply) throws(ClientError) {
         guard phase == .ready else { return try receiveHandshake(reply) }
+        if case .error(let message) = reply, isRefusalOfFullNode(message) {
+            // Of several commands in one exchange, those that were answered have run.
+            for exchange in sent.dropFirst(partial.isEmpty ? 0 : 1) { exchange.markRefused() }
+            throw ClientError(.unavailable, "\(connection.endpoint): \(message)")
+        }
         guard let exchange = sent.first else {
             throw ClientError(.malformedReply, "\(connection.endpoint) sent a reply to no request")
         }
@@ -170,6 +175,12 @@ final class ConnectionHandler: ChannelInboundHandler {
         sent.removeFirst()
         connection.pendingCount.subtract(1, ordering: .relaxed)
         answered.append((exchange, reply))
+    }
+
+    /// A full node passes the handshake, refuses a later command, and runs none after it. A script can return the same text.
+    private func isRefusalOfFullNode(_ message: String) -> Bool {
+        message == "ERR max number of clients reached" && !parser.wasBulkError
+            && (sent.first?.script == nil || scripts.hasMarks == true && sent.first?.commandCount == 1)
     }
 
     private func receive(_ reply: Reply, toScript exchange: Exchange) {

@@ -85,6 +85,9 @@ final class Exchange: Sendable {
         }
     }
 
+    /// The server has said that it will not run it.
+    func markRefused() { state.withLock { $0.isSent = false } }
+
     func succeed(_ reply: Reply) { end { _ in .success(reply) } }
 
     func fail(_ code: ClientError.Code, _ message: String) {

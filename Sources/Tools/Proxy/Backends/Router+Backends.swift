@@ -187,7 +187,21 @@ extension Router {
     private func handle(_ reply: RawSpan, from backend: Backend) {
         let error = Self.errorText(of: reply)
         guard backend.isReady else { return continueHandshake(of: backend, reply, error: error) }
+        if let error, backend.isCoronet, error == "ERR max number of clients reached",
+            backend.requests.first?.state.scriptForm != .bare
+        {
+            return closeRefused(backend, because: error)
+        }
         match(reply, error: error, from: backend)
+    }
+
+    /// A full node passes the handshake and refuses a later command. It runs neither that one nor those behind it.
+    private func closeRefused(_ backend: Backend, because reason: String) {
+        let refused = exchange(&backend.requests, with: RequestQueue()).all
+        let problem = "\(backend.endpoint): \(reason)"
+        warn(problem)
+        close(backend, because: reason)
+        for request in refused { hold(request, problem) }
     }
 
     /// The first 4 KiB of a simple error; nil for any other reply.
