@@ -82,7 +82,7 @@ public enum Listener {
         _ = coronet_set_socket_option(descriptor, SOL_SOCKET, SO_REUSEADDR, 0)
     }
 
-    private static func isListening(_ descriptor: Int32) -> Bool {
+    static func isListening(_ descriptor: Int32) -> Bool {
         var value: Int32 = 0
         var size = socklen_t(MemoryLayout<Int32>.size)
         let failure = unsafe getsockopt(descriptor, SOL_SOCKET, SO_ACCEPTCONN, &value, &size)

@@ -33,6 +33,9 @@ public protocol RingDriver: FileDriver, ~Copyable {
     /// Accepts no more from the listener with this index. The descriptor stays the caller's to close.
     mutating func stopListening(index: Int)
 
+    /// Pauses or resumes a TCP listener, and sets how many connections may wait in its queue.
+    mutating func setAccepting(_ isAccepting: Bool, index: Int, backlog: Int32)
+
     /// Takes over a connected socket. Accepted sockets are adopted already.
     mutating func adopt(_ descriptor: Int32) -> SocketID
 
@@ -97,6 +100,9 @@ public protocol RingDriver: FileDriver, ~Copyable {
 extension RingDriver where Self: ~Copyable {
     /// All bytes come as events.
     public mutating func receive(_ socket: SocketID, into room: inout MutableRawSpan) -> Int { 0 }
+
+    /// Listeners never pause.
+    public mutating func setAccepting(_ isAccepting: Bool, index: Int, backlog: Int32) {}
 
     /// Sockets stay with their ring.
     public mutating func release(_ socket: SocketID) -> Int32? { nil }

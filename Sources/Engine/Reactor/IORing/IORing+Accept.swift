@@ -64,6 +64,17 @@ extension IORing {
             .cancelAccept, slot: UInt32(index), generation: generation)
     }
 
+    /// Pauses or resumes a listener; see the protocol.
+    public mutating func setAccepting(_ isAccepting: Bool, index: Int, backlog: Int32) {
+        let descriptor = listeners.entries[index].descriptor
+        // One that has been shut must not open again. After a failure the queue keeps its length.
+        if Listener.isListening(descriptor) { _ = Glibc.listen(descriptor, backlog) }
+        guard isAccepting else { return stopListening(index: index) }
+        listeners.entries[index].wanted = true
+        // If it is still armed, the completion of its cancellation arms it again.
+        if !listeners.entries[index].armed, listeners.entries[index].resumeAt == 0 { armAccept(index) }
+    }
+
     private mutating func armAccept(_ index: Int) {
         let entry = unsafe nextSubmission()
         unsafe io_uring_prep_multishot_accept(

@@ -18,6 +18,7 @@ extension Core where Ring: ~Copyable {
         let origin = ListenerIndex(listener: Int(event.count))
         let descriptor = ring.descriptor(of: event.socket)
         if origin == .bus { return state.acceptBusLink(event.socket, descriptor: descriptor) }
+        acceptPacing.noteAccepted()
         state.open(event.socket, descriptor: descriptor, through: origin)
         if ListenerIndex.isTLS(Int(event.count)) {
             state.connections[Int(event.socket.slot)].flags.insert(.tls)

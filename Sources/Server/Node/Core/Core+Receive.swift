@@ -16,7 +16,13 @@ extension Core where Ring: ~Copyable {
             case .sent: state.sent(event.socket)
             case .sentPart: state.sentPart(event.socket, byteCount: Int(event.count))
             case .accepted: accepted(event)
-            case .peerClosed: state.peerClosed(event.socket)
+            case .peerClosed:
+                if state.isCurrent(event.socket),
+                    state.connections[Int(event.socket.slot)].flags.contains(.resuming)
+                {
+                    acceptPacing.noteDeparture(at: state.instant)
+                }
+                state.peerClosed(event.socket)
             case .receiveFailed, .sendFailed:
                 state.lost(event.socket, whileSending: event.kind == .sendFailed, errno: event.count)
             case .closed: state.closed(event.socket)

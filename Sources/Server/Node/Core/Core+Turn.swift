@@ -1,4 +1,5 @@
 import Reactor
+import Service
 
 extension Core where Ring: ~Copyable {
     /// One turn of the loop. The order has its reasons:
@@ -42,6 +43,7 @@ extension Core where Ring: ~Copyable {
         if state.active.contains(.replication) { state.advancePrimaryLink() }
         if state.scripting.suspended != nil { state.continueScript() }
         resume()
+        if acceptPacing.isOverloaded { paceAccepts() }
         if state.exclusive.isLocked { runExclusiveStep() }
         let round = state.background.nextRound
         state.runBackground()
@@ -54,6 +56,17 @@ extension Core where Ring: ~Copyable {
         state.statistics.counters.noteTurn(cycles: Cycles.now() &- cyclesAtBegin)
         if state.statistics.turnTimes.isOn {
             state.statistics.turnTimes.note(threadNanos: ring.processorNanos())
+        }
+    }
+
+    /// The Unix socket and the bus always accept.
+    @inline(never)
+    private mutating func paceAccepts() {
+        let waiting = state.slice.hasLeftWork ? state.postponed.count : 0
+        guard !state.isStopping, let action = acceptPacing.choose(at: state.instant, waiting: waiting)
+        else { return }
+        for index in state.listenerNumbers where ![.unix, .bus].contains(ListenerIndex(listener: index)) {
+            ring.follow(action, onListener: index, backlog: state.admin.currentSettings().parsed.tcpBacklog)
         }
     }
 

@@ -11,6 +11,7 @@ struct Core<Ring: RingDriver & ~Copyable>: ~Copyable {
     var batch = RequestBatch()
     var events = EventBatch()
     var clock = TurnClock()
+    var acceptPacing = AcceptPacing()
 
     init(ring: consuming Ring, state: consuming CoreState) {
         self.ring = ring
