@@ -79,16 +79,45 @@ struct MemoryBudgetTests {
         var (writer, holder) = (core(0, of: node, limit: limit), core(1, of: node, limit: limit))
         writer.publish(empty)
         holder.publish(full)
+        holder.surveyIfDue(&full, isEvicting: false, at: moment)
         writer.readTotals()
         let first = writer.makeRoom(100_000, on: &empty, locks: NoLocks(), at: moment)
-        #expect(first == .later && writer.debtors == [CoreID(1)])
+        #expect(first == .later && Set(writer.debtors) == [CoreID(1)])
         #expect(holder.deadline(at: moment.instant, isPaused: false) == .past)
         #expect(holder.deadline(at: moment.instant, isPaused: true) == nil)
 
         holder.readTotals()
-        holder.evictAhead(on: &full, locks: NoLocks(), at: moment)
-        let keys = full.keyCount
-        #expect(keys < 900)
+        for _ in 0..<100 where holder.deadline(at: moment.instant, isPaused: false) == .past {
+            holder.evictAhead(on: &full, locks: NoLocks(), at: moment)
+        }
+        let used = empty.usedBytes + full.usedBytes
+        #expect((limit * 94 / 100...limit).contains(used) && node.eviction.owed == 0)
+    }
+
+    @Test func aWriteDoesNotWaitLongForACoreThatStandsStill() {
+        let node = NodeMemory(coreCount: 2)
+        var fresh = filledShard(keys: 0)
+        var idle = filledShard()
+        let later = Moment(now: UnixMillis(rawValue: start.rawValue + 60_000), instant: moment.instant)
+        fresh.setEvictionRules(EvictionRules(policy: .allKeysLRU))
+        idle.setEvictionRules(EvictionRules(policy: .allKeysLRU))
+        for key in (0..<100).map({ Array("\($0)".utf8) }) {
+            _ = fresh.store(
+                key.span.raw, fresh.hash(key.span.raw), in: DatabaseIndex(number: 0), value: key.span.raw,
+                encoding: .raw, expiry: .keep, at: later.now)
+        }
+        let limit = idle.usedBytes / 2
+        var writer = core(0, of: node, limit: limit, policy: .allKeysLRU)
+        var holder = core(1, of: node, limit: limit, policy: .allKeysLRU)
+        holder.publish(idle)
+        holder.surveyIfDue(&idle, isEvicting: false, at: later)
+        writer.readTotals()
+        let first = writer.makeRoom(100, on: &fresh, locks: NoLocks(), at: later)
+        let kept = fresh.keyCount
+        let impatient = Moment(now: later.now, instant: later.instant.advanced(byMillis: 101))
+        writer.eviction.cyclesThisTurn = 0
+        let second = writer.makeRoom(100, on: &fresh, locks: NoLocks(), at: impatient)
+        #expect(first == .later && kept == 100 && second == .made)
     }
 
     @Test func clientsAreCountedAgainAfterAWhileOrAClose() {

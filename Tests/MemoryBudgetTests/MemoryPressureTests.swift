@@ -20,14 +20,6 @@ struct MemoryPressureTests {
         #expect(MemoryPressure(limit: 1, used: 5).debt(forGrowth: 8) == 12)
     }
 
-    @Test func sharesAddUpToTheDebt() {
-        let parts = [0, 10, 70, 20].map { MemoryPressure.share(of: 1_000, $0, of: 100) }
-        #expect(parts == [0, 100, 700, 200])
-        #expect(MemoryPressure.share(of: 1, 1, of: 1_000) == 1, "rounded up: a debt is never lost")
-        #expect(MemoryPressure.share(of: 1_000, 0, of: 0) == 0)
-        #expect(MemoryPressure.share(of: .max, .max, of: .max) == .max)
-    }
-
     @Test func tenacityScalesTheSlice() {
         #expect(EvictionTenacity.micros(10) == 100)
         #expect(EvictionTenacity.micros(0) == 1 && EvictionTenacity.micros(5) == 50)

@@ -28,21 +28,4 @@ import Testing
         }
         #expect(steps == [8 << 10, 0, 0])
     }
-
-    /// Every other core is asked for the same, and the number told at a time follows the debt, not the core count.
-    @Test(arguments: [2, 8, 128], [100, 5000, 1_000_000])
-    func debtsRotateEvenly(cores: Int, debt: Int) {
-        var rotation = DebtRotation()
-        var asked = Array(repeating: 0, count: cores)
-        let times = 10 * (cores - 1)
-        for _ in 0..<times {
-            let (recipients, scaled) = rotation.add(debt, portion: 1000, others: cores - 1)
-            #expect(recipients <= max(1, debt / 1000))
-            for _ in 0..<recipients {
-                asked[rotation.nextRecipient(besides: CoreID(1), coreCount: cores).index] += scaled
-            }
-        }
-        #expect(asked.remove(at: 1) == 0)
-        #expect(asked.allSatisfy { abs($0 - times * debt) <= times * debt / 100 })
-    }
 }

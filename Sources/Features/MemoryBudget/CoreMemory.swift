@@ -34,7 +34,9 @@ package struct CoreMemory {
     package private(set) var usedBytesOfOthers = 0
     /// Bytes of the connections and their buffers, as of the last count.
     package private(set) var clientBytes = 0
-    /// The part of them that no connection uses.
+    /// Bytes besides them of a large request that is still arriving. No key goes for it before it is admitted.
+    package private(set) var arrivingBytes = 0
+    /// The part of `clientBytes` that no connection uses.
     package private(set) var spareBufferBytes = 0
     /// The part of them that scripts and functions take.
     package var scriptBytes = 0
@@ -58,17 +60,19 @@ package struct CoreMemory {
 
     /// Growth after which the peak is updated before the next tick: large values come and go within a second.
     private static let growthWorthNoting = 1 << 20
+    private static let arrivingBytesMin = 64 << 10
     /// While keys are evicted, the clients' bytes are counted at least so often.
     private static let countNanos: UInt64 = 10_000_000
 
     package init(id: CoreID, node: NodeMemory) {
         (self.id, self.node) = (id, node)
         (coreCount, panel) = (node.panels.count, node.panels[id.index])
+        eviction.place = UInt32(truncatingIfNeeded: (id.index << 32) / coreCount)
     }
 
     // MARK: The loop
 
-    package var isInUse: Bool { settings.limit > 0 || compaction.effort > 0 }
+    package var isInUse: Bool { settings.residentLimit > 0 || compaction.effort > 0 }
 
     /// - Parameter isPaused: CLIENT PAUSE is in force, so no key may be evicted.
     package func mayEvict(isPaused: Bool) -> Bool {
@@ -79,33 +83,37 @@ package struct CoreMemory {
         let nextSlice = compaction.effort > 0 ? compaction.nextSlice : nil
         // Debts are ignored once eviction is off: a core that has not heard of that yet may still hand some over.
         guard mayEvict(isPaused: isPaused) else { return nextSlice }
-        let isOwed = coreCount > 1 && panel.evictionDebt.load(ordering: .relaxed) >= debtWorthWaking
-        if eviction.isBehind || isOwed { return .past }
-        return earlier(eviction.nextDeal.map { max($0, instant.advanced(byMillis: 1)) }, nextSlice)
+        if eviction.isBehind || node.eviction.debt(of: id) >= debtWorthWaking { return .past }
+        let looksAgain = eviction.exceededSince != nil || coreCount > 1 && eviction.surveyed.at == nil
+        return earlier(looksAgain ? instant.advanced(byMillis: EvictionWork.lookMillis) : nil, nextSlice)
     }
 
     /// The settings of a core that has not run yet.
     package mutating func start(with settings: MemorySettings) { self.settings = settings }
 
     package mutating func apply(_ new: MemorySettings, on shard: inout Shard, at instant: Instant) {
-        if new.limit != settings.limit { eviction.forgetParts() }
+        if new.limit != settings.limit { eviction.forgetWaits() }
+        if settings.limit == 0 { eviction.usedBytesBefore = shard.usedBytes }
         settings = new
+        eviction.surveyed = SurveyStamp()
         if new.limit > 0 {
             readTotals()
         } else {
             eviction.noteExceeding(false, at: instant)
-            if !new.compaction.isActive { shard.limitSpare(to: .max, ahead: .max) }
+            dropDebts()
         }
+        if new.residentLimit == 0, !new.compaction.isActive { shard.limitSpare(to: .max, ahead: .max) }
         reconsiderCompaction(on: &shard, at: instant)
     }
 
     /// A client pause begins or ends. No core gets nearer to the limit during one, which is no reason to refuse a write.
-    package mutating func restartEviction() { eviction.forgetParts() }
+    package mutating func restartEviction() { eviction.forgetWaits() }
 
     // MARK: Clients
 
-    package mutating func setClientBytes(_ bytes: Int, spare: Int, at instant: Instant) {
-        (clientBytes, spareBufferBytes, clientsCountedAt) = (bytes, spare, instant)
+    package mutating func setClientBytes(_ bytes: Int, arriving: Int = 0, spare: Int, at instant: Instant) {
+        arrivingBytes = arriving >= Self.arrivingBytesMin ? arriving : 0
+        (clientBytes, spareBufferBytes, clientsCountedAt) = (bytes - arrivingBytes, spare, instant)
     }
 
     package mutating func clientClosed() { clientsCountedAt = nil }
@@ -133,6 +141,14 @@ package struct CoreMemory {
         usedBytesOfOthers = others.used - node.movingBytes.load(ordering: .relaxed)
     }
 
+    /// Before a turn under a limit: what the other cores have done since the last one.
+    package mutating func beginTurn(of shard: inout Shard) {
+        readTotals()
+        if sharesHistory {
+            shard.exchangeHistory(with: node.eviction.history, keysElsewhere: others.evictable)
+        }
+    }
+
     /// A value has come from another shard, which still has it: the node holds no more than before, and nothing has to be evicted.
     package mutating func beginMove(of bytes: Int) {
         node.movingBytes.add(bytes, ordering: .relaxed)
@@ -150,16 +166,14 @@ package struct CoreMemory {
         }
         guard coreCount > 1 else { return }
         var step = NodeMemory.stepWithoutLimit
+        if settings.residentLimit > 0 { actual.committed = shard.committedBytes }
         if settings.limit > 0 {
-            (actual.committed, actual.evictable) = (shard.committedBytes, evictableBytes(of: shard))
+            actual.evictable = shard.evictableCount
             step = NodeMemory.step(at: pressure(of: shard), coreCount: coreCount)
         }
         let next = partOfTotals.following(actual, step: step)
         guard next != partOfTotals else { return }
         node.replace(partOfTotals, with: next)
-        if next.evictable != partOfTotals.evictable {
-            panel.evictableBytes.store(next.evictable, ordering: .relaxed)
-        }
         partOfTotals = next
     }
 

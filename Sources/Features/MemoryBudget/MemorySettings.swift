@@ -4,6 +4,8 @@ import Keyspace
 package struct MemorySettings: Equatable, Sendable {
     /// `maxmemory` in bytes, for all cores together; 0 for no limit.
     let limit: Int
+    /// What resident memory is kept near: `maxmemory` also on a replica, whose `limit` is 0.
+    let residentLimit: Int
     let policy: EvictionPolicy
     /// Cycles that a turn's slice of eviction may take.
     let evictionCycles: UInt64
@@ -12,10 +14,12 @@ package struct MemorySettings: Equatable, Sendable {
     let compaction: CompactionPlan
 
     package init(
-        limit: Int = 0, policy: EvictionPolicy = .noEviction, evictionCycles: UInt64 = .max,
+        limit: Int = 0, residentLimit: Int? = nil, policy: EvictionPolicy = .noEviction,
+        evictionCycles: UInt64 = .max,
         latencyCycles: UInt64 = .max, compaction: CompactionPlan = CompactionPlan()
     ) {
         (self.limit, self.policy, self.compaction) = (limit, policy, compaction)
+        self.residentLimit = residentLimit ?? limit
         (self.evictionCycles, self.latencyCycles) = (evictionCycles, latencyCycles)
     }
 }

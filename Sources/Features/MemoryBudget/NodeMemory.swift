@@ -1,12 +1,12 @@
 import Synchronization
 
-/// One core's memory, or the sum over several, in bytes. The last two are kept only under `maxmemory`.
+/// One core's memory, or the sum over several. The last two are kept only under `maxmemory`.
 struct MemoryUse: Equatable {
-    /// By the shard and the clients.
+    /// Bytes used by the shard and the clients.
     var used = 0
-    /// Backing the shard: in use, between blocks, or free but kept.
+    /// Bytes backing the shard: in use, between blocks, or free but kept.
     var committed = 0
-    /// The part of the shard that the policy allows to evict.
+    /// Keys that the policy allows to evict.
     var evictable = 0
 
     /// What a core should have in the totals when it has `actual` and these values are there.
@@ -23,17 +23,11 @@ struct MemoryUse: Equatable {
     }
 }
 
-/// What one core shows the others of its memory. The padding keeps the owner's writes off the cache lines of other objects
-/// and of what other cores write.
+/// What one core shows the others of its memory. The padding keeps the owner's writes off the cache lines of other objects.
 final class MemoryPanel: Sendable {
     private let paddingBefore = SIMD8<UInt64>()
     /// Bytes that count toward `maxmemory`: the shard's, and the connections'. Exact, unlike the totals.
     let usedBytes = Atomic<Int>(0)
-    private let paddingBetween = SIMD8<UInt64>()
-    /// Bytes that eviction could free here, as in the totals.
-    let evictableBytes = Atomic<Int>(0)
-    /// Bytes that other cores want this one to free; the one value here that all cores write.
-    let evictionDebt = Atomic<Int>(0)
     private let paddingAfter = SIMD8<UInt64>()
 }
 
@@ -43,6 +37,7 @@ final class MemoryPanel: Sendable {
 /// steps, so the line is rarely written.
 package final class NodeMemory: Sendable {
     let panels: [MemoryPanel]
+    let eviction: NodeEviction
     private let paddingBefore = SIMD8<UInt64>()
     private let used = Atomic<Int>(0)
     private let committed = Atomic<Int>(0)
@@ -59,7 +54,10 @@ package final class NodeMemory: Sendable {
     /// Bytes that a core holds back without a limit, where only the peak reads the totals.
     static let stepWithoutLimit = 64 << 10
 
-    package init(coreCount: Int) { panels = (0..<coreCount).map { _ in MemoryPanel() } }
+    package init(coreCount: Int) {
+        panels = (0..<coreCount).map { _ in MemoryPanel() }
+        eviction = NodeEviction(coreCount: coreCount)
+    }
 
     /// Bytes used by all cores, as of their last turns. Reads every core's panel: not for the data path.
     package var usedBytes: Int { panels.reduce(0) { $0 + $1.usedBytes.load(ordering: .relaxed) } }

@@ -172,7 +172,7 @@ package final class KeyExport {
             outgoing[target].batch.repeatsFieldTTLs = !targets.readFieldTTLs
             return outgoing[target].batch.restate(key, hash, in: Self.database, at: now, on: &shard)
         }
-        let sender = begun ?? KeySender(key: key.copied(), in: Self.database, window: 1)
+        let sender = begun ?? KeySender(key: key.copied(), in: Self.database, window: 1, asksFirst: false)
         senders[key.copied()] = (sender, target)
         guard send != nil else { return }
         sender.readAgain()

@@ -192,6 +192,22 @@ struct EvictionTests {
         #expect(ranks.count == 4_000 && abs(mean - 5_000) < 250, "mean rank \(mean)")
     }
 
+    /// Fifteen small databases were written before a large one: as in one keyspace, their keys go first.
+    @Test(arguments: [EvictionPolicy.allKeysLRU, .volatileLRU, .volatileTTL])
+    func databasesAreOneKeyspace(_ policy: EvictionPolicy) {
+        var shard = makeShard(databases: 16)
+        shard.setPolicy(policy)
+        for number in 0..<3_000 {
+            let (now, database) = (start + Int64(number) * 1_000, number < 1_500 ? 1 + number % 15 : 0)
+            shard.set(
+                bytes("\(number)"), bytes("v"), in: DatabaseIndex(number: database),
+                expiry: .at(now + 100_000_000), at: now)
+        }
+        let ranks = (0..<700).compactMap { _ in shard.evictOne(at: start + 10_000_000) }.map(rank)
+        #expect(ranks.count == 700 && ranks.count { $0 < 1_500 } > 690)
+        #expect(shard.checkInvariants() == [])
+    }
+
     private func rank(_ key: [UInt8]) -> Int { Int(String(decoding: key, as: UTF8.self)) ?? -1 }
 }
 

@@ -14,6 +14,7 @@ extension Strings {
         let length = shard.value(of: id).byteCount
         let total = length + addition.byteCount
         guard total <= call.stringLimit else { throw .stringTooLong }
+        guard total <= max(length, 1 << 20) || total <= call.storedBytesMax else { throw .exceedsMemory }
         try shard.write(addition, at: length, of: id, growingTo: total)
         reply.integer(total)
     }

@@ -67,6 +67,8 @@ package struct KeyReader: Sendable {
     private(set) var expiry: UnixMillis?
     private(set) var tags = TagList()
     private(set) var isDone = false
+    /// What the key took in its shard when it was opened.
+    private(set) var byteCount = 0
     var bytesMax = KeyPiece.bytesMax
 
     private var stringLength = 0
@@ -142,6 +144,7 @@ package struct KeyReader: Sendable {
             return false
         }
         (kind, expiry) = (shard.kind(of: id), shard.expiry(of: id))
+        byteCount = kind == .string ? stringLength : shard.bytes(of: id)
         return true
     }
 

@@ -7,7 +7,9 @@ import Wire
 ///     RESTORE.PIECE key ADD partial-key number commands ...
 ///     RESTORE.PIECE key COMMIT partial-key number ttl [REPLACE] [ABSTTL]
 ///     RESTORE.PIECE key APPLY commands ...
-///     RESTORE.PIECE key PROBE
+///     RESTORE.PIECE key PROBE [bytes]
+///
+/// PROBE refuses a key of so many bytes that cannot fit under `maxmemory`, before other keys have been evicted for its pieces.
 ///
 /// The `commands` arguments, joined, are write commands in RESP. Only those are journaled, so replicas and the AOF get ordinary
 /// commands on the partial key, and then a RENAME. The partial key has a TTL of its own, so it goes away if its sender does, also
@@ -20,7 +22,11 @@ enum KeyReceiver {
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, effects: inout EffectLog
     ) throws(CommandError) {
         let verb = call.arguments[2]
-        if verb.spells("probe") { return reply.ok() }
+        if verb.spells("probe") {
+            let bytes = call.arguments.count > 3 ? try call.integer(at: 3) : 0
+            guard bytes <= call.storedBytesMax else { throw .exceedsMemory }
+            return reply.ok()
+        }
         if verb.spells("apply") {
             return try apply(from: 3, to: call.key, call, on: &shard, reply: &reply, effects: &effects)
         }
@@ -48,6 +54,12 @@ enum KeyReceiver {
             from: 5, to: call.arguments[3], call, creates: number == 0, isWhole: isWhole, on: &shard,
             reply: &reply,
             effects: &effects)
+        // A sender need not ask first, and the first piece of a string has its whole length.
+        if let id = shard.locate(call.arguments[3], shard.hash(call.arguments[3]), in: call.database),
+            shard.bytes(of: id) - 1024 > call.storedBytesMax
+        {
+            throw .exceedsMemory
+        }
         isKept = reply.buffer.bytes.byte(at: start) != UInt8(ascii: "-")
         if isKept { keepAlive(partial, call, on: &shard, effects: &effects) }
     }

@@ -36,6 +36,8 @@ package final class KeySender {
     private let replaces: Bool
     private let sendsAbsoluteTime: Bool
     private let windowWork: Int
+    /// Before the pieces of a key above 1 MiB, the receiver is still to be asked whether it can hold the key.
+    private var asksFirst: Bool
     private var isReading = false
     /// A piece, and the journal position that its reading saw.
     private var ready: (piece: KeyPiece, position: Int64)?
@@ -53,10 +55,12 @@ package final class KeySender {
     /// - Parameters:
     ///   - window: how many full pieces may be unacknowledged.
     ///   - sendsAbsoluteTime: false sends the time left, for a receiver whose clock may differ.
+    ///   - asksFirst: false if the owner writes one command for each piece, and does not wait for replies.
     package init(
         key: [UInt8], in database: DatabaseIndex, window: Int, replaces: Bool = true,
-        sendsAbsoluteTime: Bool = true
+        sendsAbsoluteTime: Bool = true, asksFirst: Bool = true
     ) {
+        self.asksFirst = asksFirst
         reader = KeyReader(key: key, in: database, transfer: .random(in: 0...UInt64(Int64.max)))
         (self.replaces, self.sendsAbsoluteTime) = (replaces, sendsAbsoluteTime)
         windowWork = window * KeyPiece.workMax
@@ -171,6 +175,13 @@ package final class KeySender {
 
     /// Writes one command. `acknowledge` is to be called for its reply.
     package func writeNext(to writer: inout ReplyWriter, at now: UnixMillis) {
+        if exchange(&asksFirst, with: false), reader.byteCount > 1 << 20 {
+            Self.write(
+                [reader.key, Array("PROBE".utf8), Array("\(reader.byteCount)".utf8)], RawSpan(), to: &writer)
+            // It fills the window, so no piece follows before the reply.
+            unacknowledged.append(windowWork)
+            return unacknowledgedWork += windowWork
+        }
         var piece = ready.take()?.piece
         if piece == nil, !changes.isEmpty {
             // A slice keeps its removed elements alive.

@@ -108,6 +108,7 @@ extension Shard {
         }
         unscheduleFields(of: entry)
         entry.trees.due = time
+        if servesLocalClient { noteLocal(.fields(time), of: entry, database) }
         let due = UnixMillis(rawValue: Int64(clamping: time + 1))
         workDue = min(workDue ?? due, due)
         return true
@@ -130,11 +131,12 @@ extension Shard {
         let trees = entry.trees
         guard trees.due != 0 else { return }
         entry.trees.due = 0
-        for database in 0..<databasesUsed where databases[database].heap == Int(trees.home) {
-            editFieldExpiries(of: database) {
-                _ = $0.remove(Record(prefix: trees.due, key: entry.keyRun), in: &$1)
-            }
+        let database = Int(databaseOfHeap[Int(trees.home)])
+        guard databases[database].heap == Int(trees.home) else { return }
+        editFieldExpiries(of: database) {
+            _ = $0.remove(Record(prefix: trees.due, key: entry.keyRun), in: &$1)
         }
+        if hasLocalDeadlines { forgetLocal(.fields(trees.due), of: entry, database) }
     }
 
     mutating func editFieldExpiries<T>(of database: Int, _ body: (inout Shard, inout Tree) -> T) -> T {

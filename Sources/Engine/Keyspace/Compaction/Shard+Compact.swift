@@ -30,7 +30,7 @@ extension Shard {
     /// Begins a pass: marks what is to be emptied. False if nothing is worth it.
     public mutating func beginCompaction() -> Bool {
         if compaction.isRunning { return true }
-        var blocks = 0
+        var blocks = arena.markSharedLeaving()
         for index in 0..<databaseCount { blocks += arena.markLeaving(heap: databases[index].heap) }
         if blocks == 0 {
             endCompaction()
@@ -56,6 +56,7 @@ extension Shard {
     /// Ends the pass where it is.
     public mutating func endCompaction() {
         for index in 0..<databaseCount { arena.unmarkLeaving(heap: databases[index].heap) }
+        arena.unmarkSharedLeaving()
         compaction.isRunning = false
     }
 
@@ -78,8 +79,12 @@ extension Shard {
     }
 
     private mutating func nextDatabase() {
-        if databases[compaction.database].fieldExpiries.count > 0 {
-            compaction.visits.append(TreeVisit(key: nil, database: compaction.database))
+        let database = compaction.database
+        if databases[database].fieldExpiries.count > 0 {
+            compaction.visits.append(TreeVisit(key: nil, database: database))
+        }
+        if databases[database].localDeadlines.count > 0 {
+            compaction.visits.append(TreeVisit(key: nil, database: database, tree: 1))
         }
         compaction.database += 1
         compaction.prefix = 0
@@ -117,6 +122,7 @@ extension Shard {
             if entry.header.hasTrees {
                 compaction.visits.append(TreeVisit(key: entry.keyRun.copied(), database: database))
             }
+            if entry.header.hasTagList { moveTagRecords(of: entry, database, &units) }
             guard arena.isLeaving(handle), let block = moveEntry(handle, database, &units) else {
                 compaction.counts.keysLeft &+= 1
                 continue
@@ -124,6 +130,26 @@ extension Shard {
             bucket.setHandle(slot, block)
             compaction.counts.keysMoved &+= 1
         }
+    }
+
+    /// Moves the records of the tags that no other key has. Nothing leads from a record to its keys, so the others stay.
+    private mutating func moveTagRecords(of entry: Entry, _ database: Int, _ units: inout Int) {
+        guard entry.containsTag(where: { arena.isLeaving($0) }) else { return }
+        var records = entry.tagRecords
+        for (index, old) in records.enumerated() where arena.isLeaving(old) {
+            let record = TagRecord(old, arena.addresses)
+            guard record.references == 1, record.root == old,
+                let id = databases[database].tags.names.locate(
+                    old, hash(of: Entry(old, arena.addresses)), arena.addresses),
+                let block = moveEntry(old, database, &units)
+            else { continue }
+            let moved = TagRecord(block, arena.addresses)
+            moved.root = block
+            if moved.current == old { moved.current = block }
+            _ = Table.replace(id, with: block, arena.addresses)
+            records[index] = block
+        }
+        entry.tagRecords = records
     }
 
     /// Copies an entry to another block and frees the old one. Nil where the arena has no room: then it stays.

@@ -2,7 +2,7 @@ import Memory
 
 /// A collection whose trees the pass has yet to visit, and how far it is. Found by key at each step, since writes go on.
 struct TreeVisit {
-    /// Nil for the database's `fieldExpiries`.
+    /// Nil for the database's `fieldExpiries` (tree 0) or `localDeadlines` (tree 1).
     let key: [UInt8]?
     let database: Int
     var tree = 0
@@ -24,6 +24,10 @@ extension Shard {
             let entry = entry(id)
             if !compactLeaf(at: &visit.rank, of: &entry.trees[visit.tree], &units) {
                 (visit.tree, visit.rank, isOver) = (visit.tree + 1, 0, visit.tree == 2)
+            }
+        } else if visit.tree == 1 {
+            isOver = !editLocalDeadlines(of: visit.database) {
+                $0.compactLeaf(at: &visit.rank, of: &$1, &units)
             }
         } else {
             isOver = !editFieldExpiries(of: visit.database) {

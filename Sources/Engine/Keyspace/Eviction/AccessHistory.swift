@@ -13,6 +13,7 @@
 /// - *Hits* count to 7 and are halved for each two caches' worth of insertions since the last touch; those before the
 ///   first eviction took nobody's place, and do not count. Of residents, that with the fewest hits goes, the older first.
 /// - A *ghost* (see `GhostTable`) of each evicted key brings it back as a resident with its hits when it is wanted soon.
+/// - With several shards, time, the number of keys and the share of newcomers are the node's (`NodeHistory`).
 struct AccessHistory {
     /// Insertions so far, in ticks, and those that do not make a tick yet.
     private var ticks: UInt64 = 0
@@ -27,6 +28,17 @@ struct AccessHistory {
     private var contestedTicks: UInt32 = 0
     /// The share of newcomers among the latest samples, in 65536ths.
     private var newcomerShare = 0
+    /// Nil in a shard that is alone.
+    private var node: Membership?
+
+    private struct Membership {
+        /// `ticks` after the last exchange.
+        var ticks: UInt64 = 0
+        var keysElsewhere = 0
+        /// Ticks lately: this shard's, and all.
+        var ownTicks = 0
+        var allTicks = 0
+    }
 
     static var newcomer: UInt32 { 8 }
     static var hitsMax: UInt32 { 7 }
@@ -36,9 +48,41 @@ struct AccessHistory {
 
     /// The shard holds so many keys now.
     mutating func resize(keys: Int) {
+        let keys = keys + (node?.keysElsewhere ?? 0)
         insertionsPerTick = max(1, keys >> 12)
         halfLife = UInt32(clamping: max(2, 2 * keys / insertionsPerTick))
         resizeDue = ticks &+ UInt64(max(1, keys / insertionsPerTick))
+    }
+
+    mutating func exchange(with shared: NodeHistory, ownKeys: Int, keysElsewhere: Int) {
+        var node = node ?? Membership()
+        let own = ticks &- node.ticks
+        ticks =
+            own > 0
+            ? shared.ticks.wrappingAdd(own, ordering: .relaxed).newValue
+            : shared.ticks.load(ordering: .relaxed)
+        node.ownTicks += Int(clamping: own)
+        node.allTicks += Int(clamping: ticks &- node.ticks)
+        if node.allTicks > max(64, halfLife / 8) {
+            (node.ownTicks, node.allTicks) = (node.ownTicks / 2, node.allTicks / 2)
+        }
+        (node.ticks, node.keysElsewhere) = (ticks, keysElsewhere)
+        self.node = node
+        resize(keys: ownKeys)
+        newcomerShare = shared.newcomerShare.load(ordering: .relaxed)
+        if isContested, shared.contestedSince.load(ordering: .relaxed) == .max {
+            shared.contestedSince.store(ticks, ordering: .relaxed)
+        }
+        let since = shared.contestedSince.load(ordering: .relaxed)
+        guard since <= ticks else { return }
+        (isContested, contestedTicks) = (true, UInt32(min(ticks - since, UInt64(Self.tickMask))))
+    }
+
+    /// The number of keys that the ghost table is made for. A shard that takes in more than its part of the node's new keys evicts
+    /// more too, and must remember them for as long as the others do.
+    func ghostKeys(ownKeys: Int) -> Int {
+        guard let node, node.allTicks > 0 else { return ownKeys }
+        return max(ownKeys, (ownKeys + node.keysElsewhere) * node.ownTicks / node.allTicks)
     }
 
     /// Whether the keys may have doubled since `resize`.
@@ -100,6 +144,7 @@ struct AccessHistory {
 
     /// One of the latest samples was a newcomer or was not.
     mutating func sampled(_ clock: UInt32) {
+        guard node == nil else { return }
         // The mean over about the last 512 samples.
         let here = clock & Self.newcomer != 0 ? 65_536 : 0
         newcomerShare += (here - newcomerShare) / 512

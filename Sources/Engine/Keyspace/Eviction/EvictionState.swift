@@ -9,6 +9,7 @@ struct EvictionState: ~Copyable {
     /// Room for the entries that the next eviction looks at.
     private var sample = EntrySample()
     var history = AccessHistory()
+    var lottery = DatabaseLottery()
     /// The entry that was written last, if it is still there.
     var newest = Handle.none
     private(set) var ghosts: GhostTable?

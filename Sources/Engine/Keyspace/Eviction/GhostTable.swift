@@ -31,7 +31,7 @@ struct GhostTable: ~Copyable {
     var byteCount: Int { sheet.count * 4 }
 
     /// Whether the table suits so many keys: a new one is better beyond that, though it has forgotten all.
-    func suits(keys: Int) -> Bool { keys <= sets * 16 && (keys >= sets || sets == 8) }
+    func suits(keys: Int) -> Bool { keys <= sets * 11 && (keys >= sets || sets == 8) }
 
     /// Remembers an evicted key; the oldest of its set goes.
     func remember(_ hash: KeyHash, hits: UInt32) {

@@ -17,28 +17,44 @@ extension Shard {
     }
 
     /// The key to evict next by the rules in force; nil if there is none that may go. Looks at `maxmemory-samples` keys
-    /// of each database, and at the best it has seen before.
-    public mutating func chooseVictim(at now: UnixMillis) -> Victim? {
-        guard reservesKeys || !transfers.receiving.isEmpty else { return chooseAnyVictim(at: now) }
+    /// of all databases together, and at the best it has seen before.
+    public mutating func chooseVictim(at now: UnixMillis) -> Victim? { chooseVictim(at: now, scoring: 0) }
+
+    /// The same, among the keys with at least this score (see `score(of:at:)`). Where those are rare it takes more samples, and
+    /// gives up after `roundsMax` times as many.
+    package mutating func chooseVictim(at now: UnixMillis, scoring least: UInt64) -> Victim? {
+        guard holdsInternalKeys else { return chooseAnyVictim(at: now, scoring: least) }
         for attempt in 0..<256 {
             // A policy may keep naming reserved keys, which it finds old.
-            guard let victim = attempt < 8 ? chooseAnyVictim(at: now) : randomVictim() else { return nil }
-            if Self.isPartial(key(of: victim.id)) { continue }
-            if !reservesKeys || !Self.isReserved(key(of: victim.id)) { return victim }
+            guard let victim = attempt < 8 ? chooseAnyVictim(at: now, scoring: least) : randomVictim() else {
+                return nil
+            }
+            if !isInternal(key(of: victim.id)), score(of: mark(of: entry(victim.id)), at: now) >= least {
+                return victim
+            }
         }
         return nil
     }
 
-    private mutating func chooseAnyVictim(at now: UnixMillis) -> Victim? {
+    private static var roundsMax: Int { 24 }
+
+    var holdsInternalKeys: Bool { reservesKeys || !transfers.receiving.isEmpty }
+
+    /// Partial and reserved keys are never evicted.
+    func isInternal(_ key: RawSpan) -> Bool { Self.isPartial(key) || reservesKeys && Self.isReserved(key) }
+
+    private mutating func chooseAnyVictim(at now: UnixMillis, scoring least: UInt64) -> Victim? {
         if evictableCount == 0 {
             eviction.forgetGhosts()
             return nil
         }
-        return switch eviction.rules.policy.measure {
-        case .nothing: nil
-        case .chance: randomVictim()
-        case .timeLeft: soonestVictim()
-        case .recency, .frequency, .history: sampledVictim(at: now)
+        switch eviction.rules.policy.measure {
+        case .nothing: return nil
+        case .chance: return randomVictim()
+        case .timeLeft:
+            guard let victim = soonestVictim() else { return nil }
+            return score(of: mark(of: entry(victim.id)), at: now) >= least ? victim : nil
+        case .recency, .frequency, .history: return sampledVictim(at: now, scoring: least)
         }
     }
 
@@ -58,21 +74,10 @@ extension Shard {
     /// Of its key.
     public func hash(of victim: Victim) -> KeyHash { hash(of: entry(victim.id)) }
 
-    /// Keys of all databases.
-    public var keyCount: Int {
-        var sum = 0
-        for index in 0..<databasesUsed { sum += databases[index].table.count }
-        return sum
-    }
-
     /// Keys that the rules in force allow to evict.
     public var evictableCount: Int {
         let policy = eviction.rules.policy
-        if policy == .noEviction { return 0 }
-        if !policy.isVolatile { return keyCount }
-        var sum = 0
-        for index in 0..<databasesUsed { sum += databases[index].table.expiringCount }
-        return sum
+        return policy == .noEviction ? 0 : policy.isVolatile ? expiringKeyCount : keyCount
     }
 
     private mutating func leaveGhost(of victim: Victim) {
@@ -80,7 +85,7 @@ extension Shard {
         eviction.history.evicted(from: keys)
         let entry = entry(victim.id)
         let hits = eviction.history.hits(entry.header.clock)
-        eviction.leaveGhost(hash(of: entry), hits: hits, keys: keys)
+        eviction.leaveGhost(hash(of: entry), hits: hits, keys: eviction.history.ghostKeys(ownKeys: keys))
     }
 
     func hash(of entry: Entry) -> KeyHash {
@@ -96,13 +101,21 @@ extension Shard {
     // MARK: By time left and by chance
 
     private mutating func soonestVictim() -> Victim? {
-        var best: Victim?
-        for index in 0..<databasesUsed {
-            guard let id = databases[index].table.soonest(arena.addresses) else { continue }
-            if let best, entry(best.id).expiry <= entry(id).expiry { continue }
-            best = Victim(id: id, database: DatabaseIndex(number: index))
+        var (best, earliest): (Victim?, DeadlineBound) = (nil, .never)
+        // The database with the lowest bound goes first, so that few others need a closer look.
+        let first = (0..<databasesUsed).min { bound(of: $0) < bound(of: $1) } ?? 0
+        for turn in 0..<databasesUsed {
+            let index = turn == 0 ? first : turn == first ? 0 : turn
+            guard bound(of: index) < earliest, let id = databases[index].table.soonest(arena.addresses),
+                case let deadline = DeadlineBound(entry(id).expiry), deadline < earliest
+            else { continue }
+            (best, earliest) = (Victim(id: id, database: DatabaseIndex(number: index)), deadline)
         }
         return best ?? randomVictim()
+    }
+
+    private func bound(of database: Int) -> DeadlineBound {
+        databases[database].table.earliestBound(arena.addresses)
     }
 
     private mutating func randomVictim() -> Victim? {
@@ -115,14 +128,21 @@ extension Shard {
     }
 
     /// A database, as likely as it has keys that may go.
-    private mutating func randomDatabase() -> Int? {
-        let total = evictableCount
-        if total == 0 { return nil }
-        var rank = Int(truncatingIfNeeded: (UInt64(total) &* (eviction.random() >> 32)) >> 32)
-        for index in 0..<databasesUsed {
-            let here = evictableCount(in: index)
-            if rank < here { return index }
-            rank -= here
+    @inline(__always) mutating func randomDatabase() -> Int? {
+        if evictableCount == 0 { return nil }
+        return databasesUsed == 1 ? 0 : drawDatabase()
+    }
+
+    private mutating func drawDatabase() -> Int? {
+        for attempt in 0..<9 {
+            if eviction.lottery.isStale || attempt == 8 {
+                var lottery = exchange(&eviction.lottery, with: DatabaseLottery())
+                lottery.fill(databases: databasesUsed) { evictableCount(in: $0) }
+                eviction.lottery = lottery
+            }
+            if let database = eviction.lottery.draw(eviction.random()), evictableCount(in: database) > 0 {
+                return database
+            }
         }
         return nil
     }
@@ -134,22 +154,25 @@ extension Shard {
 
     // MARK: By how they are used
 
-    private mutating func sampledVictim(at now: UnixMillis) -> Victim? {
-        // Twice where all that the pool held is gone and the sample was in vain.
-        for _ in 0..<3 {
-            for database in 0..<databasesUsed where evictableCount(in: database) > 0 {
-                fillPool(from: database, at: now)
+    private mutating func sampledVictim(at now: UnixMillis, scoring least: UInt64) -> Victim? {
+        // Again where all that the pool held is gone, or is too good to go.
+        for _ in 0..<(least == 0 ? 3 : Self.roundsMax) {
+            var left = eviction.samples
+            while left > 0, let database = randomDatabase() {
+                let count = eviction.lottery.hasChoice ? 1 : left
+                fillPool(count, from: database, at: now)
+                left -= count
             }
-            if let victim = bestOfPool(at: now) { return victim }
+            if let victim = bestOfPool(at: now, scoring: least) { return victim }
         }
         // Few keys that may go among many others, or in one corner: any will do.
-        return randomVictim()
+        return least == 0 ? randomVictim() : nil
     }
 
-    private mutating func fillPool(from database: Int, at now: UnixMillis) {
+    private mutating func fillPool(_ count: Int, from database: Int, at now: UnixMillis) {
         var sample = eviction.lendSample()
         defer { eviction.giveBack(sample) }
-        take(eviction.samples, from: database, into: &sample)
+        take(count, from: database, into: &sample)
         sample.prefetch(arena.addresses)
         for index in 0..<sample.count {
             let entry = Entry(sample[index], arena.addresses)
@@ -164,16 +187,18 @@ extension Shard {
     }
 
     /// The best candidate that is still there and still as good as it was, or better than the next.
-    private mutating func bestOfPool(at now: UnixMillis) -> Victim? {
+    private mutating func bestOfPool(at now: UnixMillis, scoring least: UInt64) -> Victim? {
         for _ in 0..<2 * EvictionPool.capacity {
             guard var candidate = eviction.pool.takeBest() else { return nil }
             guard let victim = victim(candidate.handle, candidate.hash, Int(candidate.database)),
                 mayGo(victim)
             else { continue }
             let score = score(entry(victim.id).header.clock, at: now)
-            if score >= candidate.score || score >= eviction.pool.bestScore ?? 0 { return victim }
+            let isBest = score >= candidate.score || score >= eviction.pool.bestScore ?? 0
+            if isBest, score >= least { return victim }
             candidate.score = score
             eviction.pool.insert(candidate)
+            if isBest { return nil }
         }
         return nil
     }
@@ -183,7 +208,7 @@ extension Shard {
     }
 
     /// More is a better victim.
-    private func score(_ clock: UInt32, at now: UnixMillis) -> UInt64 {
+    func score(_ clock: UInt32, at now: UnixMillis) -> UInt64 {
         switch eviction.clock {
         case .seconds, .secondsOfWrite: return UInt64(AccessClock.idleSeconds(clock, at: now))
         case .frequency:
@@ -198,7 +223,7 @@ extension Shard {
 
     /// Takes a sample of the entries that may go. Those that expire are picked out of the table where they are many, and
     /// found through the deadline bounds where they are few.
-    private mutating func take(_ wanted: Int, from database: Int, into sample: inout EntrySample) {
+    mutating func take(_ wanted: Int, from database: Int, into sample: inout EntrySample) {
         let addresses = arena.addresses
         let random = eviction.takePlace()
         guard eviction.rules.policy.isVolatile else {

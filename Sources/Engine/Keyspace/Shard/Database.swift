@@ -2,12 +2,17 @@ import Memory
 
 /// One database: its table and the heap its blocks come from. Swapped and flushed whole.
 struct Database {
-    init(heap: Int) { (self.heap, fieldExpiries) = (heap, Tree(.scored, heap: heap)) }
+    init(heap: Int) {
+        self.heap = heap
+        (fieldExpiries, localDeadlines) = (Tree(.scored, heap: heap), Tree(.scored, heap: heap))
+    }
 
     var table = Table()
     var tags = TagTable()
     /// (time, key) of the hashes whose fields expire.
     var fieldExpiries: Tree
+    /// The deadlines that clients have set on a replica: see `Shard+LocalDeadlines`.
+    var localDeadlines: Tree
     /// The arena heap that all blocks of this database come from.
     var heap: Int
     /// The sum of all expiry times, for their mean.

@@ -1,3 +1,15 @@
+extension Shard {
+    /// The largest value that an otherwise empty node holds under this `maxmemory`, in a block of its size and beside tables and
+    /// clients. Smaller limits than that still let 1 MiB in.
+    package static func valueBytesMax(under limit: Int) -> Int {
+        let room = limit - limit / 64
+        guard room > 2 << 20 else { return max(limit, 1 << 20) }
+        // The largest block that is no larger than the room, less the longest header and a short key.
+        let eighth = 1 << (Int.bitWidth - 4 - room.leadingZeroBitCount)
+        return room / eighth * eighth - 512
+    }
+}
+
 // For a write of several strings that must not stop halfway: it asks first, and may then use the reserve behind the limit.
 extension Shard {
     /// Whether so many bytes may be added.

@@ -6,6 +6,7 @@ extension Shard {
         var faults = arena.checkInvariants()
         let addresses = arena.addresses
         var blocks = entriesAside
+        var (keys, expiring) = (0, 0)
         var census = TreeCensus()
         var isCountKnown = entriesAside == 0
         for index in 0..<databaseCount {
@@ -24,6 +25,11 @@ extension Shard {
                 if entry.header.isExpiring { sum += Int128(entry.expiry.rawValue) }
             }
             check(database.fieldExpiries, &census)
+            check(database.localDeadlines, &census)
+            (keys, expiring) = (keys + database.table.count, expiring + database.table.expiringCount)
+            if Int(databaseOfHeap[database.heap]) != index {
+                faults.append("database \(index): its heap is taken for another database's")
+            }
             blocks += checkTags(in: index, &faults)
             for fault in found + database.table.checkDeadlines(addresses) {
                 faults.append("database \(index): \(fault)")
@@ -32,6 +38,9 @@ extension Shard {
                 faults.append("database \(index): the sum of expiry times is off")
             }
             if database.table.directory != .none { blocks += 1 + database.table.segmentCount }
+        }
+        if faults.isEmpty, keys != keyCount || expiring != expiringKeyCount {
+            faults.append("the shard's counts of keys are not the sums over its databases")
         }
         for database in snapshot.aside {
             faults += database.table.checkInvariants(hasher, addresses) { _ in blocks += 1 }

@@ -41,7 +41,9 @@ extension Shard {
         latest = now
         var budget = entries
         var removed = 0
-        for turn in 0..<databasesUsed where budget > 0 {
+        // With thousands of databases a look at each is too much for every millisecond.
+        let isDue = isDue(at: now)
+        for turn in 0..<(isDue ? databasesUsed : 0) where budget > 0 {
             let database = (expiryTurn + turn) % databasesUsed
             if databases[database].table.expiringCount > 0 {
                 removed += expire(database, at: now, &budget)
@@ -54,7 +56,7 @@ extension Shard {
         if tagging.invalidCount > 0, !isReplaying {
             removed += reclaimInvalidatedKeys(atMost: entries - removed)
         }
-        workDue = nextWork
+        if isDue || databasesUsed == 1 { workDue = nextWork }
         let soon = UnixMillis(rawValue: now.rawValue + 1)
         if tidy() || tagging.invalidCount > 0 { workDue = min(workDue ?? soon, soon) }
         return removed
@@ -161,11 +163,13 @@ extension Shard {
         index(expiry, of: id, database)
     }
 
-    /// Enters a new deadline into the expiry index. Uses only the place of `id`, not its block.
+    /// Enters a new deadline into the expiry index. Uses only the place and the key of `id`.
     mutating func index(_ expiry: UnixMillis, of id: EntryID, _ database: Int) {
         wake(for: expiry)
         databases[database].table.addDeadline(expiry, of: id, arena.addresses)
         databases[database].expirySum += Int128(expiry.rawValue)
+        expiringKeyCount &+= 1
+        if servesLocalClient { noteLocal(.key(expiry), of: Entry(id.handle, arena.addresses), database) }
     }
 
     /// Changes an entry's deadline.
@@ -174,14 +178,19 @@ extension Shard {
         let old = entry.expiry
         entry.expiry = expiry
         databases[database].expirySum += Int128(expiry.rawValue) - Int128(old.rawValue)
+        if hasLocalDeadlines { forgetLocal(.key(old), of: entry, database) }
+        if servesLocalClient { noteLocal(.key(expiry), of: entry, database) }
         guard expiry < old else { return }
         wake(for: expiry)
         databases[database].table.lowerBounds(to: expiry, of: id, arena.addresses)
     }
 
-    func unschedule(_ id: EntryID, _ database: Int) {
-        databases[database].expirySum -= Int128(Entry(id.handle, arena.addresses).expiry.rawValue)
+    mutating func unschedule(_ id: EntryID, _ database: Int) {
+        let entry = Entry(id.handle, arena.addresses)
+        databases[database].expirySum -= Int128(entry.expiry.rawValue)
         databases[database].table.removeDeadline(of: id, arena.addresses)
+        expiringKeyCount &-= 1
+        if hasLocalDeadlines { forgetLocal(.key(entry.expiry), of: entry, database) }
     }
 
     @inline(__always) private mutating func wake(for expiry: UnixMillis) {
@@ -190,10 +199,5 @@ extension Shard {
     }
 
     /// The database whose heap the entry's block is from.
-    func owner(of id: EntryID) -> Int {
-        let heap = arena.heap(of: id.handle)
-        var index = 0
-        while databases[index].heap != heap { index += 1 }
-        return index
-    }
+    func owner(of id: EntryID) -> Int { Int(databaseOfHeap[arena.heap(of: id.handle)]) }
 }

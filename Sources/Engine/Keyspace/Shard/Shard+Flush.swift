@@ -19,6 +19,7 @@ extension Shard {
     /// Removes every key of every database, to load them anew: that is no change of the data.
     public mutating func empty() {
         observeFlush(of: nil)
+        servesLocalClient = false
         groups.flushCount += 1
         discardMovedKeys()
         for database in 0..<databases.count { clear(database) }
@@ -29,6 +30,8 @@ extension Shard {
         guard vacateHeap(of: database) else { return discardEachKey(in: database) }
         if database == 0 { groups.reset() }
         tagging.invalidCount -= databases[database].tags.invalidCount
+        keyCount -= databases[database].table.count
+        expiringKeyCount -= databases[database].table.expiringCount
         if preserveDatabase(database) { return }
         let heap = databases[database].heap
         forgetLooseBlocks(ofHeap: heap)
@@ -46,6 +49,7 @@ extension Shard {
         let held = databases[first]
         databases[first] = databases[second]
         databases[second] = held
+        for database in [first, second] { databaseOfHeap[databases[database].heap] = UInt16(database) }
         if shrinking.database != nil { shrinking.isWanted = true }
         let exchange = takeVersion()
         databases[first].exchange = exchange

@@ -49,6 +49,7 @@ extension Shard {
         countInGroup(key: key, 1, database)
         if isExpiring { unschedule(left, origin) }
         databases[origin].table.remove(left, arena.addresses)
+        keyCount -= 1
         let expiry = isExpiring ? old.expiry : nil
         if hasTrees { unscheduleFields(of: old) }
         Entry(block, arena.addresses).become(old, named: key)

@@ -11,9 +11,11 @@ extension Shard {
         nextVersion = max(nextVersion, Self.firstVersion(startMicros: UInt64(max(0, now.rawValue)) * 1000))
     }
 
-    /// The upkeep that goes with `expire`, for a shard in which nothing expires. Returns whether more is left.
-    package mutating func maintain(at now: UnixMillis) -> Bool {
+    /// The upkeep that goes with `expire`, for a shard in which only what its own clients wrote expires. Returns whether more
+    /// is left.
+    package mutating func maintain(at now: UnixMillis, expiringAtMost count: Int = 0) -> Bool {
         latest = now
-        return tidy()
+        let hasMore = count > 0 && expireLocalKeys(at: now, atMost: count)
+        return tidy() || hasMore
     }
 }

@@ -84,6 +84,7 @@ extension Shard {
             return nil
         }
         databasesUsed = max(databasesUsed, database &+ 1)
+        keyCount &+= 1
         leaveOut(id, in: database)
         if !absences.isEmpty { absences.noteCreation(hash, database, version: takeVersion()) }
         return id
@@ -253,6 +254,7 @@ extension Shard {
         if entry.header.isExpiring { unschedule(id, database) }
         countRemovalInGroup(id, database)
         databases[database].table.remove(id, arena.addresses)
+        keyCount &-= 1
         freeEntry(id.handle)
         startOverIfEmpty(database)
     }

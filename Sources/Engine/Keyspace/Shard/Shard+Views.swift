@@ -105,9 +105,11 @@ extension Shard {
     }
 
     /// Bytes the entry takes: its blocks and its share of a bucket (MEMORY USAGE).
-    public func bytes(of id: EntryID) -> Int {
-        arena.blockBytes(for: entry(id).byteCount) + Segment.byteCount / (Segment.bucketCount * 8)
-            + (entry(id).header.hasTrees ? entry(id).trees.bytes : 0)
+    public func bytes(of id: EntryID) -> Int { bytes(of: entry(id)) }
+
+    func bytes(of entry: Entry) -> Int {
+        arena.blockBytes(for: entry.byteCount) + Segment.byteCount / (Segment.bucketCount * 8)
+            + (entry.header.hasTrees ? entry.trees.bytes : 0)
     }
 
     /// The entry, after checking that the table still holds it where it was found.

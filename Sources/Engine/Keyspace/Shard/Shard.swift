@@ -22,6 +22,12 @@ import Memory
     let databases: Databases
     /// No database from this number on has ever held a key, so expiry and eviction skip them.
     var databasesUsed = 1
+    /// By heap: the database that has it, or had it last.
+    var databaseOfHeap: [UInt16]
+    /// Keys of all databases.
+    public internal(set) var keyCount = 0
+    /// Those of them that expire.
+    var expiringKeyCount = 0
 
     /// Free memory beyond this goes back to the kernel.
     var spareBytesMax = Int.max
@@ -51,7 +57,13 @@ import Memory
     /// What has expired stays where it lies, though nobody finds it: while clients are paused nothing changes.
     public var keepsExpired = false
     /// The data is a copy: CAS versions are not replicated, so none is given out.
-    package var isReplica = false
+    package var isReplica = false {
+        didSet { if !isReplica { servesLocalClient = false } }
+    }
+    /// On a replica, writes come from one of its own clients, and not from its primary or a file.
+    package var servesLocalClient = false
+    /// A client has set a deadline here while this was a replica.
+    var hasLocalDeadlines = false
     /// Keys removed by the shard itself that somebody still has to hear of.
     var removals = RemovalNotes()
     package var observation = KeyObservation()
@@ -100,6 +112,7 @@ import Memory
         memberHasher = KeyHasher(seed: (configuration.hashSeed.1, ~configuration.hashSeed.0))
         databaseCount = count
         databases = Databases(count: count)
+        databaseOfHeap = (0..<Shard.heapCount(databases: count)).map { UInt16($0 % count) }
         eviction = EvictionState(seed: configuration.hashSeed.0 ^ configuration.hashSeed.1)
         snapshot.spareHeaps = Array(count..<Shard.heapCount(databases: count))
         nextVersion = Self.firstVersion(startMicros: configuration.startMicros)
@@ -108,8 +121,8 @@ import Memory
 
     deinit { databases.free() }
 
-    /// A heap for each database and a spare one for each that is flushed during a snapshot.
-    private static func heapCount(databases: Int) -> Int { 2 * databases }
+    /// A heap for each database and a spare one for each that is flushed during a snapshot. The arena needs one more.
+    private static func heapCount(databases: Int) -> Int { min(2 * databases, 32767) }
 
     /// Bytes of all blocks: entries, segments, directories; and what is remembered of evicted keys. What
     /// maxmemory is compared with. What is flushed counts no more, although a snapshot may need it for a while: else nobody

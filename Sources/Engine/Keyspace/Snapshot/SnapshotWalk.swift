@@ -273,6 +273,7 @@ extension Shard {
         snapshot.bytesAside += arena.usedBytes(ofHeap: databases[database].heap)
         snapshot.aside.append(databases[database])
         databases[database] = Database(heap: heap)
+        databaseOfHeap[heap] = UInt16(database)
         return true
     }
 }

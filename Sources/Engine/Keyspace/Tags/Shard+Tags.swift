@@ -153,9 +153,7 @@ extension Shard {
 
     /// Before an entry with a tag list is freed or overwritten.
     @inline(never) mutating func releaseTags(of block: Handle) {
-        let heap = arena.heap(of: block)
-        var database = 0
-        while databases[database].heap != heap { database += 1 }
+        let database = Int(databaseOfHeap[arena.heap(of: block)])
         _ = Entry(block, arena.addresses).containsTag { record in
             release(tag: record, in: database)
             return false

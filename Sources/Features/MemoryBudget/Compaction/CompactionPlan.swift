@@ -26,6 +26,8 @@ package struct CompactionPlan: Sendable, Equatable {
         var bytes = 0
         /// Of this shard's blocks.
         var percent = 0
+        /// `maxmemory` is set.
+        var hasLimit = false
         /// The node's pages take more than `maxmemory`, or the core's address space is nearly used up.
         var isOverLimit = false
     }
@@ -35,10 +37,12 @@ package struct CompactionPlan: Sendable, Equatable {
 
     /// The percent of a core's time to spend; 0: nothing to do. By the waste between the thresholds; and whatever
     /// `activedefrag` says, all of it where the pages take more than `maxmemory`, since otherwise keys would have to
-    /// go for nothing.
+    /// go for nothing. Under `maxmemory` a shard that is more waste than data is compacted too.
     func effort(for waste: Waste) -> Int {
         if waste.isOverLimit, waste.percent >= Self.pressedPercentMin { return max(effortMin, effortMax) }
-        guard isActive, waste.bytes >= ignoredBytes, waste.percent >= percentMin else { return 0 }
+        guard isActive || waste.hasLimit && waste.percent >= 100, waste.bytes >= ignoredBytes,
+            waste.percent >= percentMin
+        else { return 0 }
         guard percentMax > percentMin, effortMax > effortMin else { return effortMax }
         let share = min(waste.percent, percentMax) - percentMin
         return effortMin + (effortMax - effortMin) * share / (percentMax - percentMin)

@@ -57,10 +57,10 @@ extension CoreMemory {
     }
 
     private func waste(in shard: borrowing Shard) -> CompactionPlan.Waste {
-        let (limit, committed) = (settings.limit, committedBytesOfAll(with: shard))
+        let (limit, committed) = (settings.residentLimit, committedBytesOfAll(with: shard))
         let lacksAddressSpace = shard.roomBytes < shard.limitBytes / 32
         return CompactionPlan.Waste(
-            bytes: shard.wastedBytes * coreCount, percent: shard.fragmentationPercent,
+            bytes: shard.wastedBytes * coreCount, percent: shard.fragmentationPercent, hasLimit: limit > 0,
             isOverLimit: lacksAddressSpace
                 || limit > 0 && committed > limit + MemoryPressure.waste(of: limit) / 4)
     }
@@ -75,14 +75,15 @@ extension CoreMemory {
     /// Keeps the pages that are ready for use within what `maxmemory` leaves, and few under `activedefrag`: free and preallocated
     /// pages are resident too. Called once a millisecond.
     package mutating func limitSpareMemory(of shard: inout Shard) {
-        guard settings.limit > 0 else {
+        let limit = settings.residentLimit
+        guard limit > 0 else {
             guard settings.compaction.isActive else { return }
             let spare = max(1 << 20, shard.usedBytes / 64)
             return shard.limitSpare(to: spare, ahead: CompactionWork.bytesAhead)
         }
         compaction.committedBytesOfOthers = others.committed
-        let left = max(0, settings.limit - committedBytesOfAll(with: shard)) / coreCount
-        shard.limitSpare(to: max(1 << 20, settings.limit / 64 / coreCount), ahead: left)
+        let left = max(0, limit - committedBytesOfAll(with: shard)) / coreCount
+        shard.limitSpare(to: max(1 << 20, limit / 64 / coreCount), ahead: left)
     }
 
     // MARK: Log lines about a long pass

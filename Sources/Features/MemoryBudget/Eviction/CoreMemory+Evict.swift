@@ -27,19 +27,30 @@ extension CoreMemory {
         if !pressure(of: shard).isOver { return .made }
         guard settings.policy != .noEviction else { return .none }
         if eviction.cyclesThisTurn > Cycles.ticks(micros: EvictionWork.microsPerTurn) { return .later }
-        let wanted = min(pressure(of: shard).excess, bytes)
-        let freed = evict(atLeast: wanted, within: .max, from: &shard, locks: locks, at: moment.now)
+        surveyIfDue(&shard, isEvicting: true, at: moment)
+        let (wanted, instant) = (min(pressure(of: shard).excess, bytes), moment.instant)
+        let othersHaveKeys = coreCount > 1 && others.evictable > 0
+        var choice = Choice()
+        if othersHaveKeys,
+            instant.nanoseconds(since: eviction.waitingSince ?? instant) < EvictionWork.patienceNanos
+        {
+            // A large key goes only for a debt, so that it is no likelier to go for lying where the writes arrive.
+            choice = Choice(
+                score: barScore(on: shard, at: moment.now), bytesMax: max(bytes, settings.limit / 256))
+        }
+        let freed = evict(atLeast: wanted, within: .max, choice, from: &shard, locks: locks, at: moment.now)
+        let isNear = pressure(of: shard).excess + bytes <= settings.limit / 64
+        if isNear { eviction.waitingSince = nil }
         if freed.bytes >= wanted { return .made }
         // The remaining candidates are locked by a transaction, which is about to end.
         if !freed.isExhausted { return .later }
-        let elsewhere = others.evictable
-        guard coreCount > 1, elsewhere > 0 else { return .none }
-        let isNear = pressure(of: shard).excess + bytes <= settings.limit / 64
+        guard othersHaveKeys else { return .none }
         // A write does not wait for ever for cores that report evictable keys and evict none.
-        if !isNear, eviction.stalledMillis(at: moment.instant) > EvictionWork.waitMillisMax { return .none }
-        // A write that waits tells all cores at once: any one of them may be the only one with keys to evict.
-        handOut(wanted - freed.bytes, of: elsewhere, portion: isNear ? debtPortion : 1)
-        return isNear ? .made : .later
+        if !isNear, eviction.stalledMillis(at: instant) > EvictionWork.waitMillisMax { return .none }
+        dealExcess(of: shard, at: instant)
+        if isNear { return .made }
+        eviction.waitingSince = eviction.waitingSince ?? instant
+        return .later
     }
 
     // MARK: Ahead of the limit
@@ -53,43 +64,73 @@ extension CoreMemory {
             eviction.freedThisTurn = 0
             eviction.cyclesThisTurn = 0
         }
-        guard settings.policy != .noEviction else { return eviction.isBehind = false }
+        guard settings.policy != .noEviction else { return dropDebts() }
         let growth = shard.usedBytes + eviction.freedThisTurn - eviction.usedBytesBefore
         keepAddressSpace(of: &shard, afterGrowth: growth, locks: locks, at: moment.now)
+        if sharesHistory {
+            shard.exchangeHistory(with: node.eviction.history, keysElsewhere: others.evictable)
+        }
         let ahead = pressure.counting(committed: committedBytesOfAll(with: shard))
-        collectDebt(ahead.debt(forGrowth: growth) - eviction.freedThisTurn, on: shard, at: instant)
-        guard ahead.isEvicting else {
-            eviction.debt = 0
-            return eviction.isBehind = false
-        }
-        let mine = evictableBytes(of: shard)
-        let all = mine + others.evictable
-        if pressure.isOver {
-            // Every core that is awake takes a part; what others do not free in time comes up again in the next turn.
-            let part = eviction.part(of: pressure.excess, evictable: mine, of: all, at: instant)
-            eviction.debt = max(eviction.debt, part)
-        }
+        surveyIfDue(&shard, isEvicting: ahead.isEvicting, at: moment)
+        guard ahead.isEvicting else { return dropDebts() }
+        eviction.pending += max(0, ahead.debt(forGrowth: growth) - eviction.freedThisTurn)
         // However much has come in, no more is evicted than leads back to where eviction begins.
         let most = ahead.used - MemoryPressure.floor(of: settings.limit)
-        eviction.debt = min(eviction.debt, MemoryPressure.share(of: most, mine, of: all))
-        guard eviction.debt > 0 else { return eviction.isBehind = false }
+        dealPending(atMost: most)
+        if pressure.isOver {
+            eviction.note(excess: pressure.excess, at: instant)
+            dealExcess(of: shard, at: instant)
+        }
         // The newest key stays in this turn, as if room had been made before it was written: its writer may read it at once.
         // Not under volatile-ttl, where the soonest to expire goes first.
-        let freed = evict(
-            atLeast: eviction.debt, within: settings.evictionCycles,
-            sparingNewest: growth > 0 && settings.policy != .volatileTTL, from: &shard, locks: locks,
-            at: moment.now)
-        eviction.debt -= freed.bytes
-        if freed.isExhausted { eviction.forgetDebt() }
-        eviction.isBehind = eviction.debt > 0
+        let sparesNewest = growth > 0 && settings.policy != .volatileTTL
+        let hasPaid = payDebt(
+            atMost: most, sparingNewest: sparesNewest, from: &shard, locks: locks, at: moment.now)
+        if !hasPaid { surveyIfDue(&shard, isEvicting: true, at: moment) }
+        if pressure.isOver, hasPaid || coreCount > 1 { dealExcess(of: shard, at: instant) }
+        eviction.isBehind = node.eviction.debt(of: id) > 0
     }
 
     /// A slice at the moment a call releases the whole shard: no key is in use, whichever call waits for the shard next.
     package mutating func evictBetweenCalls(on shard: inout Shard, at now: UnixMillis) {
-        guard eviction.debt > 0 else { return }
+        _ = payDebt(atMost: .max, sparingNewest: false, from: &shard, locks: NoLocks(), at: now)
+    }
+
+    /// Evicts for a slice of time. Returns false if the shard has no keys that are bad enough: then it has given its debt up.
+    private mutating func payDebt(
+        atMost most: Int, sparingNewest: Bool, from shard: inout Shard, locks: some KeyLocks,
+        at now: UnixMillis
+    ) -> Bool {
+        let debt = node.eviction.debt(of: id)
+        guard debt > 0 else { return true }
+        var choice = Choice(sparesNewest: sparingNewest)
+        if coreCount > 1 {
+            (choice.score, choice.portion) = (barScore(on: shard, at: now), node.eviction.terms.portion)
+        }
+        let wanted = min(debt, most)
+        choice.freedBytesMax = min(most, debt + settings.limit / 256)
         let freed = evict(
-            atLeast: eviction.debt, within: settings.evictionCycles, from: &shard, locks: NoLocks(), at: now)
-        eviction.debt -= freed.bytes
+            atLeast: wanted, within: settings.evictionCycles, choice, from: &shard, locks: locks, at: now)
+        let paid = freed.bytes >= choice.freedBytesMax ? wanted : min(wanted, freed.counted)
+        eviction.pending = max(eviction.pending - (freed.bytes - paid), -settings.limit / 64)
+        if freed.isExhausted, coreCount > 1 {
+            eviction.pending += wanted - paid
+            eviction.surveyed = SurveyStamp()
+        }
+        publish(shard)
+        node.eviction.settle(freed.isExhausted || paid == wanted ? debt : paid, of: id)
+        return !freed.isExhausted
+    }
+
+    /// Nothing has to be evicted any more.
+    mutating func dropDebts() {
+        (eviction.pending, eviction.isBehind) = (0, false)
+        if case let debt = node.eviction.debt(of: id), debt > 0 { node.eviction.settle(debt, of: id) }
+    }
+
+    private func barScore(on shard: borrowing Shard, at now: UnixMillis) -> UInt64 {
+        guard let bar = node.eviction.terms.bar else { return 0 }
+        return shard.score(of: bar, at: now)
     }
 
     /// When this shard's address space runs out, its growth is evicted here, however much room the other cores have. (Space
@@ -101,73 +142,42 @@ extension CoreMemory {
         let short = shard.usedBytes + shard.bytesAside - most
         guard growth > 0, short > 0 else { return }
         // No clock stops it: it is work in proportion to what was written, and no write waits for it.
-        _ = evict(atLeast: min(2 * growth, short), within: .max, from: &shard, locks: locks, at: now)
-    }
-
-    // MARK: Debts
-
-    /// Shares what is owed for this turn's growth, and takes over what other cores have handed to this one.
-    private mutating func collectDebt(_ owed: Int, on shard: borrowing Shard, at instant: Instant) {
-        if owed > 0 { share(owed, evictable: evictableBytes(of: shard)) }
-        let isOwed = coreCount > 1 && panel.evictionDebt.load(ordering: .relaxed) > 0
-        let handed = isOwed ? panel.evictionDebt.exchange(0, ordering: .relaxed) : 0
-        eviction.debt += handed
-        // A debt lapses soon after the writes have stopped.
-        if owed > 0 || handed > 0 { eviction.owedAt = instant }
-        if instant.nanoseconds(since: eviction.owedAt) > EvictionWork.debtNanos { eviction.forgetDebt() }
-    }
-
-    /// Spreads a debt over all cores by what they could evict. So a core that is written to more than others takes room from them,
-    /// and the shards' shares follow the data.
-    private mutating func share(_ debt: Int, evictable mine: Int) {
-        guard coreCount > 1 else { return eviction.debt += debt }
-        let all = mine + others.evictable
-        eviction.debt += MemoryPressure.share(of: debt, mine, of: all)
-        handOut(debt, of: all, portion: debtPortion)
-    }
-
-    /// Has the other cores free their parts of a debt, by their shares of `all` evictable bytes.
-    private mutating func handOut(_ debt: Int, of all: Int, portion: Int) {
-        let (recipients, scaled) = eviction.rotation.add(debt, portion: portion, others: coreCount - 1)
-        for _ in 0..<recipients {
-            let core = eviction.rotation.nextRecipient(besides: id, coreCount: coreCount)
-            let theirs = node.panels[core.index].evictableBytes.load(ordering: .relaxed)
-            let part = MemoryPressure.share(of: scaled, min(theirs, all), of: all)
-            guard part > 0 else { continue }
-            let owed = node.panels[core.index].evictionDebt.add(part, ordering: .relaxed)
-            if owed.oldValue < debtWorthWaking, owed.newValue >= debtWorthWaking { debtors.append(core) }
-        }
-    }
-
-    private var debtPortion: Int { DebtRotation.portion(limit: settings.limit, coreCount: coreCount) }
-
-    var debtWorthWaking: Int { DebtRotation.worthWaking(limit: settings.limit, coreCount: coreCount) }
-
-    /// Bytes of the shard that the policy allows to evict, about.
-    func evictableBytes(of shard: borrowing Shard) -> Int {
-        let keys = shard.keyCount
-        if keys == 0 { return 0 }
-        guard settings.policy.isVolatile else { return shard.usedBytes }
-        return Int(Int128(shard.usedBytes) * Int128(shard.evictableCount) / Int128(keys))
+        _ = evict(
+            atLeast: min(2 * growth, short), within: .max, Choice(), from: &shard, locks: locks, at: now)
     }
 
     // MARK: Evicting
 
-    /// Evicts until so many bytes are free or the time (`.max`: as long as it takes) is over. `isExhausted` means that nothing
-    /// is left to evict. A locked key stays until its transaction is over.
+    /// Which keys a run of eviction takes.
+    private struct Choice {
+        /// Only those with at least this score.
+        var score: UInt64 = 0
+        /// The run ends at a larger one.
+        var bytesMax = Int.max
+        /// None counts for more bytes.
+        var portion = Int.max
+        /// It ends when it has freed so many bytes, whatever they count for.
+        var freedBytesMax = Int.max
+        var sparesNewest = false
+    }
+
+    /// Evicts until so many bytes are counted or the time (`.max`: as long as it takes) is over. `isExhausted` means that nothing
+    /// is left to choose. A locked key stays until its transaction is over.
     private mutating func evict(
-        atLeast bytes: Int, within cycles: UInt64, sparingNewest: Bool = false, from shard: inout Shard,
+        atLeast bytes: Int, within cycles: UInt64, _ choice: Choice, from shard: inout Shard,
         locks: some KeyLocks, at now: UnixMillis
-    ) -> (bytes: Int, isExhausted: Bool) {
+    ) -> (bytes: Int, counted: Int, isExhausted: Bool) {
         let (began, before, hasLocks) = (Cycles.now(), shard.usedBytes, !locks.isIdle)
-        var (keys, skipped) = (0, 0)
+        var (keys, skipped, counted, used) = (0, 0, 0, before)
         var isExhausted = false
-        while before - shard.usedBytes < bytes {
-            guard let victim = shard.chooseVictim(at: now) else {
+        while counted < bytes, before - used < choice.freedBytesMax {
+            guard let victim = shard.chooseVictim(at: now, scoring: choice.score),
+                choice.bytesMax == .max || shard.bytes(of: victim.id) <= choice.bytesMax
+            else {
                 isExhausted = true
                 break
             }
-            let isSpared = sparingNewest && shard.isNewest(victim)
+            let isSpared = choice.sparesNewest && shard.isNewest(victim)
             if isSpared, shard.evictableCount == 1 {
                 isExhausted = true
                 break
@@ -178,14 +188,16 @@ extension CoreMemory {
                 continue
             }
             remove(victim, from: &shard)
-            keys += 1
+            let left = shard.usedBytes
+            (keys, counted, used) = (keys + 1, counted + min(used - left, choice.portion), left)
             if keys % EvictionWork.keysPerLook == 0, Cycles.now() &- began >= cycles { break }
         }
-        let (freed, spent) = (max(0, before - shard.usedBytes), Cycles.now() &- began)
+        let (freed, spent) = (max(0, before - used), Cycles.now() &- began)
         eviction.freedThisTurn += freed
         eviction.cyclesThisTurn &+= spent
+        eviction.surveyed.evicted += keys
         if keys > 0 { actions.request(.evicted(cycles: spent)) }
-        return (freed, isExhausted)
+        return (freed, max(0, counted), isExhausted)
     }
 
     /// The one place where eviction removes a key. The shard records it for the AOF, replicas and watchers.

@@ -43,10 +43,4 @@
         let share = min(1, Double(used - begin) / Double(max(1, limit - begin)))
         return Int(Double(growth) * 1.5 * share * share)
     }
-
-    /// This core's part of what all have to free, by what it could give.
-    static func share(of debt: Int, _ mine: Int, of all: Int) -> Int {
-        guard all > 0, debt > 0 else { return 0 }
-        return Int((Int128(debt) * Int128(mine) + Int128(all) - 1) / Int128(all))
-    }
 }

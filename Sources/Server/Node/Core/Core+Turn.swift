@@ -29,7 +29,7 @@ extension Core where Ring: ~Copyable {
         state.nowCycles = cyclesAtBegin
         if state.pacing.isOver(at: state.instant) { pace() }
         if state.awaitsStart { state.beginStartIfPrepared() }
-        if state.tuning.maxMemory > 0 { state.memory.readTotals() }
+        if state.tuning.maxMemory > 0 { state.memory.beginTurn(of: &state.shard) }
 
         state.takeUpPostponed()
         if state.coreCount > 1 {

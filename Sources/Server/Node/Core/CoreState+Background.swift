@@ -36,7 +36,8 @@ extension CoreState {
             !conditions.contains(.loading) && shard.shrinkTables(steps: BackgroundState.mergesPerSlice)
         if shard.freeRemovedCollections() { background.isBehind = true }
         if replication.isReplica {
-            if shard.maintain(at: now) { background.isBehind = true }
+            let count = pause.isTimed || !ordering.locks.isIdle ? 0 : BackgroundState.expiriesPerSlice
+            if shard.maintain(at: now, expiringAtMost: count) { background.isBehind = true }
             return
         }
         // A region that is paused for a promotion still owes the other one the DELs of its invalidated keys.

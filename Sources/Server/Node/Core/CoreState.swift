@@ -176,7 +176,7 @@ struct CoreState: ~Copyable {
         self.shard.eventClasses = tuning.keyEvents
         self.tuning.maxMemory = replication.maxMemory
         updateReplicationConditions()
-        memory.start(with: self.tuning.memory)
+        memory.start(with: memorySettings)
         if cluster.isOn { prepareCluster() }
         if let region = node.region { prepareRegion(region) }
         tuneCaching()

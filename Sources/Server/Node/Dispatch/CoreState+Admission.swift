@@ -14,8 +14,8 @@ extension CoreState {
     ) -> Progress? {
         // As in Redis, a full node queues no command at all.
         let isOverLimit =
-            isQueued
-            ? isOverMemory : profile.flags.contains(.denyOOM) && isOverMemory(with: command, arguments)
+            profile.flags.contains(.denyOOM)
+            ? isOverMemory(with: command, arguments) : isQueued && isOverMemory
         guard
             isOverLimit || !conditions.isEmpty || pause.isActive || snapshots.isWalking
                 || connections[slot].flags.intersection([.authenticated, .monitor]) != .authenticated
@@ -132,12 +132,14 @@ extension CoreState {
     /// Smaller values are let in to the last. A compressed one takes more than a 128th of its size.
     private static var largeBytes: Int { 64 << 10 }
 
-    /// Where nothing is evicted, a value that does not fit would keep all later writes out.
+    /// A value that does not fit would keep all later writes out, or cost every other key and then go itself.
     @inline(never)
-    private func isTooLarge(_ command: CommandID, _ arguments: Arguments) -> Bool {
-        guard tuning.maxMemory > 0, tuning.eviction.policy == .noEviction else { return false }
+    func isTooLarge(_ command: CommandID, _ arguments: Arguments) -> Bool {
+        guard tuning.maxMemory > 0 else { return false }
         let bytes = arguments.byteCount + command.unpackedBytes(in: arguments)
-        return bytes > Self.largeBytes && pressure.used + bytes > tuning.maxMemory
+        guard bytes > Self.largeBytes else { return false }
+        return tuning.eviction.policy == .noEviction
+            ? pressure.used + bytes > tuning.maxMemory : bytes > Shard.valueBytesMax(under: tuning.maxMemory)
     }
 
     /// Replies with a refusal. A refused EXEC ends its transaction.

@@ -119,7 +119,8 @@ extension CoreState {
     private func addClients(to report: inout CoreReport) {
         report.clients = connectionCount
         report.scriptBytes = memory.scriptBytes
-        (report.clientBytes, report.spareBufferBytes) = (memory.clientBytes, memory.spareBufferBytes)
+        report.clientBytes = memory.clientBytes + memory.arrivingBytes
+        report.spareBufferBytes = memory.spareBufferBytes
         report.clientsBlocked =
             aof.waits.count + blocking.waiters.count + caching.leaseWaitCount
             + replication.waitingClients.count

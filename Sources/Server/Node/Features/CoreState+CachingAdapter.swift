@@ -59,7 +59,7 @@ extension CoreState {
 
     mutating func tuneCaching() {
         shard.observation.leases.refusal = regions.writeRefusal
-        caching.apply(tuning.caching, maxMemory: tuning.maxMemory, on: &shard, at: now)
+        caching.apply(tuning.caching, maxMemory: replication.configuredMaxMemory, on: &shard, at: now)
     }
 
     /// The connection is closed or reset.

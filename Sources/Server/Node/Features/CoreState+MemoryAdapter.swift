@@ -6,7 +6,7 @@ extension CoreState {
     var isMemoryInUse: Bool { memory.isInUse }
 
     mutating func runMemoryFeature() {
-        assert(memory.settings == tuning.memory, "settings have changed without applyMemorySettings")
+        assert(memory.settings == memorySettings, "settings have changed without applyMemorySettings")
         if tuning.maxMemory > 0 {
             memory.readTotals()
             // As in Redis, data is loaded whole and evicted afterwards. And while clients are paused, no key changes.
@@ -25,7 +25,7 @@ extension CoreState {
     }
 
     mutating func applyMemorySettings() {
-        memory.apply(tuning.memory, on: &shard, at: instant)
+        memory.apply(memorySettings, on: &shard, at: instant)
         performMemoryActions()
     }
 
@@ -88,12 +88,12 @@ extension CoreState {
             }
         }
     }
-}
 
-extension CoreTuning {
-    var memory: MemorySettings {
+    var memorySettings: MemorySettings {
         MemorySettings(
-            limit: maxMemory, policy: eviction.policy, evictionCycles: evictionCycles,
-            latencyCycles: latencyCycles, compaction: compaction)
+            limit: tuning.maxMemory, residentLimit: replication.configuredMaxMemory,
+            policy: tuning.eviction.policy,
+            evictionCycles: tuning.evictionCycles, latencyCycles: tuning.latencyCycles,
+            compaction: tuning.compaction)
     }
 }

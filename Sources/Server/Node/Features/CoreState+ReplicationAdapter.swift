@@ -157,7 +157,9 @@ extension CoreState {
     @inline(__always)
     mutating func chooseExpiryView(for flags: CallFlags) {
         if replication.isReplica, !conditions.contains(.loading) {
-            shard.isReplaying = flags.contains(.replays)
+            (shard.isReplaying, shard.servesLocalClient) = (
+                flags.contains(.replays), !flags.contains(.replays)
+            )
         }
     }
 

@@ -10,25 +10,24 @@ extension CoreState {
         if scripting.suspended == nil, !timeStands {
             memory.scriptBytes = scripting.code.byteCount(withSources: id == .first)
         }
-        memory.setClientBytes(clientBytes, spare: bufferPool.bytes, at: instant)
-    }
-
-    /// Bytes of the table of connections, of their buffers, and of those that the next ones take.
-    private var clientBytes: Int {
         var sum = connections.capacity * MemoryLayout<Connection>.stride + bufferPool.bytes
         sum += caching.byteCount(with: shard) + (zeroCopy?.heldBytes ?? 0) + memory.scriptBytes
         // Beyond `maxmemory-clients` it is clients that go, not keys.
-        if tuning.clientBytesMax > 0 {
-            return sum + min(clientBudget.bytes + clientBudget.backlogBytes, tuning.clientBytesMax)
+        guard tuning.clientBytesMax == 0 else {
+            sum += min(clientBudget.bytes + clientBudget.backlogBytes, tuning.clientBytesMax)
+            return memory.setClientBytes(sum, spare: bufferPool.bytes, at: instant)
         }
+        var arriving = ArrivingRequests(limit: tuning.maxMemory)
         for slot in 0..<connections.count
         where connections[slot].flags.intersection([.open, .closing]) == .open {
             // A large value counts on the core that stores it, a moment before this copy is freed.
             sum +=
                 connections[slot].bufferBytes - connections[slot].order.largeRequestBytes
                 + stateBytes(of: slot)
+            arriving.add(
+                connections[slot].carry.residentBytes, awaiting: connections[slot].parser.awaitedLength)
         }
-        return sum
+        memory.setClientBytes(sum, arriving: arriving.bytes, spare: bufferPool.bytes, at: instant)
     }
 
     /// Memory of a client outside its buffers: its names, subscriptions, blocked request and tracked prefixes.

@@ -166,7 +166,7 @@ extension CoreState {
 
     var scriptLimits: CoreScripts.Limits {
         CoreScripts.Limits(
-            interpreterBytes: tuning.scripts.memoryLimit, maxMemory: tuning.maxMemory,
+            interpreterBytes: tuning.scripts.memoryLimit, maxMemory: replication.configuredMaxMemory,
             isRunning: scripting.suspended != nil)
     }
 

@@ -179,6 +179,9 @@ extension CoreState {
             }
         }
         if publishes { run.hasPublished = true }
+        if flags.contains(.denyOOM), mayEvict, isTooLarge(command, words) {
+            throw ScriptError("\(Refusal.outOfMemory)")
+        }
         // Once it has written, it goes on to its end: half a script cannot be taken back.
         guard writes, !run.hasWritten else { return }
         if case .refused(let error) = admit(demand(.scriptWrite)) { throw ScriptError(error) }

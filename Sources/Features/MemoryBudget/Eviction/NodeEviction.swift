@@ -1,0 +1,101 @@
+import Hooks
+import Keyspace
+import Synchronization
+
+/// How the cores divide the eviction between them. Shared.
+///
+/// Whoever stores data deals the debt for it out to the cores, at random by their shares, and each core evicts its own keys for
+/// what it owes. The shares come from `EvictionSurvey`.
+final class NodeEviction: Sendable {
+    /// The padding keeps one core's debt off the cache lines of the others.
+    private final class Account: Sendable {
+        private let paddingBefore = SIMD8<UInt64>()
+        /// Bytes that the core is to free.
+        let debt = Atomic<Int>(0)
+        private let paddingBetween = SIMD8<UInt64>()
+        /// The sum of the shares up to and including this core's, of `whole`.
+        let sharesEnd = Atomic<Int>(0)
+        private let paddingAfter = SIMD8<UInt64>()
+    }
+
+    let history = NodeHistory()
+    /// No core waits for this lock: one that finds it taken tries again in its next turn.
+    let survey: Mutex<EvictionSurvey>
+    private let accounts: [Account]
+    private let bar = Atomic<UInt64>(.max)
+    private let portion = Atomic<Int>(1)
+    private let paddingBefore = SIMD8<UInt64>()
+    private let debts = Atomic<Int>(0)
+    private let paddingAfter = SIMD8<UInt64>()
+
+    private static var whole: Int { 1 << 30 }
+
+    init(coreCount: Int) {
+        survey = Mutex(EvictionSurvey(coreCount: coreCount))
+        accounts = (0..<coreCount).map { _ in Account() }
+    }
+
+    // MARK: Shares
+
+    var terms: EvictionSurvey.Terms {
+        let mark = bar.load(ordering: .relaxed)
+        return EvictionSurvey.Terms(
+            bar: mark == .max ? nil : EvictionMark(rawValue: mark), portion: portion.load(ordering: .relaxed))
+    }
+
+    /// A core may read a mix of the old and the new values, which misdirects a portion at most.
+    func publish(_ terms: EvictionSurvey.Terms, shares: [Double]) {
+        bar.store(terms.bar?.rawValue ?? .max, ordering: .relaxed)
+        portion.store(terms.portion, ordering: .relaxed)
+        var sum = 0.0
+        for (account, share) in zip(accounts, shares) {
+            sum += share
+            account.sharesEnd.store(Int(sum * Double(Self.whole)), ordering: .relaxed)
+        }
+    }
+
+    /// A core, as likely as its share; nil if no core has keys to evict.
+    func drawCore(_ random: UInt32) -> CoreID? {
+        let all = accounts[accounts.count - 1].sharesEnd.load(ordering: .relaxed)
+        guard all > 0 else { return nil }
+        let place = (Int(random) * all) >> 32
+        var (low, high) = (0, accounts.count - 1)
+        while low < high {
+            let middle = (low + high) / 2
+            if accounts[middle].sharesEnd.load(ordering: .relaxed) > place {
+                high = middle
+            } else {
+                low = middle + 1
+            }
+        }
+        return CoreID(low)
+    }
+
+    // MARK: Debts
+
+    /// The debts of all cores, with those that are being dealt.
+    var owed: Int { debts.load(ordering: .acquiring) }
+
+    func debt(of core: CoreID) -> Int { accounts[core.index].debt.load(ordering: .relaxed) }
+
+    /// Announces bytes that the caller then has to `charge` or `withdraw`.
+    func announce(_ bytes: Int) { debts.add(bytes, ordering: .relaxed) }
+
+    /// The same, unless the debts are no longer `owed`: of the cores that see one excess, one deals it out.
+    func announce(_ bytes: Int, ifOwed owed: Int) -> Bool {
+        debts.compareExchange(expected: owed, desired: owed + bytes, ordering: .relaxed).exchanged
+    }
+
+    func withdraw(_ bytes: Int) { debts.subtract(bytes, ordering: .releasing) }
+
+    /// Returns the core's debt before.
+    func charge(_ core: CoreID, _ bytes: Int) -> Int {
+        accounts[core.index].debt.add(bytes, ordering: .relaxed).oldValue
+    }
+
+    /// A core has freed so much of its debt, or has given it up.
+    func settle(_ bytes: Int, of core: CoreID) {
+        accounts[core.index].debt.subtract(bytes, ordering: .relaxed)
+        withdraw(bytes)
+    }
+}

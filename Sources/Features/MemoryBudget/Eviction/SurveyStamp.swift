@@ -1,0 +1,24 @@
+import Reactor
+
+/// What a core's keys were like when it last took part in the survey. A new one is outdated. Lives on one core.
+struct SurveyStamp {
+    var keys = 0
+    var changes: UInt64 = 0
+    /// The shares were set then too.
+    var setShares = false
+    var at: Instant?
+    /// Keys evicted since.
+    var evicted = 0
+
+    /// Reads and new deadlines change what keys are worth without changing their number.
+    private static var nanosMax: UInt64 { 100_000_000 }
+
+    func isOutdated(keys now: Int, changes current: UInt64, isEvicting: Bool, at instant: Instant) -> Bool {
+        guard let at, setShares || !isEvicting else { return true }
+        if now > 2 * keys || keys > 2 * now { return true }
+        // A survey costs about as much as ten writes.
+        let turnover = max(evicted, abs(now + evicted - keys))
+        if turnover >= min(max(keys / 16, 32), 2048) { return true }
+        return (isEvicting || current != changes) && instant.nanoseconds(since: at) > Self.nanosMax
+    }
+}

@@ -1,0 +1,193 @@
+"""Under maxmemory, resident memory comes back after use: for each thing that takes memory, on a primary and on its replica."""
+
+import os
+import signal
+from contextlib import ExitStack
+
+import pytest
+from support.replication import ask, assert_copies, follow
+from support.resp import ErrorReply, parse
+from support.waiting import wait_for
+
+MIB = 1 << 20
+LIMITS = {"maxmemory": "1gb", "maxmemory-policy": "allkeys-lru", "databases": 1000}
+COUNT = 60_000
+VALUE = "v" * 800
+
+
+def run(connection, commands):
+    commands = list(commands)
+    for first in range(0, len(commands), 500):
+        errors = [reply for reply in connection.pipeline(commands[first:first + 500]) if reply.startswith(b"-")]
+        assert not errors, errors[0]
+
+
+def member(number):
+    return f"{number}:{VALUE}"
+
+
+def in_database(number, *command):
+    return [("SELECT", number % 997), command]
+
+
+# For each number: the commands that store about 800 bytes, and those that remove them.
+DATA = {
+    "strings": (lambda n: [("SET", n, VALUE)], lambda n: [("DEL", n)]),
+    "strings that expire": (lambda n: [("SET", n, VALUE, "EX", 9999)], lambda n: [("PEXPIRE", n, 1)]),
+    "strings that shrink": (lambda n: [("SET", n, VALUE)], lambda n: [("SET", n, 1)]),
+    "small hashes": (lambda n: [("HSET", n, *[word for field in range(16) for word in (field, "v" * 48)])], lambda n: [("DEL", n)]),
+    "hash fields": (lambda n: [("HSET", f"h{n % 7}", n, VALUE)], lambda n: [("HDEL", f"h{n % 7}", n)]),
+    "fields that expire": (
+        lambda n: [("HSETEX", f"h{n % 7}", "EX", 9999, "FIELDS", 1, n, VALUE)], lambda n: [("HPEXPIRE", f"h{n % 7}", 1, "FIELDS", 1, n)]),
+    "set members": (lambda n: [("SADD", f"s{n % 7}", member(n))], lambda n: [("SREM", f"s{n % 7}", member(n))]),
+    "sorted set members": (lambda n: [("ZADD", f"z{n % 7}", n, member(n))], lambda n: [("ZREM", f"z{n % 7}", member(n))]),
+    "list elements": (lambda n: [("RPUSH", f"l{n % 2999}", member(n))], lambda n: [("LREM", f"l{n % 2999}", 1, member(n))]),
+    "stream entries": (lambda n: [("XADD", f"x{n % 7}", f"{n + 1}-0", "f", VALUE)], lambda n: [("XDEL", f"x{n % 7}", f"{n + 1}-0")]),
+    "tags": (
+        lambda n: [("TAG.SET", n, "v", "TAGS", *[f"{tag}:{n}".ljust(200, "t") for tag in range(4)])], lambda n: [("DEL", n)]),
+    "many databases": (lambda n: in_database(n, "SET", n, "v" * (n % 1600)), lambda n: in_database(n, "DEL", n)),
+}
+QUICK = {"strings", "tags", "many databases"}
+
+
+def doomed():
+    """95 %, so that every page keeps something."""
+    return [number for number in range(COUNT) if number % 20]
+
+
+def assert_follows(server, before, peak):
+    assert peak - before > 30 * MIB
+    most = before + (peak - before) // 5 + 14 * MIB
+    wait_for(lambda: server.rss() <= most, f"resident memory stays above {most >> 20} MiB; it was {peak >> 20}", seconds=60)
+
+
+@pytest.mark.parametrize("kind", [kind if kind in QUICK else pytest.param(kind, marks=pytest.mark.long) for kind in DATA])
+def test_data(start, kind):
+    store, remove = DATA[kind]
+    servers = primary, replica = start(LIMITS, cores=2), start(LIMITS, cores=2)
+    follow(replica, primary)
+    before = [server.rss() for server in servers]
+    with primary.connect(timeout=60) as connection:
+        run(connection, (command for number in range(COUNT) for command in store(number)))
+        assert connection.ask("WAIT", 1, 50_000) == 1
+        peaks = [server.rss() for server in servers]
+        run(connection, (command for number in doomed() for command in remove(number)))
+    for server, least, peak in zip(servers, before, peaks, strict=True):
+        assert_follows(server, least, peak)
+    assert_copies(primary, replica)
+
+
+def long_names(count=50_000):
+    return [member(number) for number in range(count)]
+
+
+# What a client sends to take about 50 MB outside the shards, and what frees that. `None` closes the connection.
+BESIDE_THE_DATA = {
+    "tracked keys": ([("CLIENT", "TRACKING", "ON"), *(("EXISTS", name) for name in long_names())], [("CLIENT", "TRACKING", "OFF")]),
+    "subscriptions": ([("SUBSCRIBE", name) for name in long_names()], None),
+    "watched keys": ([("WATCH", name) for name in long_names()], [("UNWATCH",)]),
+    "a transaction": ([("MULTI",), *(("EXISTS", name) for name in long_names())], [("DISCARD",)]),
+    "scripts": ([("SCRIPT", "LOAD", f"return '{name * 20}'") for name in long_names(2500)], [("SCRIPT", "FLUSH")]),
+}
+
+
+@pytest.mark.parametrize("role", ["primary", pytest.param("replica", marks=pytest.mark.long)])
+@pytest.mark.parametrize("kind", [kind if "tracked" in kind else pytest.param(kind, marks=pytest.mark.long) for kind in BESIDE_THE_DATA])
+def test_what_lies_beside_the_data(start, kind, role):
+    take, release = BESIDE_THE_DATA[kind]
+    server = start(LIMITS, cores=2)
+    if role == "replica":
+        follow(server, start())
+    before = server.rss()
+    with ExitStack() as stack:
+        connection = stack.enter_context(server.connect(timeout=60))
+        run(connection, take)
+        peak = server.rss()
+        # A later block of the heap stays in use.
+        stack.enter_context(server.connect()).ask("CLIENT", "SETNAME", "n" * 5000)
+        if release:
+            run(connection, release)
+        else:
+            connection.close()
+        assert_follows(server, before, peak)
+
+
+def test_writes_that_waited_for_a_replica(start):
+    primary, replica = start({"client-output-buffer-limit": "replica 256mb 0 0"}, cores=2), start()
+    follow(replica, primary)
+    with primary.connect(timeout=60) as connection:
+        before = primary.rss()
+        os.kill(replica.process.pid, signal.SIGSTOP)
+        try:
+            run(connection, (("SET", number % 100, "v" * 8000) for number in range(10_000)))
+            peak = primary.rss()
+        finally:
+            os.kill(replica.process.pid, signal.SIGCONT)
+        assert connection.ask("WAIT", 1, 50_000) == 1
+        assert_follows(primary, before, peak)
+
+
+def test_small_databases_share_their_pages(start):
+    server = start({"databases": 1000, "huge-pages": "no"}, cores=2)
+    before = server.rss()
+    with server.connect(timeout=60) as connection:
+        for database in range(1000):
+            run(connection, [("SELECT", database), *(("SET", number, "v" * 40 * number) for number in range(25))])
+        assert server.rss() - before < 1.25 * int(server.info("memory")["used_memory"]) + 8 * MIB
+        run(connection, [("SWAPDB", 3, 0), ("SELECT", 7), ("FLUSHDB",), ("SELECT", 0), ("MOVE", 24, 7), ("EXPIRE", 1, 1000)])
+        sizes = [parse(connection.pipeline([("SELECT", database), ("DBSIZE",)])[1]) for database in (0, 3, 7, 8)]
+        assert sizes == [24, 25, 1, 25]
+
+
+# How a client of a writable replica leaves a key, or a field, that expires.
+LOCAL_WRITES = {
+    "SET": lambda key: [("SET", key, "v", "PX", 100)],
+    "a shorter TTL": lambda key: [("SET", key, "v", "EX", 9999), ("PEXPIRE", key, 100)],
+    "a collection": lambda key: [("SADD", key, 1, 2), ("PEXPIRE", key, 100)],
+    "RENAME": lambda key: [("SET", f"old{key}", "v", "EX", 3), ("RENAME", f"old{key}", key)],
+    "MSETEX": lambda key: [("MSETEX", 2, key, "v", f"other{key}", "v", "PX", 100)],
+    "another database": lambda key: [("SET", key, "v", "EX", 3), ("MOVE", key, 5)],
+    "a script": lambda key: [("EVAL", "return redis.call('SET', KEYS[1], 1, 'PX', 100)", 1, key)],
+    "a field": lambda key: [("HSETEX", key, "PX", 100, "FIELDS", 1, "a", 1), ("HSETEX", key, "PX", 300, "FIELDS", 1, "b", 1)],
+}
+
+
+def test_a_writable_replica_expires_what_its_clients_wrote_and_nothing_else(start):
+    primary, replica = start(cores=2), start({"replica-read-only": "no"}, cores=2)
+    ask(primary, "DEBUG", "SET-ACTIVE-EXPIRE", 0)
+    follow(replica, primary)
+    with replica.connect() as local, primary.connect() as remote:
+        run(local, [("SET", "kept", "v", "EX", 3), ("PERSIST", "kept"), ("SET", "replaced", "v", "EX", 3)])
+        run(remote, [("SET", "theirs", "v", "PX", 100), ("SET", "replaced", "v", "PX", 100)])
+        assert remote.ask("WAIT", 1, 10_000) == 1
+        for kind, write in LOCAL_WRITES.items():
+            run(local, (command for number in range(20) for command in write(f"{kind}:{number}")))
+
+    def counts():
+        return {name: line.split(",")[0] for name, line in replica.info("keyspace").items() if name.startswith("db")}
+
+    wait_for(lambda: counts() == {"db0": "keys=3"}, "expired keys stay, or the primary's have gone")
+    assert ask(replica, "KEYS", "*") == [b"kept"]
+
+
+# Each makes the node remember something about a key or tag that does not exist.
+SIDE_TABLES = {
+    "tracked keys": ([("CLIENT", "TRACKING", "ON")], lambda n: ("GET", f"missing:{n}")),
+    "leases": ([], lambda n: ("LEASE.GET", f"missing:{n}", 600_000)),
+    "leases of plain reads": ([("CONFIG", "SET", "stampede-prefix", "missing:")], lambda n: ("GET", f"missing:{n}")),
+    "invalidated tags": (
+        [("LEASE.GET", f"missing:{n}", 600_000) for n in range(50)],
+        lambda n: ("TAG.INVALIDATE", f"tag:{n}")),
+}
+
+
+@pytest.mark.parametrize("table", SIDE_TABLES)
+def test_a_side_table_keeps_to_its_share(start, table):
+    setup, command = SIDE_TABLES[table]
+    server = start({"maxmemory": "16mb", "maxmemory-policy": "allkeys-lru"}, cores=2)
+    with server.connect(timeout=60) as connection:
+        run(connection, [*(("SET", number, VALUE) for number in range(12_000)), *setup])
+        for first in range(0, 80_000, 250):
+            connection.pipeline([command(number) for number in range(first, first + 250)])
+        assert not isinstance(connection.ask("SET", "new", "v"), ErrorReply)
+        assert connection.ask("DBSIZE") == 12_001 and int(server.info("memory")["used_memory"]) < 14 * MIB

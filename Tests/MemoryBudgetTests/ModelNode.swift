@@ -1,0 +1,113 @@
+import Hooks
+import Keyspace
+import Reactor
+import TestSupport
+import Wire
+
+@testable import MemoryBudget
+
+/// A read-through cache of several shards under one limit, driven as Node drives them. A core has a turn only if it has requests, is
+/// woken, or its deadline has come.
+final class ModelNode {
+    struct Request {
+        let key: Int
+        let core: Int
+        var bytes = 900
+        var secondsToLive: Int64? = 100_000
+        var isWrite = false
+    }
+
+    private final class Core {
+        var shard = makeShard()
+        var memory: CoreMemory
+        var deadline = Instant.past
+
+        init(_ memory: CoreMemory) { self.memory = memory }
+    }
+
+    let limit: Int
+    private let cores: [Core]
+    private let shared: NodeMemory
+    private var millis: Int64 = 1000
+    private let value = [UInt8](repeating: 7, count: 4 << 20)
+    private(set) var refusals = 0
+    private(set) var usedBytesMax = 0
+
+    init(cores count: Int, limit: Int, policy: EvictionPolicy) {
+        let shared = NodeMemory(coreCount: count)
+        (self.limit, self.shared) = (limit, shared)
+        cores = (0..<count).map { index in
+            let core = Core(CoreMemory(id: CoreID(index), node: shared))
+            core.memory.start(with: MemorySettings(limit: limit, policy: policy))
+            core.shard.setEvictionRules(EvictionRules(policy: policy))
+            return core
+        }
+    }
+
+    var owedBytes: Int { shared.eviction.owed }
+    var debts: [Int] { cores.indices.map { shared.eviction.debt(of: CoreID($0)) } }
+
+    /// Stores each key that is missing. Returns for each request whether its key was there.
+    func run(_ requests: [Request], takingMillis duration: Int64) -> [Bool] {
+        millis += duration
+        var (hits, waiting) = (requests.map { _ in false }, cores.map { _ in [Int]() })
+        for number in requests.indices.reversed() {
+            waiting[requests[number].core % cores.count].append(number)
+        }
+        var isBusy = true
+        while isBusy {
+            let instant = moment.instant
+            isBusy = false
+            for (index, core) in cores.enumerated() where !waiting[index].isEmpty || core.deadline <= instant
+            {
+                core.memory.beginTurn(of: &core.shard)
+                while let number = waiting[index].last, let isHit = serve(requests[number], on: core) {
+                    hits[waiting[index].removeLast()] = isHit
+                }
+                endTurn(of: core)
+                if !waiting[index].isEmpty { millis += 1 }
+                isBusy = true
+            }
+        }
+        usedBytesMax = max(usedBytesMax, shared.usedBytes)
+        return hits
+    }
+
+    private var moment: Moment {
+        Moment(
+            now: UnixMillis(rawValue: start.rawValue + millis),
+            instant: Instant(nanoseconds: UInt64(millis) * 1_000_000))
+    }
+
+    /// Nil if the request has to wait.
+    private func serve(_ request: Request, on core: Core) -> Bool? {
+        let (key, database, value) = (Array("\(request.key)".utf8), DatabaseIndex(number: 0), value)
+        let (hash, now) = (core.shard.hash(key.span.raw), moment.now)
+        if core.shard.find(key.span.raw, hash, in: database, at: now, request.isWrite ? .write : .read) != nil
+        {
+            return true
+        }
+        switch core.memory.makeRoom(request.bytes, on: &core.shard, locks: NoLocks(), at: moment) {
+        case .later: return nil
+        case .none: refusals += 1
+        case .made:
+            _ = core.shard.store(
+                key.span.raw, hash, in: database, value: value.span.raw.extracting(0..<request.bytes),
+                encoding: .raw,
+                expiry: request.secondsToLive.map { .at(UnixMillis(rawValue: now.rawValue + $0 * 1000)) }
+                    ?? .clear, at: now)
+        }
+        return false
+    }
+
+    private func endTurn(of core: Core) {
+        core.memory.readTotals()
+        core.memory.evictAhead(on: &core.shard, locks: NoLocks(), at: moment)
+        core.memory.publish(core.shard)
+        while core.memory.actions.next() != nil {}
+        let round = moment.instant.advanced(byMillis: 1000)
+        core.deadline = min(round, core.memory.deadline(at: moment.instant, isPaused: false) ?? round)
+        for debtor in core.memory.debtors { cores[debtor.index].deadline = .past }
+        core.memory.debtors = []
+    }
+}
