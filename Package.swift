@@ -257,7 +257,7 @@ let package = Package(
             swiftSettings: house),
         .executableTarget(
             name: "hitratio", dependencies: ["Keyspace", "PerfSupport"], path: "perf/hitratio",
-            exclude: ["README.md", "run"],
+            exclude: ["README.md", "placement", "run"],
             swiftSettings: house),
         .executableTarget(
             name: "many-cores", dependencies: ["Node", "PerfSupport", "Reactor", "Service", "Wire"],
