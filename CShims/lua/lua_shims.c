@@ -114,7 +114,15 @@ static void output_failure(coronet_lua *lua, const char *prefix, const char *tex
     lua->byte_count = count + 2;
 }
 
+// The last script's arguments are garbage too, although the globals still name them.
 static int collect(lua_State *L) {
+    lua_rawgeti(L, LUA_REGISTRYINDEX, machine_of(L)->globals);
+    lua_pushliteral(L, "KEYS");
+    lua_pushnil(L);
+    lua_rawset(L, -3);
+    lua_pushliteral(L, "ARGV");
+    lua_pushnil(L);
+    lua_rawset(L, -3);
     lua_gc(L, LUA_GCCOLLECT, 0);
     return 0;
 }

@@ -7,10 +7,11 @@ from contextlib import ExitStack
 import pytest
 from support.replication import ask, assert_copies, follow
 from support.resp import ErrorReply, parse
+from support.slots import keys_on_each_core
 from support.waiting import wait_for
 
 MIB = 1 << 20
-LIMITS = {"maxmemory": "1gb", "maxmemory-policy": "allkeys-lru", "databases": 1000}
+LIMITS = {"maxmemory": "256mb", "maxmemory-policy": "allkeys-lru", "databases": 1000}
 COUNT = 60_000
 VALUE = "v" * 800
 
@@ -95,7 +96,7 @@ BESIDE_THE_DATA = {
 @pytest.mark.parametrize("kind", [kind if "tracked" in kind else pytest.param(kind, marks=pytest.mark.long) for kind in BESIDE_THE_DATA])
 def test_what_lies_beside_the_data(start, kind, role):
     take, release = BESIDE_THE_DATA[kind]
-    server = start(LIMITS, cores=2)
+    server = start({**LIMITS, "maxmemory": "1gb"}, cores=2)
     if role == "replica":
         follow(server, start())
     before = server.rss()
@@ -191,3 +192,13 @@ def test_a_side_table_keeps_to_its_share(start, table):
             connection.pipeline([command(number) for number in range(first, first + 250)])
         assert not isinstance(connection.ask("SET", "new", "v"), ErrorReply)
         assert connection.ask("DBSIZE") == 12_001 and int(server.info("memory")["used_memory"]) < 14 * MIB
+
+
+def test_scripts_that_every_core_has_compiled_keep_to_their_share(start):
+    server = start({"maxmemory": "32mb", "maxmemory-policy": "allkeys-lru", "cpus": "0-7", "cpu-pinning": "no"})
+    with server.connect(timeout=60) as connection:
+        run(connection, (("SET", number, VALUE) for number in range(18_000)))
+        digests = [connection.ask("SCRIPT", "LOAD", f"return #'{number:050000}'") for number in range(70)]
+        for key in keys_on_each_core(8, 1):
+            assert {connection.ask("EVALSHA", digest, 1, key) for digest in digests} == {50_000}
+        assert int(server.info("memory")["used_memory"]) < 30 * MIB and connection.ask("DBSIZE") == 18_000

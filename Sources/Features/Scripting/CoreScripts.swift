@@ -193,6 +193,11 @@ package struct CoreScripts {
         return interpreter
     }
 
+    /// Every core compiles for itself, so each gets a 32nd of its part of `maxmemory`; 0 for no limit.
+    package func limitCompiledScripts(memoryOfCore bytes: Int) {
+        scriptInterpreter.compiledBytesMax = bytes > 0 ? max(256 << 10, bytes / 32) : .max
+    }
+
     /// Frees the compiled code of flushed scripts and functions. No script may be under way.
     package mutating func freeFlushed() {
         forgetFlushedScripts()

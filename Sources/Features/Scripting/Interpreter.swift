@@ -38,6 +38,9 @@ import Wire
     private var recent = [(script: Script, handle: Int32)?](repeating: nil, count: 32)
     /// Bytes that the state may take.
     package var limit: Int
+    /// Bytes of source text that are kept in compiled form. Beyond them all scripts are compiled anew as they are used.
+    var compiledBytesMax = Int.max
+    private var compiledBytes = 0
 
     package init(forFunctions: Bool, limit: Int) {
         self.forFunctions = forFunctions
@@ -52,6 +55,7 @@ import Wire
     package func abandon() {
         if let machine = unsafe machine { unsafe coronet_lua_close(machine) }
         unsafe machine = nil
+        compiledBytes = 0
         (scripts, libraries) = ([:], [:])
         forgetRecent()
     }
@@ -93,8 +97,9 @@ import Wire
         let id = script.source.id
         if !forFunctions {
             if let handle = scripts[id] { return handle }
+            if compiledBytes > compiledBytesMax { abandon() }
             let handle = try compile(script.source)
-            scripts[id] = handle
+            (scripts[id], compiledBytes) = (handle, compiledBytes + script.source.text.count)
             return handle
         }
         if libraries[id] == nil {

@@ -8,6 +8,7 @@ extension CoreState {
     mutating func countClientBytes() {
         // What a running script works with has its own limit, and no key is evicted for it.
         if scripting.suspended == nil, !timeStands {
+            scripting.code.limitCompiledScripts(memoryOfCore: replication.configuredMaxMemory / coreCount)
             memory.scriptBytes = scripting.code.byteCount(withSources: id == .first)
         }
         var sum = connections.capacity * MemoryLayout<Connection>.stride + bufferPool.bytes
