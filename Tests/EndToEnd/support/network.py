@@ -1,4 +1,4 @@
-"""A private network of namespaces on one bridge, which can be partitioned. It has no link to the machine's own network.
+"""A private network of namespaces on one bridge, which can be partitioned or degraded. It has no link to the machine's own network.
 
 The namespaces have no names, so they vanish with their last process even if a test is killed. Needs CAP_SYS_ADMIN.
 """
@@ -8,6 +8,10 @@ import ctypes
 import itertools
 import os
 import subprocess
+import tempfile
+
+from .programs import require
+from .waiting import wait_for
 
 CLONE_NEWNET = 0x40000000
 SUBNET = "192.0.2"
@@ -63,9 +67,10 @@ class Network:
             _check(_libc.setns(self._hub, CLONE_NEWNET))
 
     @contextlib.contextmanager
-    def partition(self, side):
+    def partition(self, side, others=None):
         """Silently drops all packets between the hosts of `side` and the others, by sending them to a MAC address that nobody has."""
-        pairs = [(one, other) for one, other in itertools.permutations(self._hosts, 2) if (one in side) != (other in side)]
+        hosts = {*side, *(others or self._hosts)}
+        pairs = [(one, other) for one, other in itertools.permutations(hosts, 2) if (one in side) != (other in side)]
         for one, other in pairs:
             with self.on(one):
                 _ip(f"neighbor replace {other} lladdr {UNUSED_MAC} dev eth0 nud permanent")
@@ -73,6 +78,29 @@ class Network:
         for one, other in pairs:
             with self.on(one):
                 _ip(f"neighbor delete {other} dev eth0")
+
+    @contextlib.contextmanager
+    def degraded(self, host, delay_ms=0, loss_percent=0):
+        """Leads a host's link through wirefilter, since not every kernel has netem. The delay varies by a quarter, in each direction."""
+        require("vde_switch")
+        require("wirefilter")
+        port = f"port{host.rpartition('.')[2]}"
+        _ip("tuntap add inner mode tap", "tuntap add outer mode tap", "link add name detour up type bridge",
+            "link set inner master detour up", "link set outer master hub up")
+        with contextlib.ExitStack() as stack:
+            def run(tap, *line):
+                # Both programs end when their input does.
+                process = stack.enter_context(subprocess.Popen(line, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL))
+                stack.callback(process.kill)
+                wait_for(lambda: b"LOWER_UP" in subprocess.check_output(["ip", "link", "show", tap]), f"{line[0]} does not start")
+
+            stack.callback(_ip, f"link set {port} master hub", "link delete inner", "link delete outer", "link delete detour")
+            switch = stack.enter_context(tempfile.TemporaryDirectory()) + "/switch"
+            run("inner", "vde_switch", "--hub", "--tap", "inner", "--sock", switch)
+            wait_for(lambda: os.path.exists(f"{switch}/ctl"), "vde_switch does not listen")
+            run("outer", "wirefilter", "-v", f"{switch}:tap://outer", "-d", f"{delay_ms}+{delay_ms // 4}", "-l", str(loss_percent))
+            _ip(f"link set {port} master detour")
+            yield
 
     def _current(self):
         descriptor = os.open("/proc/thread-self/ns/net", os.O_RDONLY)

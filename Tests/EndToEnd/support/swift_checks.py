@@ -18,9 +18,9 @@ class Scenario:
     def __init__(self, name, *servers, kind=None):
         assert os.path.exists(CHECKS), "build it first: swift build --scratch-path .build-debug --product client-checks"
         kind = kind or ("cluster" if "cluster-enabled" in dict(servers[0].directives) else "single")
-        ports = [getattr(server, "port", server) for server in servers]
+        addresses = [getattr(server, "address", ("127.0.0.1", server)) for server in servers]
         self.process = subprocess.Popen(
-            [CHECKS, name, kind, *(f"127.0.0.1:{port}" for port in ports)],
+            [CHECKS, name, kind, *(f"{host}:{port}" for host, port in addresses)],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env={**os.environ, "SWIFT_BACKTRACE": "enable=no"})
         self.is_killed = False
 

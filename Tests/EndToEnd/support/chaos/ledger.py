@@ -60,11 +60,14 @@ class Account:
             return [("EVAL", self.SCRIPT, 2, self.key, self.counter, number)]
         return [("MULTI",), ("RPUSH", self.key, number), ("INCR", self.counter), ("EXEC",)]
 
-    def stored(self, client: Client) -> Counter[int]:
+    def numbers(self, client: Client) -> list[int]:
         reads = [("MULTI",), ("LRANGE", self.key, self.ballast + 1, -1), ("GET", self.counter), ("EXEC",)]
         items, count = client.run_all(reads)[-1]
         assert count is not None and int(count) == len(items), f"{self.key!r} has {len(items)} entries, but its counter is {count}"
-        numbers = list(map(int, items))
+        return list(map(int, items))
+
+    def stored(self, client: Client) -> Counter[int]:
+        numbers = self.numbers(client)
         confirmed = [number for number in dict.fromkeys(numbers) if self.writes[number].state == CONFIRMED]
         assert confirmed == sorted(confirmed), f"{self.key!r}: confirmed writes have changed places"
         return Counter(numbers)
@@ -133,17 +136,22 @@ class Ledger:
         self.errors: Counter[str] = Counter()
         self._stop = threading.Event()
         self._running = threading.Event()
-        self._turns = [threading.Lock() for _ in range(WRITERS + 2)]
         self._writers: list[Future[None]] = []
-        self._pool = ThreadPoolExecutor(WRITERS + 2)
+        tagged = [account for account in self.accounts if isinstance(account, TaggedAccount)]
+        plain = [account for account in self.accounts if account not in tagged]
+        self._jobs = [*(self._entries(plain[index::WRITERS]) for index in range(WRITERS)), self._changes()]
+        self._jobs += [self._entries(tagged)] if tagged else []
+
+    def add_writer(self, accounts: Sequence[Account], jobs: Iterator[Callable[[Router], bool]]) -> None:
+        """Before the start: one more thread, with accounts of its own."""
+        self.accounts = [*self.accounts, *accounts]
+        self._jobs.append(jobs)
 
     def __enter__(self) -> Self:
         self._running.set()
-        tagged = [account for account in self.accounts if isinstance(account, TaggedAccount)]
-        plain = [account for account in self.accounts if account not in tagged]
-        jobs = [*(self._entries(plain[index::WRITERS]) for index in range(WRITERS)), self._changes()]
-        jobs += [self._entries(tagged)] if tagged else []
-        self._writers = [self._pool.submit(self._work, index, each) for index, each in enumerate(jobs)]
+        self._turns = [threading.Lock() for _ in self._jobs]
+        self._pool = ThreadPoolExecutor(len(self._jobs))
+        self._writers = [self._pool.submit(self._work, index, each) for index, each in enumerate(self._jobs)]
         return self
 
     def __exit__(self, kind: Any, *_: object) -> None:
@@ -192,20 +200,20 @@ class Ledger:
 
     def _entries(self, accounts: Sequence[Account]) -> Iterator[Callable[[Router], bool]]:
         for account in itertools.cycle(accounts):
-            yield lambda router, account=account: self._write(router, account)
+            yield lambda router, account=account: self.write(router, account)
 
     def _changes(self) -> Iterator[Callable[[Router], bool]]:
         for command in self.busy.changes(self.seed):
-            yield lambda router, command=command: self._outcome(router.send(key_of(command), [command])[1]) is None
+            yield lambda router, command=command: self.outcome(router.send(key_of(command), [command])[1]) is None
 
-    def _write(self, router: Router, account: Account) -> bool:
+    def write(self, router: Router, account: Account) -> bool:
         account.writes.append(write := Write(len(account.writes), time.monotonic() - self.began))
         client, replies = router.send(account.key, account.commands(write.number))
         write.how = f"{client.server}: {replies}"
         if account.commands(write.number)[0][0] == "TAG.INVALIDATE" and any(isinstance(reply, ErrorReply) for reply in replies):
             assert all(each.startswith(("PARTIAL", *NOT_RUN, *MAYBE_RUN)) for each in replies if isinstance(each, ErrorReply)), replies
             return False
-        if state := self._outcome(replies):
+        if state := self.outcome(replies):
             write.state = state
             return False
         if self.replicas:
@@ -217,7 +225,7 @@ class Ledger:
         account.confirmed += 1
         return True
 
-    def _outcome(self, replies: list[Any]) -> str | None:
+    def outcome(self, replies: list[Any]) -> str | None:
         """None if the write has run."""
         errors = [reply for reply in replies if isinstance(reply, ErrorReply)]
         assert all(error.startswith(NOT_RUN + MAYBE_RUN) for error in errors), f"an unexpected reply: {replies}"

@@ -14,7 +14,7 @@ from ..proxy import Proxy
 from ..server import Server
 
 # The same on every host, as in a set of containers.
-PORT = 6379
+PORT, TLS_PORT = 6379, 6380
 DISK_MB = 96
 
 
@@ -111,7 +111,7 @@ class Machine(Hosted, Node):
 
 
 class HostedProxy(Hosted, Proxy):
-    def __init__(self, network: Network, nodes: list[Machine]) -> None:
+    def __init__(self, network: Network, nodes: list[Machine], port: int, flags: list[str]) -> None:
         self.network, self.name, self.host = network, "proxy", network.add_host()
-        seeds = [word for node in nodes for word in ("--cluster", node.endpoint)]
-        Proxy.__init__(self, "--bind", self.host, "--bind", "127.0.0.1", "--timeout", 3, *seeds)
+        seeds = [word for node in nodes for word in ("--cluster", f"{node.host}:{port}")]
+        Proxy.__init__(self, "--bind", self.host, "--bind", "127.0.0.1", "--timeout", 3, *seeds, *flags)

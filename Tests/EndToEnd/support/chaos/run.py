@@ -7,14 +7,14 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from .. import regions
+from .. import regions, tls
 from ..awkward import LOW_LIMITS, Awkward
 from ..digest import Digest, differences, digest, report, without_functions
-from ..network import Network
+from ..network import SUBNET, Network
 from ..resp import ConnectionClosed
 from ..routing import Refused, Router
 from .ledger import Ledger, accounts
-from .machine import PORT, Hosted, HostedProxy, Machine
+from .machine import PORT, TLS_PORT, Hosted, HostedProxy, Machine
 from .sites import ClusterSite, Site
 
 HEAL_SECONDS = 60
@@ -48,6 +48,8 @@ class Topology:
     has_proxy: bool = False
     second_region: str | None = None
     """The `region-mode` of a second site, of one node."""
+    has_tls: bool = False
+    """Between the nodes, and from the proxy and the tools. The test's own clients use the plain port."""
 
 
 TOPOLOGIES = [
@@ -68,6 +70,12 @@ class Run:
         self.has_evicted = False
         self.began = time.monotonic()
         common = {**DIRECTIVES, **PERSISTENCE[persistence], "repl-diskless-load": self.chance.choice(["disabled", "swapdb"])}
+        self.client_port, self.tls_flags = PORT, []
+        if topology.has_tls:
+            identity = tls.authority().issue("hosts", names=",".join(f"IP:{SUBNET}.{number}" for number in range(1, topology.nodes + 1)))
+            self.client_port, self.tls_flags = TLS_PORT, identity.flags
+            common |= {**identity.directives, "tls-port": TLS_PORT, "tls-cluster": "yes", "tls-replication": "yes"}
+            common["cluster-port"] = PORT + 10_000
 
         def site(name: str, count: int, is_cluster: bool) -> Site:
             given = {**common, "cluster-enabled": "yes" if is_cluster else "no"}
@@ -83,7 +91,7 @@ class Run:
                     node.configure(region=own.name, region_peer=peers, region_prefix="m:" if self.is_merged else None)
             self.sites[1].primary.configure(region_mode=topology.second_region)
         self.machines = [node for each in self.sites for node in each.nodes]
-        self.proxy = HostedProxy(network, self.machines) if topology.has_proxy else None
+        self.proxy = HostedProxy(network, self.machines, self.client_port, self.tls_flags) if topology.has_proxy else None
         self.processes: list[Hosted] = [*self.machines, *filter(None, [self.proxy])]
 
         # `resting` must stay as it is. `busy` changes all the time, and must be the same on every copy.
@@ -114,7 +122,8 @@ class Run:
         process.boot()
 
     @contextlib.contextmanager
-    def running(self) -> Iterator[None]:
+    def running(self, *companions: contextlib.AbstractContextManager[None]) -> Iterator[None]:
+        """The companions start when the nodes are ready, and before the ledger."""
         with contextlib.ExitStack() as stack:
             first = self.chance.randrange(6)
             for index, node in enumerate(self.machines):
@@ -131,6 +140,8 @@ class Run:
                     node.configure(sync_replicas=1)
                 stack.callback(self.proxy.kill)
                 self.boot(self.proxy)
+            for companion in companions:
+                stack.enter_context(companion)
             with self.ledger:
                 self.settle()
                 self.wait_for_confirmations()
@@ -222,7 +233,8 @@ class Run:
         expected = self._promised(without_functions(self.expected) if self.topology.second_region else self.expected)
         if self.has_evicted:
             expected = {name: entry for name, entry in expected.items() if name in found or entry.get("deadline", -1) < 0}
-        resting = {name: entry for name, entry in found.items() if not any(word in name[1] for word in (b"busy:", b"ledger", SCRATCH))}
+        written = (b"busy:", b"ledger", b"coronet:postgres:", SCRATCH)
+        resting = {name: entry for name, entry in found.items() if not any(word in name[1] for word in written)}
         # A key-by-key move may send a deadline as a time to live.
         lines = differences(expected, resting, slack_ms=60_000)
         assert not lines, report(lines, "the data that nobody writes")
