@@ -156,6 +156,7 @@ static const char *match_repeated(matcher *m, const char *at, item repeated) {
         return end;
     }
     ptrdiff_t count = 0, most = operator == '?' ? 1 : PTRDIFF_MAX;
+    if (*repeated.start == '.' && operator != '?') count = m->end - at;
     while (count < most && accepts(m, repeated, at + count)) count++;
     for (; !end && count >= (operator == '+'); count--) end = match_from(m, at + count, rest);
     return end;
