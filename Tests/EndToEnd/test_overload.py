@@ -1,19 +1,35 @@
-"""A node whose clients time out and reconnect faster than it can serve them."""
+"""A node or a proxy whose clients time out and reconnect faster than it can serve them."""
 
 import contextlib
 import socket
+import time
 
 import pytest
 
+from support.proxy import Proxy
 from support.resp import Connection, encode
 from support.waiting import wait_for
 
-# 3 ms of work, whatever the build.
+# 10 ms of work, whatever the build.
 SLOW_WRITE = encode("EVAL", """
     local function now() local time = redis.call('TIME') return time[1] * 1e6 + time[2] end
-    local finish = now() + 3000
+    local finish = now() + 10000
     while now() < finish do end
     return redis.call('INCR', KEYS[1])""", 1, "count")
+
+
+def send_until_kept_out(server, request, count_max):
+    """Clients send the request, and give up 50 at a time. Returns how many have sent it."""
+    with contextlib.ExitStack() as waiting:
+        for sent in range(count_max):
+            try:
+                waiting.enter_context(socket.create_connection(server.address, timeout=0.5)).sendall(request)
+            except TimeoutError:
+                return sent
+            if sent % 50 == 49:
+                waiting.close()
+            time.sleep(0.001)  # slowly enough not to fill an ordinary listener's queue at once
+    pytest.fail("every connection was accepted")
 
 
 @pytest.mark.parametrize("backend", ["io_uring", "epoll"])
@@ -21,16 +37,21 @@ def test_new_clients_wait_outside_and_no_request_is_lost(start, folder, backend)
     path = str(folder / "socket")
     node = start(directives={"io-backend": backend, "unixsocket": path})
     with node.connect(timeout=60) as established:
-        sent = 0
-        with contextlib.suppress(TimeoutError):
-            while sent < 5000:
-                with socket.create_connection(node.address, timeout=0.5) as client:
-                    client.sendall(SLOW_WRITE)
-                sent += 1
-        assert sent < 5000, "the node has accepted every connection"
+        sent = send_until_kept_out(node, SLOW_WRITE, 2000)
         with Connection(path, timeout=60) as operator:
             assert operator.ask("PING") == b"PONG"
         wait_for(lambda: established.ask("GET", "count") == b"%d" % sent, "a request has not run", seconds=120, every=0.2)
     with contextlib.ExitStack() as stack:
         clients = [stack.enter_context(node.connect(timeout=60)) for _ in range(100)]
         assert all(client.ask("PING") == b"PONG" for client in clients)
+
+
+@pytest.mark.long
+def test_the_proxy_does_the_same(cluster):
+    cluster.start(1, {"cluster-node-timeout": 600_000})
+    [node] = cluster.form(primaries=1).nodes
+    with Proxy("--cluster", node, "--timeout", 120) as proxy:
+        # Fewer than its listener's queue holds.
+        sent = send_until_kept_out(proxy, encode("INCR", "count") + encode("MGET", *range(1000)) * 2, 4000)
+        wait_for(lambda: node.ask("GET", "count") == b"%d" % sent, "a request has not run", seconds=120, every=0.2)
+        assert proxy.ask("PING") == b"PONG"

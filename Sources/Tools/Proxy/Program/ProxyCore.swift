@@ -8,6 +8,8 @@ struct ProxyListener {
     let descriptor: Int32
     let isMemcached: Bool
     var isTLS = false
+
+    static let backlog: Int32 = 4096
 }
 
 /// One thread's event loop: passes the ring's events to the router, then does the I/O that the router has asked for.
@@ -21,6 +23,8 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
     private var flushing: [Connection] = []
     private var nextTrim = Instant.past
     private var pacing = TurnPacing()
+    private var acceptPacing = AcceptPacing()
+    private var busyUntil = Instant.past
 
     init(ring: consuming Ring, router: Router, listeners: [ProxyListener]) {
         self.ring = ring
@@ -56,9 +60,24 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
         }
         if router.now >= router.readRepeats.next { router.advanceWaitingReads() }
         flush()
+        if acceptPacing.isOverloaded { paceAccepts() }
         if router.now >= nextTrim {
             ring.trim()
             nextTrim = router.now.advanced(byMillis: 1000)
+        }
+    }
+
+    /// A turn runs all that has arrived, so its length shows a queue. Clients that wait for a slow node make no long turns, and
+    /// must not keep out those of other nodes.
+    @inline(never)
+    private mutating func paceAccepts() {
+        let now = ring.now()
+        if now >= router.now.advanced(byMillis: 4) { busyUntil = now.advanced(byMillis: 20) }
+        guard !router.context.isStopping.load(ordering: .relaxed),
+            let action = acceptPacing.choose(at: now, waiting: now < busyUntil ? router.clients.count : 0)
+        else { return }
+        for index in listeners.indices {
+            ring.follow(action, onListener: index, backlog: ProxyListener.backlog)
         }
     }
 
@@ -82,6 +101,7 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
             return router.warn("cannot accept a client: \(errorName(event.count))")
         }
         if event.kind == .accepted {
+            acceptPacing.noteAccepted()
             let descriptor = ring.descriptor(of: event.socket)
             let client = router.accept(
                 isMemcached: listeners[Int(event.count)].isMemcached,
@@ -106,7 +126,14 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
         case .connected:
             connection.isConnected = true
             router.schedule(connection)
-        case .peerClosed: connection.peerClosed(router)
+        case .peerClosed:
+            // One that sends and leaves at once has not timed out. A long turn counts as waiting.
+            if let oldest = (connection as? Client)?.pending.first,
+                ring.now() >= oldest.state.started.advanced(byMillis: 10)
+            {
+                acceptPacing.noteDeparture(at: router.now)
+            }
+            connection.peerClosed(router)
         case .connectFailed: connection.failed(errorName(event.count), router)
         case .receiveFailed: connection.broke(errorName(event.count), mayReceiveMore: false, router)
         case .sendFailed:

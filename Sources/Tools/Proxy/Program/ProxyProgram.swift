@@ -69,7 +69,8 @@ package struct ProxyProgram {
                 port in
                 let isMemcached = port == options.memcachedPort
                 return ProxyListener(
-                    descriptor: try Listener.tcp(host: host, port: port, backlog: 4096, reusePort: reusePort),
+                    descriptor: try Listener.tcp(
+                        host: host, port: port, backlog: ProxyListener.backlog, reusePort: reusePort),
                     isMemcached: isMemcached,
                     isTLS: isMemcached ? options.isMemcachedTLS : port == options.tlsPort)
             }
