@@ -112,9 +112,7 @@ def test_notifications_and_watch(start):
     seen = observe(ours, TABLE)
     for name, wanted in observe(theirs, [write for write in TABLE if not write.is_newer]).items():
         assert seen[name][1] == wanted[1] and agree([], seen[name][0], wanted[0], release=7), name
-        # In Redis, a change of a stream's groups or last ID does not break WATCH.
-        is_stream = name[0].split("; ")[-1].lstrip("?!+").startswith("X")
-        assert all(got == must or got and is_stream for got, must in zip(seen[name][2], wanted[2], strict=True)), name
+        assert seen[name][2] == wanted[2], name
     fixed = [write for write in TABLE if not write.is_random and not write.is_newer]
     assert state(ours, fixed) == state(theirs, fixed)
 

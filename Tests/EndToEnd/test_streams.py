@@ -294,3 +294,16 @@ def test_a_repeated_producer_record_takes_one_place(node1):
         size = len(connection.ask("DUMP", "old"))
         assert connection.ask("XIDMPRECORD", "old", "p", "m", "1-0") == b"OK"
         assert len(connection.ask("DUMP", "old")) == size
+
+
+def test_a_worker_reads_and_acknowledges_under_its_own_watch(start, cores):
+    server = start(cores=cores)
+    with server.connect() as worker, server.connect() as producer:
+        producer.pipeline([("XGROUP", "CREATE", "jobs", "workers", 0, "MKSTREAM"), ("XADD", "jobs", "1-1", "job", 1)])
+        acknowledge = [("MULTI",), ("INCR", "done"), ("XACK", "jobs", "workers", "1-1"), ("EXEC",)]
+        worker.pipeline([("WATCH", "jobs"), ("XREADGROUP", "GROUP", "workers", "one", "STREAMS", "jobs", ">")])
+        assert worker.pipeline(acknowledge)[-1] == b"*2\r\n:1\r\n:1\r\n"
+        for change in [("XADD", "jobs", "2-1", "job", 2), ("XDEL", "jobs", "2-1"), ("XTRIM", "jobs", "MAXLEN", 0)]:
+            worker.ask("WATCH", "jobs")
+            producer.ask(*change)
+            assert worker.pipeline(acknowledge)[-1] == b"*-1\r\n", change

@@ -51,7 +51,8 @@ package enum Asker: Sendable {
     /// The place `ticket` in the reply order of a connection.
     case connection(SocketID, ticket: UInt32)
     /// Part `part` of a gathered command (MGET, DBSIZE, ...) of the origin core, which began at that time of `MultiWrites`.
-    case gathering(id: UInt32, part: UInt16, began: UInt64)
+    /// All parts read at the origin's time, of which `millis` has the low bits.
+    case gathering(id: UInt32, millis: Int32, began: UInt64, part: UInt16)
     /// The same for a step of SCAN on shard `shard`: the cursor in the reply is the shard's own. `goesOn`: the step has begun on
     /// the shard before. `isInSlowLog`: and took so long there that the slow log has it.
     case scanning(SocketID, ticket: UInt32, shard: UInt16, goesOn: Bool, isInSlowLog: Bool)
@@ -68,12 +69,19 @@ extension Asker {
     @inlinable @inline(__always)
     package var isWholeCall: Bool {
         switch self {
-        case .gathering(_, let part, _): part == 0
+        case .gathering(_, _, _, let part): part == 0
         case .scanning(_, _, _, let goesOn, _): !goesOn
         case .drawing(_, _, _, let empty, _): empty == 0
         case .waitingRead: false
         default: true
         }
+    }
+
+    /// The time at which a core whose clock says `now` runs the request.
+    @inlinable @inline(__always)
+    package func time(at now: UnixMillis) -> UnixMillis {
+        guard case .gathering(_, let millis, _, _) = self else { return now }
+        return UnixMillis(rawValue: now.rawValue &+ Int64(millis &- Int32(truncatingIfNeeded: now.rawValue)))
     }
 
     /// The slow log has the call, because of an earlier shard. A gathering knows that by itself.

@@ -1,6 +1,6 @@
 import BasicContainers
 import Cluster
-import Hooks
+@testable import Hooks
 import Keyspace
 import Regions
 import Service
@@ -207,6 +207,14 @@ final class NodeHarness {
         (deadlines[core], candidates) = (.past, nil)
     }
 
+    /// From now on a core's clock differs from the world's by so much.
+    func setClock(of core: Int, aheadByMillis millis: Int64) {
+        let wall = (world.wallClockMillis + millis) * 1_000_000
+        cores[core].clock.offset = wall - Int64(world.now.nanoseconds)
+        cores[core].clock.nextLook = Instant(nanoseconds: .max)
+        (deadlines[core], candidates) = (.past, nil)
+    }
+
     /// One turn of this core, while the others stand still.
     func turn(core: Int) {
         cores[core].turn()
@@ -237,6 +245,9 @@ final class NodeHarness {
         for index in 0..<cores.count {
             if cores[index].ring.buffersOnLoan > 0 { sentences.append("core \(index) holds receive buffers") }
             if !cores[index].state.ordering.locks.isIdle { sentences.append("core \(index) holds locks") }
+            if !cores[index].state.ordering.heldSince.isEmpty {
+                sentences.append("core \(index) stops expiry")
+            }
             if cores[index].state.shard.lentBytes > 0 { sentences.append("core \(index) has lent values") }
             if !cores[index].state.gatherings.underWay.isEmpty { sentences.append("core \(index) gathers") }
             if cores[index].state.control.rounds.count + cores[index].state.control.clients.count > 0 {

@@ -47,6 +47,7 @@ extension Streams {
             throw .message("ERR Elements are too large to be stored")
         }
         try shard.append(entry: id, fields: fields.buffer.bytes, to: &stream).checked()
+        shard.noteChangedEntries(of: stream)
         header.lastID = id
         if header.entriesAdded < .max { header.entriesAdded += 1 }
         try shard.put(header: header, in: &stream).checked()
@@ -93,6 +94,7 @@ extension Streams {
         var header = shard.view(of: stream).header
         var deleted = 0
         for id in try call.streamIDs(from: 2) where shard.remove(.entries.adding(id), from: &stream) {
+            shard.noteChangedEntries(of: stream)
             header.maxDeletedID = max(header.maxDeletedID, id)
             deleted += 1
         }
@@ -189,6 +191,7 @@ extension Streams {
         if total > 0 { shard.notify("xtrim", .stream, call) }
         guard count > 0 else { return total }
         shard.remove(ranks: entries.prefix(count), from: &stream)
+        if count > 0 { shard.noteChangedEntries(of: stream) }
         journal.record(4) {
             $0.bulk("XTRIM" as StaticString)
             $0.bulk(call.key)

@@ -138,6 +138,7 @@ struct EntryRemoval {
             for group in groups { _ = acknowledge(id, group: group, in: &stream, on: &shard) }
         }
         guard shard.remove(.entries.adding(id), from: &stream) else { return false }
+        shard.noteChangedEntries(of: stream)
         removed.append(id)
         return true
     }

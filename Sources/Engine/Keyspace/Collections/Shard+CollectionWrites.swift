@@ -136,6 +136,12 @@ extension Shard {
         changes &+= UInt64(ranks.count)
     }
 
+    /// Entries have been added to a stream or removed from it. As in Redis, only that is a change for those who watch it: a
+    /// worker may read and acknowledge under its own WATCH.
+    package mutating func noteChangedEntries(of stream: CollectionRef) {
+        if let id = currentID(of: stream) { noteWrite(id) }
+    }
+
     // MARK: Around every write
 
     @inline(__always)
@@ -148,7 +154,7 @@ extension Shard {
         preserve(id, in: collection.database.number)
         let outcome = body(&self, &id)
         if outcome == .added || outcome == .replaced {
-            noteWrite(id)
+            if collection.kind != .stream { noteWrite(id) }
             changes &+= 1
         }
         if outcome == .added { eviction.newest = id.handle }

@@ -151,7 +151,7 @@ extension CoreState {
                 database: call.database, flags: call.flags, version: waiter.version, request: request,
                 parts: parts(of: call, profile),
                 isWrite: waiter.isWrite, now: now)
-            shared.plan = Plan(call, version: waiter.version)
+            shared.plan = plan(for: shared)
             shared.retried = (waiter, hash)
             for part in shared.parts { part.charge(to: waiter.account) }
             shard.awaited.setBusy(true, hash)

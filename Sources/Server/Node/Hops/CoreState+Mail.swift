@@ -171,7 +171,7 @@ extension CoreState {
         let start = replies.buffer.count
         let charge = body.charge(at: index)
         charge?.begin(&replies)
-        let call = body.call(of: request, at: now, tuning, random: statistics.chance)
+        let call = body.call(of: request, at: request.asker.time(at: now), tuning, random: statistics.chance)
         attribute(request, call, of: origin)
         var loan: ValueLoan?
         if request.flags.contains(.checksKeys),
@@ -190,7 +190,7 @@ extension CoreState {
         let bytes = replies.buffer.count &- start &+ (loan?.byteCount ?? 0)
         noteTraffic(call.command, call.arguments, spent, bytes, of: request.asker, on: origin)
         charge?.end(&replies, since: start, lentBytes: loan?.byteCount ?? 0)
-        if case .gathering(_, _, let began) = request.asker, mayBeTorn(call, began: began) {
+        if case .gathering(_, _, let began, _) = request.asker, mayBeTorn(call, began: began) {
             replies.buffer.truncate(to: start)
             body.requests[index].isTorn = true
         }
@@ -242,7 +242,7 @@ extension CoreState {
             case .drawing(let socket, let ticket, let next, let empty, _):
                 let request = body.requests[index]
                 drawn(socket, ticket: ticket, next: next, empty: empty, request, body.reply(index))
-            case .gathering(let id, let part, _):
+            case .gathering(let id, _, _, let part):
                 gathered(id, part: part, reply: body.reply(index), isTorn: body.requests[index].isTorn)
             }
         }

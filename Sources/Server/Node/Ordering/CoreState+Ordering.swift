@@ -22,8 +22,7 @@ extension CoreState {
             parts: splitParts(),
             isWrite: profile.flags.contains(.write), now: call.now,
             isReversible: call.command == .mset && tuning.ordersMultiShardCalls)
-        let isAlone = shared.parts.count == 1
-        if profile.route == .multiKey { shared.plan = Plan(call, version: shared.version, isAlone: isAlone) }
+        if profile.route == .multiKey { shared.plan = plan(for: shared) }
         connections[slot].flags.insert(.ordering)
         if call.flags.contains(.holdsKeys) { shared.parent = connections[slot].transaction?.call }
         if account != nil {
@@ -228,6 +227,8 @@ extension CoreState {
 
     /// The call holds its keys here: what it has to read is read now, and what depends on no other shard is done.
     private mutating func arrive(_ call: MultiCall) {
+        let part = call.part(of: id)
+        readClock(for: part, of: call)
         guard call.pair == nil else {
             // The other side may start at once. So this core's earlier writes must be in the journal, and its invalidations on their way.
             publishEffects()
@@ -239,27 +240,25 @@ extension CoreState {
         attributeWrites(to: call.asker, on: call.origin)
         defer { endAttribution() }
         chooseExpiryView(for: call.flags)
-        let part = call.part(of: id)
         let began = Cycles.now()
         joinBlock(of: call, part)
         beginCollecting(for: part)
         if let transaction = call.transaction {
-            followTime(to: began)
-            part.looked = now
             part.untouchedBytes = shard.untouchedBytes
-            if call.stopsExpiry { ordering.heldSince.append(now) }
             part.hasChanged = hasChanged(transaction.watched) || isRedirected(transaction)
             if call.isIndependent { executeCommands(part, at: now) }
         } else if case .multiKey = call.route {
-            gather(part, of: call)
+            if call.isTimed { gather(part, of: call) }
         } else if call.strategy == .reversible {
             storePairs(part, of: call)
-        } else if !call.isWrite || call.isIndependent {
+        } else if !part.isLate, !call.isWrite || call.isIndependent {
             executePart(part, of: call)
         }
         part.cycles &+= Cycles.now() &- began
         endCollecting(for: call)
-        if call.isIndependent, isOrdered(call), part.audience.isEmpty, !part.hasFailed, isUnobserved {
+        if call.isIndependent, isOrdered(call), part.audience.isEmpty, !part.hasFailed, !part.isLate,
+            isUnobserved
+        {
             part.isLast =
                 call.readyParts.add(1, ordering: .acquiringAndReleasing).newValue == call.parts.count
         }
@@ -269,6 +268,7 @@ extension CoreState {
     /// One side of a `PairRun` holds its keys. The run starts on the core that learns of the last.
     private mutating func noteReady(_ call: MultiCall) {
         if call.readyParts.add(1, ordering: .acquiringAndReleasing).newValue == call.parts.count {
+            settleTime(of: call)
             visit(call)
         }
     }
@@ -302,7 +302,7 @@ extension CoreState {
         outbox.post(.ordering(.done, call), to: call.origin)
     }
 
-    /// The call needs to know more of its keys, which it still holds.
+    /// The call has its time, or needs to know more of its keys, which it still holds.
     private mutating func gatherAgain(_ call: MultiCall) {
         attributeWrites(to: call.asker, on: call.origin)
         defer { endAttribution() }
@@ -310,7 +310,7 @@ extension CoreState {
         let part = call.part(of: id)
         let began = Cycles.now()
         beginCollecting(for: part)
-        gather(part, of: call)
+        if call.readsOnArrival { executePart(part, of: call) } else { gather(part, of: call) }
         part.cycles &+= Cycles.now() &- began
         endCollecting(for: call)
         outbox.post(.ordering(.arrived, call), to: call.origin)
@@ -359,11 +359,9 @@ extension CoreState {
     /// The call's keys are free here.
     private mutating func release(_ call: MultiCall) {
         chooseExpiryView(for: call.flags)
-        if call.stopsExpiry, let index = ordering.heldSince.firstIndex(of: call.part(of: id).looked) {
-            ordering.heldSince.remove(at: index)
-        }
         var (first, ended) = (Optional(call), [MultiCall]())
         while let call = first.take() ?? ended.popLast() {
+            ordering.resumeExpiry(after: call.part(of: id))
             if call.strategy == .reversible { settlePairs(call.part(of: id), of: call) }
             guard let place = call.part(of: id).place.take() else { continue }
             if call.pair != nil { recordExpired(of: call.part(of: id)) }
@@ -414,7 +412,12 @@ extension CoreState {
             call.audience.formUnion(part.audience)
         }
         call.wholeNodeStep?.whileHeld(&self)
-        if call.stopsExpiry { settleTime(of: call) }
+        let mustRead = !call.isTimed && (call.plan != nil || call.parts.contains(where: \.isLate))
+        if !call.isIndependent || call.transaction == nil { settleTime(of: call) }
+        if mustRead {
+            call.partsAwaited = call.parts.count
+            return tell(call, .gather)
+        }
         if call.strategy == .reversible, call.phase == .undoing {
             call.partsAwaited = call.parts.count
             return tell(call, .apply)

@@ -7,6 +7,12 @@ import Wire
 
 // What the steps of a multi-shard call do to this core's shard, and what becomes of the answers.
 extension CoreState {
+    func plan(for call: MultiCall) -> Plan {
+        let request = call.request
+        return Plan(
+            self.call(of: call, request.arguments), version: call.version, isAlone: call.parts.count == 1)
+    }
+
     /// Reads what the call needs of this shard's keys.
     mutating func gather(_ part: MultiPart, of call: MultiCall) {
         let request = call.request
@@ -133,6 +139,8 @@ extension CoreState {
         var reply = ordering.borrowWriter(version: call.version)
         defer { ordering.giveBack(&reply) }
         part.charge?.begin(&reply)
+        if !call.isTimed, call.isWrite { shard.deletedDeadlines = [] }
+        defer { shard.deletedDeadlines = nil }
         if let members = call.run?.members, let keys = part.keyIndices {
             var (results, first, end) = ([WriteRun.Result](), 0, 0)
             results.reserveCapacity(members.count)
@@ -145,6 +153,7 @@ extension CoreState {
                 let own = ranges.span.extracting((first * call.step)..<(end * call.step + 1))
                 let arguments = Arguments(bytes: request.bytes.span.raw, ranges: own)
                 let needsRecord = first < end && execute(arguments, as: part, of: call, reply: &reply)
+                part.takeDeadlines(&shard.deletedDeadlines, of: results.count)
                 results.append(
                     .init(
                         reply: start..<reply.buffer.count, cycles: Cycles.now() &- began,
@@ -154,6 +163,7 @@ extension CoreState {
         } else {
             let arguments = Arguments(bytes: request.bytes.span.raw, ranges: ranges.span)
             part.needsVerbatimRecord = execute(arguments, as: part, of: call, reply: &reply)
+            part.takeDeadlines(&shard.deletedDeadlines, of: 0)
         }
         part.charge?.end(&reply, since: 0)
         part.reply = reply.buffer.bytes.copied()
@@ -233,6 +243,7 @@ extension CoreState {
                 ordering.merge.add(bytes.span.raw.extracting(results[index].reply), of: count)
                 (cycles, count) = (cycles &+ results[index].cycles, count + 1)
             }
+            discountExpiredKeys(of: call, member: index, after: count)
             reply.buffer.removeAll()
             if hasFailed {
                 MultiKey.refuseForMemory(self.call(of: call, request.arguments), reply: &reply)
@@ -272,6 +283,7 @@ extension CoreState {
             part.reply = []
             ordering.merge.add(bytes.span.raw, of: number)
         }
+        discountExpiredKeys(of: call, member: 0, after: call.parts.count)
         if case .gather = call.route.merge {
             // Each argument behind the name is a key.
             ordering.merge.partOfKey += repeatElement(0, count: call.request.ranges.count - 1)
@@ -280,6 +292,18 @@ extension CoreState {
             }
         }
         ordering.merge.write(call.route.merge, into: &reply)
+    }
+
+    /// Adds to the replies of a DEL's parts one that takes off the keys which had expired at the call's time.
+    private mutating func discountExpiredKeys(of call: MultiCall, member: Int, after partCount: Int) {
+        var count = 0
+        for part in call.parts where part.earliestDeadline < call.now {
+            count += part.deadlines.count { $0.member == member && $0.time < call.now }
+        }
+        guard count > 0 else { return }
+        let reply = Array(":-\(count)\r\n".utf8)
+        ordering.merge.begin(partCount: 1)
+        ordering.merge.add(reply.span.raw, of: partCount)
     }
 
     @_lifetime(copy arguments)

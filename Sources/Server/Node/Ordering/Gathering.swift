@@ -10,7 +10,7 @@ import Wire
 ///
 /// The parts are read without locks, one hop per core. A part that may show the one half of a multi-shard write of which
 /// another part shows the other comes back as torn (`MultiWrites`): then the read is done again as a multi-shard call,
-/// in order.
+/// in order. All parts read at the origin's time; one whose shard has expired something since then is torn too.
 ///
 /// A connection may have many under way. They are answered in their order, and what follows one that is done again is done
 /// again too: it must not show an older state.
@@ -83,10 +83,11 @@ extension CoreState {
         version: RESPVersion
     ) {
         let mayTear = tuning.ordersMultiShardCalls && !call.flags.contains(.holdsKeys)
+        let millis = Int32(truncatingIfNeeded: call.now.rawValue)
         for part in ordering.split.cores.indices {
             let core = ordering.split.cores[part]
             let began = mayTear ? node.multiWrites.now(on: core) : .max
-            let asker = Asker.gathering(id: gatheringID, part: UInt16(part), began: began)
+            let asker = Asker.gathering(id: gatheringID, millis: millis, began: began, part: UInt16(part))
             if let indices = ordering.split.keyIndices(of: part), let first = indices.first {
                 outbox.request(
                     call, keyIndices: indices, step: Int(profile.keys.step),
@@ -99,11 +100,11 @@ extension CoreState {
         }
     }
 
-    /// Whether a part that is read now may show half of a multi-shard write.
+    /// Whether a part that is read now may show half of a multi-shard write, or lack a key that was alive at its time.
     mutating func mayBeTorn(_ call: borrowing Call, began: UInt64) -> Bool {
-        guard began != .max, !ordering.locks.isIdle || ordering.releases.hasReleased(since: began) else {
-            return false
-        }
+        guard began != .max else { return false }
+        if shard.expiredThrough >= call.now { return true }
+        guard !ordering.locks.isIdle || ordering.releases.hasReleased(since: began) else { return false }
         let keys = lockKeys(of: call)
         // Of the whole shard: a call that is here holds some keys of it.
         if keys == nil, !ordering.locks.isIdle { return true }

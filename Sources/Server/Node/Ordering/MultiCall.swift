@@ -15,10 +15,11 @@ import Wire
 /// the origin in between.
 ///
 ///     origin                                shards involved
-///       │ ── lock (behind a fence) ───────────────▶│  queue the keys; when they are ours: gather
+///       │ ── lock (behind a fence) ───────────────▶│  queue the keys; when they are ours: read the clock
+///       │ ◀─────────────────────────── arrived ────│
+///       │ ── gather ──────────────────────────────▶│  at the latest of those times, once for each round
 ///       │ ◀─────────────────────────── arrived ────│
 ///       │ combine                                  │
-///       │ ── gather ──────────────────────────────▶│  only if it needs another round, which ends like the first
 ///       │ ── store ───────────────────────────────▶│  if several shards write: what needs memory first,
 ///       │ ◀──────────────────────────── stored ────│  so that a full shard can still stop all of it
 ///       │ ── apply ───────────────────────────────▶│  write, release the keys
@@ -28,7 +29,7 @@ import Wire
 /// While the journal has a consumer, shards keep their keys after `apply`: the origin appends the call's block when all are
 /// `done`, and then says `release`.
 ///
-/// Where no shard needs to know what another one has (MSET, DEL, a read, most transactions), each does its part as soon as the keys are its
+/// Where no shard needs to know what another one has (MSET, DEL, a read), each does its part as soon as the keys are its
 /// own, and keeps them until all have done so. A call whose rounds leave nothing to write ends in the same way:
 ///
 ///       │ ◀─────────────────────────── arrived ────│  done, and still locked
@@ -40,6 +41,10 @@ import Wire
 ///
 /// MSET does that too, but stores its pairs so that they can be taken back (`reversible`). If a shard is full,
 /// `apply` takes the place of `release`, and the reply waits for `done`.
+///
+/// **A call has one time:** the latest at which a part got its keys. From then until the release, the part's shard expires nothing that
+/// was alive. Parts that are done on arrival cannot know that time yet. A read uses the origin's, and is repeated if a shard has expired
+/// something since. A DEL reports the deadlines of its keys, and the origin does not count those that have passed. MSET needs no time.
 final class MultiCall: @unchecked Sendable {
     let origin: CoreID
     let asker: SocketID
@@ -60,8 +65,10 @@ final class MultiCall: @unchecked Sendable {
     private let laterParts: [CoreID: Int]?
     /// Changes something: readers that gather without locks must notice it.
     let isWrite: Bool
-    /// When it was asked for, by the origin's clock: all parts use one time.
-    let now: UnixMillis
+    /// The call's time. Until `isTimed`, when it was asked for.
+    var now: UnixMillis
+    /// A command of a transaction has the transaction's time, and what a primary has sent sees no key expire.
+    var isTimed: Bool
     /// Instead of a command: what each shard does when all of it is ours, and what the origin does in the end. Of
     /// such a call nobody waits for a reply.
     let wholeNodeStep: WholeNodeStep?
@@ -92,9 +99,10 @@ final class MultiCall: @unchecked Sendable {
     var isIndependent: Bool { strategy != .coordinated }
     /// There is one shard only, and its part is done when it has arrived there: its keys are free at once.
     var endsOnArrival: Bool { isIndependent && parts.count == 1 }
-    /// A transaction that looks at its watched keys before all of its keys are held, and is executed afterwards: nothing expires
-    /// in between.
-    var stopsExpiry: Bool { transaction != nil && !isIndependent }
+    /// It will read again after its arrival, so nothing may expire in between.
+    var stopsExpiry: Bool { !isTimed && !endsOnArrival && !(isIndependent && isWrite) }
+    /// A read whose parts need not know of each other.
+    var readsOnArrival: Bool { !isWrite && transaction == nil && route != .multiKey }
     /// The connection executes the commands itself and holds the keys meanwhile.
     var isHeldByConnection: Bool { transaction != nil && parts[0].commands == nil }
     /// Parts that have not reported the current step; touched by the origin only.
@@ -145,6 +153,7 @@ final class MultiCall: @unchecked Sendable {
         laterParts = later.isEmpty ? nil : Dictionary(later.map { (parts[$0].core, $0) }) { old, _ in old }
         self.isWrite = isWrite
         self.now = now
+        isTimed = wholeNodeStep != nil || !flags.isDisjoint(with: [.holdsKeys, .replays])
         self.wholeNodeStep = wholeNodeStep
         self.transaction = transaction
         let isIndependent =
@@ -212,8 +221,15 @@ final class MultiPart: @unchecked Sendable {
     var hasChanged = false
     /// `Shard.untouchedBytes` when the transaction arrived here.
     var untouchedBytes = 0
-    /// When this core looked at the watched keys, by its own clock: what had not expired then does not until the keys are free.
+    /// When it got its keys, by its own clock.
     var looked = UnixMillis(rawValue: 0)
+    /// `looked` is in `OrderingState.heldSince`.
+    var stopsExpiry = false
+    /// Of a read: its shard could not show the origin's time any more.
+    var isLate = false
+    /// Of a DEL: the deadlines of the keys that it has removed, each with the member of the run that named it.
+    private(set) var deadlines: [(member: Int, time: UnixMillis)] = []
+    private(set) var earliestDeadline = UnixMillis(rawValue: .max)
     /// What `gather` found, by the index of a key.
     var images: [(index: Int, image: KeyImage)] = []
     /// What `apply` has to write.
@@ -247,6 +263,15 @@ final class MultiPart: @unchecked Sendable {
         self.core = core
         self.keyIndices = keyIndices
         self.commands = commands
+    }
+
+    func takeDeadlines(_ noted: inout [UnixMillis]?, of member: Int) {
+        guard noted?.isEmpty == false else { return }
+        for time in noted ?? [] {
+            deadlines.append((member, time))
+            earliestDeadline = min(earliestDeadline, time)
+        }
+        noted?.removeAll(keepingCapacity: true)
     }
 
     /// The part's replies count against an account.

@@ -17,8 +17,8 @@ struct OrderingState: ~Copyable {
     var locks = Locks()
     /// When the keys of earlier calls became free.
     var releases = ReleaseTimes()
-    /// Since when transactions hold keys here. For them nothing expires that had not then.
-    var heldSince: [UnixMillis] = []
+    /// Since when calls hold keys here. For them nothing expires that had not then.
+    private(set) var heldSince: [UnixMillis] = []
     /// The step of a DEBUG RELOAD, which keeps all shards until the file is loaded. On the first core.
     var reloadStep: MultiCall?
 
@@ -42,6 +42,19 @@ struct OrderingState: ~Copyable {
     private var keys: [Locks.Key] = []
     private var ranges: [ArgumentRange] = []
     private var writer = ReplyWriter(version: .v2)
+
+    mutating func stopExpiry(for part: MultiPart, at time: UnixMillis) {
+        (part.looked, part.stopsExpiry) = (time, true)
+        heldSince.append(time)
+    }
+
+    mutating func resumeExpiry(after part: MultiPart) {
+        guard exchange(&part.stopsExpiry, with: false) else { return }
+        guard let index = heldSince.firstIndex(of: part.looked) else {
+            preconditionFailure("a part that stops expiry is not listed on its core")
+        }
+        heldSince.remove(at: index)
+    }
 
     /// Keeps a call that has just begun, if it is small, in place of the oldest.
     mutating func keepRecent(_ call: MultiCall) {

@@ -84,8 +84,8 @@ extension CoreState {
             executing: holder, origin: id, asker: client, ticket: 0, version: .v2, parts: [part], now: now)
         let (place, holds) = ordering.locks.announce(call, keys: nil)
         precondition(holds, "a script without a lock runs only while nobody holds one")
-        (part.place, part.looked, holder.stage, holder.time) = (place, time, .holding(call), time)
-        ordering.heldSince.append(time)
+        (part.place, holder.stage, holder.time) = (place, .holding(call), time)
+        ordering.stopExpiry(for: part, at: time)
         node.multiWrites.begin(on: id)
         joinBlock(of: call, part)
         call.audience = part.audience

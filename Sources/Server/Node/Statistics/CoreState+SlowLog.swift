@@ -49,7 +49,7 @@ extension CoreState {
         let words = SlowRequest(request.command, arguments)
         let asker = request.asker
         tell(origin) { state in
-            if case .gathering(let id, _, _) = asker { return state.logSlowGathering(id, cycles) }
+            if case .gathering(let id, _, _, _) = asker { return state.logSlowGathering(id, cycles) }
             state.logSlow(cycles, words, of: state.socket(of: asker))
         }
     }
@@ -136,7 +136,7 @@ extension CoreState {
         switch asker {
         case .connection(let socket, _), .scanning(let socket, _, _, _, _), .drawing(let socket, _, _, _, _):
             socket
-        case .gathering(let id, _, _): gatherings.underWay[id]?.asker
+        case .gathering(let id, _, _, _): gatherings.underWay[id]?.asker
         case .waitingRead(let socket, _): socket
         case .nobody: nil
         }

@@ -113,14 +113,6 @@ extension CoreState {
         return parts.isEmpty ? [MultiPart(core: id, keyIndices: [])] : parts
     }
 
-    /// All keys are held: for all of the transaction it is now. Some time may have passed since the first core looked at what is
-    /// watched there.
-    mutating func settleTime(of call: MultiCall) {
-        guard let transaction = call.transaction else { return }
-        transaction.time = call.parts.reduce(now) { max($0, $1.looked) }
-        if transaction.watched.hasExpired(at: transaction.time) { call.parts[0].hasChanged = true }
-    }
-
     /// All keys are held, and nobody else can touch them.
     mutating func beginExecuting(_ call: MultiCall) {
         guard let transaction = call.transaction else { return }

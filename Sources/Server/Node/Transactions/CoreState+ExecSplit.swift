@@ -35,12 +35,13 @@ extension CoreState {
         splitKeys(of: call, profile)
         let gathering = openGathering(slot: index, call, profile, account)
         let (parts, step) = (ordering.split, Int(profile.keys.step))
+        let millis = Int32(truncatingIfNeeded: call.now.rawValue)
         defer { ordering.split.trim() }
         for (number, core) in parts.cores.enumerated() {
             guard let keys = parts.keyIndices(of: number) else {
                 preconditionFailure("a command is split by keys that it does not have")
             }
-            let asker = Asker.gathering(id: gathering, part: UInt16(number), began: .max)
+            let asker = Asker.gathering(id: gathering, millis: millis, began: .max, part: UInt16(number))
             let hash = shard.hash(call.arguments[keys[keys.startIndex]])
             if core == id {
                 let batch = outbox.emptyBatch()

@@ -76,7 +76,7 @@ final class Transaction: @unchecked Sendable {
     /// An empty place among the client's replies, while it waits for its keys.
     var ticket: UInt32?
     var call: MultiCall? { if case .holding(let call) = stage { call } else { nil } }
-    /// When all keys were held, if more than one core has some (`MultiCall.stopsExpiry`): for all commands it is this time. Written
+    /// When all keys were held, if more than one core has some: for all commands it is this time. Written
     /// before any core is told to execute them.
     var time = UnixMillis(rawValue: 0)
     /// What the connection carried when that began: it comes behind the last command.
@@ -110,9 +110,11 @@ final class Transaction: @unchecked Sendable {
     /// Whether it is worth copying into a batch of requests, and needs nothing of this object where it is executed.
     var fitsBatch: Bool { count <= 64 && commands.body.bytes.count <= 16 << 10 && routing.check == nil }
 
-    /// Whether each core of `parts` can execute its commands without knowing what the others have: not if they have watched keys.
+    /// Whether each core of `parts` can execute its commands as soon as it holds their keys. Several must agree on a time first,
+    /// except for a primary's commands, which see no key expire.
     func isIndependent(in parts: [MultiPart]) -> Bool {
-        parts.allSatisfy { $0.commands != nil } && (parts.count == 1 || watched.isEmpty)
+        parts.allSatisfy { $0.commands != nil }
+            && (parts.count == 1 || commands.body.requests[0].flags.contains(.replays))
     }
 
     /// Adds a command.

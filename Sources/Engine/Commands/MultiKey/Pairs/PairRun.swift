@@ -186,6 +186,9 @@ package struct PairRun: ~Copyable {
             .hash
     }
 
+    /// Before the first visit: the time at which both sides hold their keys.
+    package mutating func setTime(_ now: UnixMillis) { setting.now = now }
+
     // MARK: When all are done
 
     package func command(at number: Int) -> CommandID { members[number].command }
