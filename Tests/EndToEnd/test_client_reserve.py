@@ -111,6 +111,17 @@ def test_the_unix_socket_has_places_of_its_own(start, cores, held, tmp_path):
     assert held(Connection(path)).ask("CONFIG", "SET", "maxclients", 100) == b"OK"
 
 
+def test_no_place_is_kept_without_the_right_to_it(start, held, tmp_path):
+    path = str(tmp_path / "socket")
+    server = start([("maxclients", LIMIT), ("unixsocket", path), *RESTRICTED])
+    fill(server, held, "admin")
+    demoted = held(log_in(server, "admin"))
+    assert demoted.pipeline([("CONFIG", "GET", "port"), ("AUTH", "app", "secret")])[1] == b"+OK\r\n"
+    strangers = [held(Connection(path)) for _ in range(8)]
+    assert held(Connection(path)).pipeline([("AUTH", "app", "secret"), ("SET", "k", 1)]) == [b"+OK\r\n"] * 2
+    assert {connection.read_to_close() for connection in [demoted, *strangers]} == {FULL}
+
+
 @pytest.mark.parametrize("binary", [None, settings.REDIS], ids=["coronet", "redis"])
 def test_a_replica_logs_in_and_is_not_displaced(start, held, binary):
     server = start([*with_cores(4, maxclients=LIMIT).items(), ("repl-diskless-sync-delay", 0), *RESTRICTED], cores=4)

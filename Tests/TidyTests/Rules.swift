@@ -27,7 +27,7 @@ enum Rules {
         "CacheTables": ["Glibc", "Synchronization", "Wire"],
         "Commands": ["CacheTables", "Durability", "Glibc", "Keyspace", "Memcached", "Wire"],
         "Durability": ["CShims", "CacheTables", "Keyspace", "Wire"],
-        "Keyspace": ["CacheTables", "Glibc", "Memory"],
+        "Keyspace": ["CacheTables", "Glibc", "Memory", "Synchronization"],
         "Memory": ["CShims", "Glibc", "Synchronization"],
         "Reactor": ["BasicContainers", "CShims", "Glibc", "Synchronization"],
         "Wire": ["Glibc"],

@@ -66,7 +66,7 @@ import Testing
         }
     }
 
-    @Test func theLastShardOfATransactionReleasesItself() throws {
+    @Test func aTransactionAgreesOnItsTimeAndIsReleasedWithItsCommands() throws {
         let harness = try node(2, seed: 1)
         let peer = harness.connect(core: 0)
         let requests = [["MULTI"], ["INCR", harness.tag(of: 0)], ["INCR", harness.tag(of: 1)], ["EXEC"]]
@@ -74,7 +74,7 @@ import Testing
         for _ in 0..<5 { harness.turn(core: 0) }
         #expect(harness.ask(peer).hasSuffix("*2\r\n:1\r\n:1\r\n"))
         let messages = harness.sum { $0.statistics.counters.messagesSent }
-        #expect(messages == 2)
+        #expect(messages == 4, "lock, arrived, apply and done")
         #expect(harness.leftOvers == [])
     }
 

@@ -33,6 +33,7 @@ import Synchronization
         var threadCount = 0
         /// At this length `new` is next swept.
         var sweepCount = 1024
+        var order = HandshakeOrder()
 
         mutating func add(_ job: Job, isUrgent: Bool) {
             guard !isUrgent else { return urgent.append(job) }
@@ -42,19 +43,17 @@ import Synchronization
             sweepCount = 2 * new.count + 1024
         }
 
-        /// While more clients come than can be served, the oldest is the one about to give up. Serving in order would finish
-        /// each handshake just too late, so the newest goes first then.
         mutating func take(at now: Instant) -> Job? {
             if let job = HandshakeWorkers.takeFirst(&urgent) { return job }
             guard let oldest = new.first else { return nil }
-            let isLate = now >= oldest.queuedAt.advanced(byMillis: HandshakeWorkers.orderlyMillis)
-            return isLate && !oldest.isAbandoned ? new.popLast() : HandshakeWorkers.takeFirst(&new)
+            let takesNewest =
+                !oldest.isAbandoned
+                && order.takesNewest(oldestWaitedNanos: now.nanoseconds(since: oldest.queuedAt))
+            return takesNewest ? new.popLast() : HandshakeWorkers.takeFirst(&new)
         }
     }
 
     private static let threadsMax = 4
-    /// New clients are served in order until one has waited so long.
-    private static let orderlyMillis: UInt64 = 100
 
     private let cpus: [CPU]
     private let queues = Mutex(Queues())

@@ -21,7 +21,7 @@ package struct ClientReserve {
 
     private enum Kind {
         case waiting
-        /// Came over the Unix socket, and may run any command.
+        /// Came over the Unix socket and has logged in, and may run any command.
         case local
         /// May run the commands that inspect and administer the node.
         case administrator
@@ -36,6 +36,7 @@ package struct ClientReserve {
         var time: Instant
         var greetingsLeft = 16
         var isReplica = false
+        var isLocal = false
     }
 
     /// How long a connection may wait without a word, and after each greeting. The core looks once a second.
@@ -60,18 +61,17 @@ package struct ClientReserve {
     /// A connection has come to a full node.
     package mutating func enter(_ client: ClientID, isLocal: Bool, at now: Instant) -> Verdict {
         guard share > 0 else { return .refused }
-        if isLocal, count(of: .local) < share {
-            places.append(Place(client: client, kind: .local, time: now))
-            return .holds(displaced: nil)
-        }
-        places.append(Place(client: client, kind: .waiting, time: now.advanced(byMillis: Self.silenceMillis)))
+        let end = now.advanced(byMillis: Self.silenceMillis)
+        places.append(Place(client: client, kind: .waiting, time: end, isLocal: isLocal))
         return .waits
     }
 
     /// The connection that has to go because too many wait. Asked after `enter`, and never the one that has just come.
+    /// Those of the Unix socket go last.
     package var surplus: ClientID? {
         guard count(of: .waiting) > 2 * share else { return nil }
-        return places.dropLast().filter { $0.kind == .waiting }.min { $0.time < $1.time }?.client
+        return places.dropLast().filter { $0.kind == .waiting }
+            .min { $0.isLocal == $1.isLocal ? $0.time < $1.time : $1.isLocal }?.client
     }
 
     package mutating func remove(_ client: ClientID) { places.removeAll { $0.client == client } }
@@ -87,6 +87,7 @@ package struct ClientReserve {
         _ command: CommandID?, _ arguments: Arguments, of client: ClientID, as user: User?, at now: Instant
     ) -> Verdict {
         guard let index = index(of: client) else { return .refused }
+        if takesLocalPlace(index, as: user) { return give(.local, to: index, at: now) }
         let (held, wanted) = (places[index].kind, Self.kind(needing: command, arguments, as: user))
         if held == .local || held == .peer || held == .administrator && (wanted == held || wanted == .waiting)
         {
@@ -104,12 +105,19 @@ package struct ClientReserve {
     /// Once a second, for each connection. An administrator who has given a password and then pauses gets a place that is free.
     package mutating func review(_ client: ClientID, as user: User?, at now: Instant) -> Verdict {
         guard let index = index(of: client) else { return .refused }
+        if takesLocalPlace(index, as: user) { return give(.local, to: index, at: now) }
+        // It has logged in as somebody else, or its user has lost the right.
+        if places[index].kind == .administrator, user?.isAdministrator != true { return .refused }
         guard places[index].kind == .waiting else { return .holds(displaced: nil) }
         guard now >= places[index].time else { return .waits }
         guard let user, user.isAdministrator, !user.needsNoPassword, count(of: .administrator) < share else {
             return .refused
         }
         return give(.administrator, to: index, at: now)
+    }
+
+    private func takesLocalPlace(_ index: Int, as user: User?) -> Bool {
+        places[index].isLocal && places[index].kind == .waiting && user != nil && count(of: .local) < share
     }
 
     private mutating func give(_ kind: Kind, to index: Int, at now: Instant) -> Verdict {
