@@ -7,7 +7,7 @@
 
 #include "machine.h"
 
-enum { instructions_per_tick = 10000, buffer_bytes_kept = 16 << 10, garbage_bytes_kept = 4 << 20 };
+enum { instructions_per_tick = 10000, buffer_bytes_kept = 16 << 10 };
 enum { allocated_bytes_per_tick = 1 << 20 };
 // What stays on the main thread's stack between scripts.
 enum { handler_index = 1, job_index = 2 };
@@ -123,7 +123,12 @@ static int collect(lua_State *L) {
     lua_pushliteral(L, "ARGV");
     lua_pushnil(L);
     lua_rawset(L, -3);
-    lua_gc(L, LUA_GCCOLLECT, 0);
+    // Each cycle only halves the buffer in which Lua joins strings.
+    size_t before;
+    do {
+        before = machine_of(L)->used;
+        lua_gc(L, LUA_GCCOLLECT, 0);
+    } while (machine_of(L)->used + buffer_bytes_kept < before);
     return 0;
 }
 
@@ -135,7 +140,7 @@ static void collect_garbage(coronet_lua *lua) {
     lua->used_after_trim = lua->used;
 }
 
-void coronet_lua_trim(coronet_lua *lua) {
+void coronet_lua_trim(coronet_lua *lua, size_t garbage_bytes_kept) {
     if (lua->used <= 2 * lua->used_after_trim + garbage_bytes_kept && lua->used <= lua->limit / 2) return;
     char *bytes = allocate(lua, lua->bytes, lua->byte_capacity, buffer_bytes_kept);
     if (bytes) {

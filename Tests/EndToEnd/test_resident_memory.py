@@ -202,3 +202,16 @@ def test_scripts_that_every_core_has_compiled_keep_to_their_share(start):
         for key in keys_on_each_core(8, 1):
             assert {connection.ask("EVALSHA", digest, 1, key) for digest in digests} == {50_000}
         assert int(server.info("memory")["used_memory"]) < 30 * MIB and connection.ask("DBSIZE") == 18_000
+
+
+@pytest.mark.parametrize("size", [MIB, 20 * MIB])
+def test_what_scripts_have_worked_with_costs_no_keys(start, size):
+    server = start({"maxmemory": "32mb", "maxmemory-policy": "allkeys-lru", "cpus": "0-7", "cpu-pinning": "no"})
+    body = f"return #string.rep('x', {size})"
+    with server.connect(timeout=60) as connection:
+        run(connection, (("SET", number, VALUE) for number in range(24_000)))
+        connection.ask("FUNCTION", "LOAD", f"#!lua name=l\nredis.register_function('f', function() {body} end)")
+        for key in keys_on_each_core(8, 1):
+            assert [connection.ask("EVAL", body, 1, key), connection.ask("FCALL", "f", 1, key)] == [size, size]
+        wait_for(lambda: int(server.info("memory")["used_memory"]) < 28 * MIB, "the interpreters keep their garbage")
+        assert connection.ask("DBSIZE") == 24_000

@@ -66,6 +66,22 @@ struct OneCacheTests {
         return result
     }
 
+    /// Small keys on one core are read again and again, while large values pass through another.
+    @Test(arguments: [EvictionPolicy.allKeysRandom, .allKeysLRM])
+    func smallKeysGoNoSoonerBesideLargeOnes(_ policy: EvictionPolicy) {
+        let misses = [1, 2, 8].map { cores in
+            let node = ModelNode(cores: cores, limit: 16 << 20, policy: policy)
+            return (0..<1500).reduce(0) { misses, number in
+                let small = (0..<10).map {
+                    ModelNode.Request(key: (number * 10 + $0) % 500, core: 0, bytes: 10)
+                }
+                let large = ModelNode.Request(key: -1 - number, core: 1, bytes: 100_000)
+                return misses + node.run(small + [large], takingMillis: 100).dropLast().count { !$0 }
+            }
+        }
+        #expect(misses.allSatisfy { $0 < misses[0] * 5 / 4 }, "\(misses)")
+    }
+
     /// The quick tier leaves out the placement that a policy can hardly tell from another.
     static let cases = EvictionPolicy.allCases.filter { $0 != .noEviction }.flatMap { policy in
         Placement.allCases.filter { isLong || $0 != (policy.isVolatile ? .giantKey : .queue) }.map {

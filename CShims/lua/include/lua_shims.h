@@ -65,7 +65,7 @@ void coronet_lua_close(coronet_lua *lua);
 void coronet_lua_set_limit(coronet_lua *lua, size_t bytes);
 size_t coronet_lua_used(const coronet_lua *lua);
 // Between scripts: gives back the memory that a large one has left.
-void coronet_lua_trim(coronet_lua *lua);
+void coronet_lua_trim(coronet_lua *lua, size_t garbage_bytes_kept);
 
 // Between scripts: compiles source text. Returns a handle, or 0 with the reason as the output's bytes.
 int coronet_lua_compile(coronet_lua *lua, const void *source, size_t length);

@@ -195,7 +195,8 @@ package struct CoreScripts {
 
     /// Every core compiles for itself, so each gets a 32nd of its part of `maxmemory`; 0 for no limit.
     package func limitCompiledScripts(memoryOfCore bytes: Int) {
-        scriptInterpreter.compiledBytesMax = bytes > 0 ? max(256 << 10, bytes / 32) : .max
+        scriptInterpreter.keptBytesMax = bytes > 0 ? max(256 << 10, bytes / 32) : .max
+        functionInterpreter.keptBytesMax = scriptInterpreter.keptBytesMax
     }
 
     /// Frees the compiled code of flushed scripts and functions. No script may be under way.

@@ -38,8 +38,9 @@ import Wire
     private var recent = [(script: Script, handle: Int32)?](repeating: nil, count: 32)
     /// Bytes that the state may take.
     package var limit: Int
-    /// Bytes of source text that are kept in compiled form. Beyond them all scripts are compiled anew as they are used.
-    var compiledBytesMax = Int.max
+    /// Bytes of garbage that stay after a script, and of source text that is kept in compiled form. Beyond those all scripts are
+    /// compiled anew as they are used.
+    var keptBytesMax = Int.max
     private var compiledBytes = 0
 
     package init(forFunctions: Bool, limit: Int) {
@@ -63,7 +64,7 @@ import Wire
     private func forgetRecent() { for index in recent.indices { recent[index] = nil } }
 
     /// Gives back the memory that a large script has left. Its reply is gone afterwards.
-    package func trim() { unsafe coronet_lua_trim(machine) }
+    package func trim() { unsafe coronet_lua_trim(machine, min(4 << 20, keptBytesMax)) }
 
     private func open() throws(ScriptError) {
         if unsafe machine == nil { unsafe machine = coronet_lua_open(forFunctions) }
@@ -97,7 +98,7 @@ import Wire
         let id = script.source.id
         if !forFunctions {
             if let handle = scripts[id] { return handle }
-            if compiledBytes > compiledBytesMax { abandon() }
+            if compiledBytes > keptBytesMax { abandon() }
             let handle = try compile(script.source)
             (scripts[id], compiledBytes) = (handle, compiledBytes + script.source.text.count)
             return handle

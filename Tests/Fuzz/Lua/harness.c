@@ -93,7 +93,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t length) {
         // A script reports a wrong result by raising an error. A reply that it returns may be an error too, so it is in a list.
         static const char wrong[] = "-ERR wrong result";
         if (output.byte_count >= sizeof wrong && memcmp(reply, wrong, sizeof wrong - 1) == 0) fail("failed", output);
-        coronet_lua_trim(lua);
+        coronet_lua_trim(lua, 4 << 20);
     }
     // Garbage that is left would make libFuzzer search for leaks, which is slow.
     lua_gc(lua->state, LUA_GCCOLLECT, 0);

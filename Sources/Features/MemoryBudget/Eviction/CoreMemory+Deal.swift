@@ -84,15 +84,16 @@ extension CoreMemory {
         guard coreCount > 1 else { return _ = node.eviction.charge(id, bytes) }
         let chunk = max(portion, (bytes + Self.drawsMax - 1) / Self.drawsMax)
         var left = bytes
-        while left > 0 {
-            guard let core = node.eviction.drawCore(eviction.nextPlace()) else {
-                return node.eviction.withdraw(left)
-            }
-            let part = min(chunk, left)
+        while left >= portion, let core = node.eviction.drawCore(eviction.nextPlace()) {
+            let yield = node.eviction.yield(of: core)
+            let part = min(chunk * yield / VictimSizes.one, max(left, portion * yield / VictimSizes.one))
             let before = node.eviction.charge(core, part)
             if core != id, before < debtWorthWaking, before + part >= debtWorthWaking { debtors.append(core) }
             left -= part
         }
+        guard left != 0 else { return }
+        node.eviction.withdraw(left)
+        if left < portion { eviction.pending = max(eviction.pending + left, -settings.limit / 64) }
     }
 
     private static var drawsMax: Int { 32 }

@@ -107,12 +107,19 @@ extension CoreMemory {
         if coreCount > 1 {
             (choice.score, choice.portion) = (barScore(on: shard, at: now), node.eviction.terms.portion)
         }
-        let wanted = min(debt, most)
+        let (wanted, yield) = (min(debt, most), node.eviction.yield(of: id))
         choice.freedBytesMax = min(most, debt + settings.limit / 256)
+        let needed = max(1, wanted * VictimSizes.one / yield)
         let freed = evict(
-            atLeast: wanted, within: settings.evictionCycles, choice, from: &shard, locks: locks, at: now)
-        let paid = freed.bytes >= choice.freedBytesMax ? wanted : min(wanted, freed.counted)
+            atLeast: needed, within: settings.evictionCycles, choice, from: &shard, locks: locks, at: now)
+        let isPaid = freed.counted >= needed || freed.bytes >= choice.freedBytesMax
+        let paid = isPaid ? wanted : min(wanted, freed.counted * yield / VictimSizes.one)
         eviction.pending = max(eviction.pending - (freed.bytes - paid), -settings.limit / 64)
+        if coreCount > 1 {
+            eviction.sizes.add(
+                keys: freed.keys, freed: freed.bytes, counted: freed.counted, limit: settings.limit)
+            node.eviction.setYield(eviction.sizes.yield, of: id)
+        }
         if freed.isExhausted, coreCount > 1 {
             eviction.pending += wanted - paid
             eviction.surveyed = SurveyStamp()
@@ -166,7 +173,7 @@ extension CoreMemory {
     private mutating func evict(
         atLeast bytes: Int, within cycles: UInt64, _ choice: Choice, from shard: inout Shard,
         locks: some KeyLocks, at now: UnixMillis
-    ) -> (bytes: Int, counted: Int, isExhausted: Bool) {
+    ) -> (keys: Int, bytes: Int, counted: Int, isExhausted: Bool) {
         let (began, before, hasLocks) = (Cycles.now(), shard.usedBytes, !locks.isIdle)
         var (keys, skipped, counted, used) = (0, 0, 0, before)
         var isExhausted = false
@@ -197,7 +204,7 @@ extension CoreMemory {
         eviction.cyclesThisTurn &+= spent
         eviction.surveyed.evicted += keys
         if keys > 0 { actions.request(.evicted(cycles: spent)) }
-        return (freed, max(0, counted), isExhausted)
+        return (keys, freed, max(0, counted), isExhausted)
     }
 
     /// The one place where eviction removes a key. The shard records it for the AOF, replicas and watchers.

@@ -14,6 +14,7 @@ struct EvictionWork {
     /// Work is left over: the next turn must not sleep.
     var isBehind = false
     var surveyed = SurveyStamp()
+    var sizes = VictimSizes()
     /// Kept for its memory.
     var sample: [SurveyedKey] = []
     /// Where among the shares the last portion went.

@@ -15,6 +15,8 @@ final class NodeEviction: Sendable {
         private let paddingBetween = SIMD8<UInt64>()
         /// The sum of the shares up to and including this core's, of `whole`.
         let sharesEnd = Atomic<Int>(0)
+        /// `VictimSizes.yield` of its recent victims.
+        let yield = Atomic<Int>(VictimSizes.one)
         private let paddingAfter = SIMD8<UInt64>()
     }
 
@@ -69,6 +71,12 @@ final class NodeEviction: Sendable {
             }
         }
         return CoreID(low)
+    }
+
+    func yield(of core: CoreID) -> Int { accounts[core.index].yield.load(ordering: .relaxed) }
+
+    func setYield(_ yield: Int, of core: CoreID) {
+        if yield != self.yield(of: core) { accounts[core.index].yield.store(yield, ordering: .relaxed) }
     }
 
     // MARK: Debts

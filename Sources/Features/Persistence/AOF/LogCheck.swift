@@ -81,6 +81,12 @@ public struct LogCheck: FileCheck {
     private static func manifest(in folder: String) throws(CheckFailure) -> String? {
         guard let entries = try? SystemDisk().list(folder) else { return nil }
         let manifests = entries.map(\.name).filter { $0.hasSuffix(".manifest") }
+        guard !manifests.isEmpty else {
+            throw CheckFailure(
+                text:
+                    "\(folder): holds no manifest; restore it from a backup, or name each AOF file to check it alone"
+            )
+        }
         guard manifests.count == 1 else {
             throw CheckFailure(text: "\(folder): holds \(manifests.count) manifests; name the one to check")
         }
