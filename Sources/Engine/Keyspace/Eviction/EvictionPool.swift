@@ -25,15 +25,23 @@ struct EvictionPool {
 
     /// Lets a candidate in that `admits` says yes to, in place of the worst if it is full; one that is there gets its new score.
     mutating func insert(_ candidate: Candidate) {
-        if let old = candidates.firstIndex(where: {
-            $0.handle == candidate.handle && $0.hash == candidate.hash
-        }) {
-            candidates.remove(at: old)
-        } else if candidates.count == Self.capacity {
-            candidates.removeFirst()
+        var place = candidates.firstIndex { $0.handle == candidate.handle && $0.hash == candidate.hash } ?? -1
+        if place < 0, candidates.count < Self.capacity {
+            place = candidates.count
+            candidates.append(candidate)
         }
-        let place = candidates.lastIndex { $0.score <= candidate.score }.map { $0 + 1 } ?? 0
-        candidates.insert(candidate, at: place)
+        // The gap moves to where the candidate belongs.
+        place = max(0, place)
+        var all = candidates.mutableSpan
+        while place + 1 < all.count, all[place + 1].score <= candidate.score {
+            all[place] = all[place + 1]
+            place += 1
+        }
+        while place > 0, all[place - 1].score > candidate.score {
+            all[place] = all[place - 1]
+            place -= 1
+        }
+        all[place] = candidate
     }
 
     /// The best score; nil when there is none.
