@@ -60,6 +60,15 @@ final class NodeHarness {
         for index in 0..<count { cores.append(try core(CoreID(index), tuning, arenaBytes)) }
     }
 
+    /// A simulated power cut may end a node in the middle of a transaction, which refers to its call as that does to it.
+    deinit {
+        for core in 0..<cores.count {
+            for index in 0..<cores[core].state.connections.count {
+                cores[core].state.connections[index].transaction?.stage = .over
+            }
+        }
+    }
+
     private static let sink = Result { try LogSink(path: "/dev/null", format: .plain, level: .warning) }
 
     private struct NoShard: Error {}
