@@ -1,11 +1,13 @@
 """The proxy with clients that leave early, and short of memory or files."""
 
 import contextlib
+import fcntl
 import os
 import re
 import resource
 import socket
 import struct
+import termios
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -59,6 +61,100 @@ def test_what_a_departed_client_has_sent_runs(nodes, name, resets):
         leave(client, resets)
         eventually(lambda: proxy.ask("GET", "count") == b"500", "writes were dropped")
         eventually(lambda: proxy.info("clients")["connected_clients"] == "1", "the client is kept")
+
+
+# Everything that makes the proxy pause a client, or use a connection of the client's own.
+PAUSES = {
+    "watch": ["WATCH k", "MULTI", "RPUSH k x", "EXEC"],
+    "unwatch": ["WATCH k", "WATCH k", "UNWATCH"],
+    "discard": ["WATCH k", "MULTI", "DISCARD"],
+    "split transaction": ["MULTI", "SET a 1", "SET b 1", "EXEC"],
+    "split watched transaction": ["WATCH a", "MULTI", "SET a 1", "SET b 1", "EXEC"],
+    "keyless transaction": ["MULTI", "PUBLISH news x", "EXEC"],
+    "tracking": ["HELLO 3", "CLIENT TRACKING on", "GET k", "CLIENT TRACKING off"],
+    "broadcast tracking": ["HELLO 3", "CLIENT TRACKING on BCAST PREFIX other"],
+    "subscription": ["SUBSCRIBE news", "PING", "UNSUBSCRIBE news"],
+    "shard subscription": ["SSUBSCRIBE news", "RESET"],
+    "login": ["AUTH nobody wrong", "PING"],
+    "permission": ["ROLE", "CLIENT LIST"],
+    "reset": ["GET k", "RESET"],
+    "every node": ["DBSIZE", "INFO", "SCAN 0", "PING"],
+    "one node": ["PUBLISH news x", "TIME", "PING"],
+    "list poll": ["RPUSH a x", "BLPOP a b 0", "PING"],
+    "large request": ["SET k " + "x" * 600_000, "PING"],
+    "full pipeline": ["GET k", *["PING"] * 300],
+    "refusal": ["WATCH k", "UNWATCH", "NOSUCHCOMMAND"],
+}
+
+
+@pytest.fixture(scope="module")
+def splitting_proxy(two):
+    with Proxy("--cluster", two[0], "--split-transactions", "--split-watched-transactions") as proxy:
+        yield proxy
+
+
+@pytest.mark.parametrize("how", ["close", "reset", "half-close"])
+@pytest.mark.parametrize("name", PAUSES)
+def test_a_departed_client_goes_on_after_a_pause(nodes, splitting_proxy, name, how):
+    commands = [*PAUSES[name], "INCR count"] * 2
+    with splitting_proxy.connect(timeout=60) as client:
+        assert client.ask("PING") == b"PONG"
+        client.send(b"".join(encode(*command.split()) for command in commands))
+        if how == "half-close":
+            client.socket.shutdown(socket.SHUT_WR)
+            assert client.read_to_close().endswith(b":2\r\n")
+        elif name == "large request":
+            # A reply to a closed socket resets it, and its kernel then discards what it has not sent.
+            eventually(lambda: unsent_bytes(client) == 0, "the proxy does not read")
+        leave(client, how == "reset")
+    eventually(lambda: splitting_proxy.ask("GET", "count") == b"2", "writes were dropped")
+
+
+def unsent_bytes(client):
+    return struct.unpack("i", fcntl.ioctl(client.socket, termios.TIOCOUTQ, bytes(4)))[0]
+
+
+@pytest.mark.parametrize("pings", [10_000, 500_000])
+@pytest.mark.parametrize("command", ["BLPOP {a}q 0", "BLMOVE {a}q {a}taken LEFT LEFT 0", "BLPOP {a}q {b}q 0"])
+def test_a_blocked_client_with_a_long_pipeline_is_seen_to_leave(nodes, command, pings):
+    with Proxy("--cluster", nodes[0], *LIMITS) as proxy:
+        with proxy.connect(timeout=60) as client:
+            client.send(encode(*command.split()) + encode("PING") * pings)
+        eventually(lambda: proxy.info("clients")["connected_clients"] == "1", "the client is kept")
+        eventually(lambda: all(node.info("clients")["blocked_clients"] == "0" for node in nodes), "its command still waits")
+        assert [proxy.ask("RPUSH", "{a}q", "job"), proxy.ask("LLEN", "{a}q")] == [1, 1]
+
+
+def test_the_input_behind_a_blocked_command_is_limited(nodes):
+    with Proxy("--cluster", nodes[0], "--client-buffer-mb", 1) as proxy, proxy.connect(timeout=60) as client:
+        with contextlib.suppress(ConnectionError):
+            client.socket.sendall(encode("BLPOP", "q", 0) + encode("PING") * 2_000_000)
+        proxy.wait_for_log("behind a blocked command")
+
+
+@pytest.mark.parametrize("count", [8, 8000])
+@pytest.mark.parametrize("leaves", ["at once", "after the first error"])
+def test_no_write_of_a_departed_client_runs_after_one_has_timed_out(nodes, leaves, count):
+    key = next(nodes[0].keys())
+    with Proxy("--cluster", nodes[1], "--timeout", 2) as proxy, proxy.connect(timeout=60) as client:
+        assert client.ask("DEL", key) == 0
+        with nodes[0].frozen():
+            client.send(b"".join(encode("RPUSH", key, number) for number in range(count)))
+            if leaves != "at once":
+                assert b"may or may not" in client.read()
+            client.close()
+            eventually(lambda: proxy.info("clients")["connected_clients"] == "1", "the client is kept")
+        # The first had reached the node's host.
+        assert proxy.ask("LRANGE", key, 0, -1) in ([], [b"0"])
+
+
+def test_nothing_is_sent_later_than_the_time_out_after_a_client_has_left(nodes):
+    spin = "local function now() local t = redis.call('TIME') return t[1] * 1e6 + t[2] end local s = now() while now() - s < 1e5 do end"
+    with Proxy("--cluster", nodes[0], "--timeout", 1) as proxy:
+        with proxy.connect(timeout=60) as client:
+            client.send(encode("EVAL", spin + " return redis.call('INCR', KEYS[1])", 1, "count") * 50)
+        proxy.wait_for_log("which has left")
+        assert int(proxy.ask("GET", "count") or 0) <= 11
 
 
 def test_a_departed_client_waits_for_one_time_out_only(nodes):
@@ -121,6 +217,20 @@ def test_uploads_beyond_the_limit_take_turns(nodes):
         assert proxy.peak_rss() - before < 3 * LIMIT_MB << 20
 
 
+@pytest.mark.parametrize(("count", "size"), [(50, 3_000_000), (4, 15_000_000)])
+def test_small_requests_are_served_while_uploads_wait_for_a_stalled_node(nodes, count, size):
+    stalled, healthy = nodes
+    key, other, value = next(stalled.keys()), next(healthy.keys()), b"x" * size
+    with Proxy("--cluster", healthy, *LIMITS) as proxy, proxy.connect(timeout=30) as bystander, ThreadPoolExecutor(count) as pool:
+        assert bystander.ask("SET", other, 0) == b"OK"
+        with stalled.frozen():
+            uploads = [pool.submit(proxy.ask, "SET", key, value) for _ in range(count)]
+            proxy.wait_for_log("reading less from clients")
+            for number in range(1, 11):
+                assert bystander.ask("INCR", other) == number and proxy.ask("PING") == b"PONG"
+        assert [upload.result() for upload in uploads] == [b"OK"] * count
+
+
 def test_a_command_with_more_keys_than_fit_is_refused(nodes):
     with Proxy("--cluster", nodes[0], "--client-buffer-mb", 1, "--total-buffer-mb", 1) as proxy:
         assert "too many keys" in proxy.ask("MGET", *range(5000))
@@ -147,3 +257,13 @@ def test_out_of_files_new_clients_are_refused_and_old_ones_served(nodes):
             client.send(encode("BLPOP", "jobs", 0))
         proxy.wait_for_log(re.compile(r"\d: the proxy is short of open files"))
         assert [old.ask("SET", next(node.keys()), 1) for node in nodes] == [b"OK", b"OK"]
+
+
+@pytest.mark.parametrize("commands", [["BLPOP jobs 0"], ["WATCH k", "UNWATCH"], ["SUBSCRIBE news", "UNSUBSCRIBE news"]], ids=lambda c: c[0])
+def test_out_of_files_idle_connections_are_given_up(nodes, commands):
+    with ProxyWithFewFiles("--cluster", nodes[0]) as proxy, contextlib.ExitStack() as stack:
+        crowd = [stack.enter_context(proxy.connect(timeout=60)) for _ in range(60)]
+        assert crowd[-1].ask("RPUSH", "jobs", *range(60)) == 60
+        for client in crowd:
+            client.send(b"".join(encode(*command.split()) for command in commands))
+        assert not [reply for client in crowd for reply in client.read_many(len(commands)) if reply.startswith(b"-")]

@@ -74,7 +74,7 @@ final class Router {
         context.commandsProcessed.add(exchange(&commandCount, with: 0), ordering: .relaxed)
         context.heldRequests.add(held.count - reportedHeld, ordering: .relaxed)
         reportedHeld = held.count
-        for client in clients.values where client.discardsOutput { reviewDeparted(client) }
+        for client in clients.values where client.leftAt != nil { reviewDeparted(client) }
         for backend in backends.values where !backend.requests.isEmpty {
             if backend.isReady, keepWaiting(on: backend) { continue }
             if isSlowReplica(backend) {
@@ -88,6 +88,7 @@ final class Router {
         }
         for client in clients.values where client.tracking != nil { reviewTracking(of: client) }
         if !replicaHealth.isEmpty { probeReplicas() }
+        if !hasFileForClient { closeIdleOwnBackends() }
         limitMemory()
         retryHeldRequests()
         advanceWaitingReads()

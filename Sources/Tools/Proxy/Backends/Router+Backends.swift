@@ -129,7 +129,7 @@ extension Router {
             } else if request.state.isRepeatable || request.state.bufferedAt >= backend.sendCount {
                 hold(request, problem)
             } else {
-                fail(request, "ERR the command may or may not have run: \(problem)")
+                giveUp(request, "ERR the command may or may not have run: \(problem)")
             }
         }
     }
@@ -222,6 +222,7 @@ extension Router {
         backend.handshakeReplies -= 1
         guard backend.isReady else { return }
         if backend.servesTracking { finishTrackingHandshake(of: backend, lastReply: reply) }
+        withdrawDroppedWrites(from: backend)
         for request in backend.requests.all { backend.write(request) }
         schedule(backend)
     }

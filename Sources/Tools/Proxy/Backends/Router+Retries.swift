@@ -11,6 +11,7 @@ extension Router {
     /// Takes the request over if `error` says that it did not run and can succeed elsewhere or later.
     /// - Parameter error: The node's own, never one that a script may have made.
     func retry(_ request: Request, after error: String, from backend: Backend) -> Bool {
+        guard request.client?.isClosed != true else { return false }
         let words = error.trimmingPrefix(Self.abortPrefix).split(separator: " ")
         switch words.first ?? "" {
         case "MOVED", "ASK":
@@ -111,11 +112,17 @@ extension Router {
                 complete(request, withFallback: reply)
                 continue
             }
+            // It counts as blocked: it would pop an element that has arrived since its client left.
+            if request.state.mayBlock, let client = request.client, client.leftAt != nil,
+                client.pending.first === request
+            {
+                close(client)
+            }
             if request.client?.isClosed == false, now.nanoseconds(since: request.state.started) < timeoutNanos
             {
                 dispatch(request)
             } else {
-                fail(
+                giveUp(
                     request,
                     "CLUSTERDOWN the proxy gave up after \(options.timeoutSeconds) s: \(request.details.problem)"
                 )

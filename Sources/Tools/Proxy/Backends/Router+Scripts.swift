@@ -103,6 +103,7 @@ extension Router {
     }
 
     private func sendAgain(_ request: Request, over backend: Backend, bare: Bool = false) {
+        guard request.client?.isClosed != true else { return complete(request) { _ in } }
         request.state.goesBare = bare
         // Later reads of its client may have overtaken it.
         request.state.retries += 1

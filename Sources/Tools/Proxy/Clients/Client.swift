@@ -21,6 +21,8 @@ final class Client: Connection {
         /// It is new, or its last input was large. At the next tick the kernel is asked how much is waiting.
         case unknown
         case small, large
+        /// A little input is known to wait in the kernel.
+        case ready
     }
 
     final class Translator {
@@ -42,6 +44,12 @@ final class Client: Connection {
     var mayFinishSince: Instant?
     /// At the last count of memory, that had taken over a second.
     var isSlowToFinish = false
+    /// Its pending request was admitted as a small one while memory was short.
+    var hasSmallRequest = false
+    /// When it was seen to have closed its side or lost its connection.
+    var leftAt: Instant?
+    /// When the proxy last failed one of its requests for want of an answer.
+    var gaveUpAt: Instant?
     /// Nothing more is read.
     var hasEndedInput = false
     /// Nothing more is parsed.
@@ -93,6 +101,11 @@ final class Client: Connection {
     var isInSubscriberMode: Bool { version == .v2 && !subscriptions.isEmpty }
     var isInPlainMode: Bool { isAuthenticated && transaction == nil && !isInSubscriberMode }
     var mayUseReplica: Bool { readsFromReplicas && watch == nil && tracking == nil }
+
+    /// Its oldest request is a blocking command that has blocked.
+    var isWaitingOnNode: Bool { pending.first?.state.isBlocked == true }
+    /// A command that blocks ends its connection.
+    var isLeaving: Bool { hasEndedInput || leftAt != nil }
 
     var isPipelineFull: Bool {
         pending.count >= Self.pipelineMax || pendingBytes >= Self.pipelineBytesMax
@@ -220,16 +233,16 @@ final class Client: Connection {
     override func received(_ bytes: RawSpan, _ router: Router) { router.receive(bytes, from: self) }
 
     override func peerClosed(_ router: Router) {
-        hasEndedInput = true
-        if pending.first?.state.isBlocked == true { return router.close(self) }
-        router.updateFlow(of: self)
+        router.noteDeparture(of: self)
+        router.endInput(of: self)
     }
 
     /// What it has sent still runs, as on a node.
     override func broke(_ reason: String, mayReceiveMore: Bool, _ router: Router) {
         discardsOutput = true
         router.schedule(self)
-        if !mayReceiveMore { peerClosed(router) }
+        router.noteDeparture(of: self)
+        if !mayReceiveMore { router.endInput(of: self) }
     }
 
     override func failed(_ reason: String, _ router: Router) { router.close(self) }

@@ -50,15 +50,6 @@ extension Router {
         schedule(client)
     }
 
-    /// Every tick, for a client that has left. Once one of its requests times out, the rest are dropped: each could wait as long
-    /// again, and would then run long after its client's newer writes.
-    func reviewDeparted(_ client: Client) {
-        guard let first = client.pending.first, now.nanoseconds(since: first.state.started) >= timeoutNanos
-        else { return }
-        warn("dropped the last requests of client \(client.id), which has left: no answer within --timeout")
-        close(client)
-    }
-
     func releaseBackends(of client: Client) {
         (client.subscriptions, client.shardSubscriptionCount, client.watch) = ([:], 0, nil)
         client.tracking = nil
@@ -77,8 +68,20 @@ extension Router {
         } else {
             client.input.append(bytes)
         }
-        if !client.isStalled { parseInput(of: client) }
+        if !client.isStalled {
+            parseInput(of: client)
+        } else if client.isWaitingOnNode, client.input.count - client.parsedBytes > options.clientBytesMax {
+            warn(
+                "closed client \(client.id): its requests behind a blocked command exceed --client-buffer-mb")
+            return close(client)
+        }
         updateFlow(of: client)
+    }
+
+    /// Nothing more is read from the client. It is closed once its requests are answered.
+    func endInput(of client: Client) {
+        client.hasEndedInput = true
+        if client.isWaitingOnNode { close(client) } else { resumeLater(client) }
     }
 
     /// Has `resumeClients` look at the client at the end of the turn.
@@ -106,7 +109,8 @@ extension Router {
         }
     }
 
-    /// Applies backpressure, and closes a client that is finished.
+    /// Applies backpressure, and closes a client that is finished. In the middle of `parse` a client with requests left can
+    /// look finished, so whatever a command may call uses `resumeLater` instead.
     func updateFlow(of client: Client) {
         if client.isQuitting || client.hasEndedInput {
             guard client.pending.isEmpty, client.readWaits == nil, client.isQuitting || !client.isStalled
@@ -114,10 +118,12 @@ extension Router {
             client.closesWhenSent = true
             return schedule(client)
         }
-        let wantsInput =
+        let hasRoom =
             memory.pressure == .none
             ? !client.isStalled || client.input.count - client.parsedBytes < Client.backlogBytesMax
             : memory.admitsInput(of: client)
+        // A hang-up arrives behind all that the client has sent. Until it is seen, a blocked command could pop for nobody.
+        let wantsInput = hasRoom || client.isWaitingOnNode
         guard wantsInput != client.wantsInput else { return }
         client.wantsInput = wantsInput
         schedule(client)
@@ -160,7 +166,7 @@ extension Router {
         while used < bytes.byteCount, !client.isQuitting {
             if client.isPipelineFull
                 || memory.pressure != .none
-                    && !memory.admitsRequest(of: client, unparsedBytes: bytes.byteCount - used)
+                    && !memory.admitRequest(of: client, unparsedBytes: bytes.byteCount - used)
             {
                 client.isStalled = true
                 break

@@ -12,7 +12,7 @@ struct MemoryUse {
         case none
         /// Requests fill half of the share. Clients are served one small request at a time.
         case high
-        /// They fill all of it. No new request is read.
+        /// They fill all of it. A client is read only once a tick has found that what it has sent is small.
         case full
     }
 
@@ -28,6 +28,8 @@ struct MemoryUse {
     fileprivate(set) var pressure = Pressure.none
     /// Parsed requests, with their copies in the backends' buffers.
     fileprivate var requestBytes = 0
+    /// The part of those that was admitted as small requests under pressure.
+    fileprivate var smallRequestBytes = 0
     /// An estimate of what has been added since the last count.
     var growth = 0
     /// This thread's part of `ProxyContext.clientBufferBytes`.
@@ -44,25 +46,32 @@ struct MemoryUse {
 
     var isCountDue: Bool { growth > share >> 3 }
 
-    /// Under pressure: whether the client's next request may be parsed, if `unparsedBytes` of its input are left.
-    func admitsRequest(of client: Client, unparsedBytes: Int) -> Bool {
-        client.pending.isEmpty
-            && requestBytes + growth <= (unparsedBytes > Self.smallRequestBytesMax ? largeRequestsMax : share)
+    /// Large requests can overshoot the share, so small ones always have a quarter of it.
+    private var hasRoomForSmallRequest: Bool {
+        requestBytes + growth <= share || smallRequestBytes + growth <= share / 4
+    }
+
+    /// Under pressure: admits the client's next request, if it may be parsed with `unparsedBytes` of its input left.
+    func admitRequest(of client: Client, unparsedBytes: Int) -> Bool {
+        guard client.pending.isEmpty else { return false }
+        client.hasSmallRequest = unparsedBytes <= Self.smallRequestBytesMax
+        return client.hasSmallRequest ? hasRoomForSmallRequest : requestBytes + growth <= largeRequestsMax
     }
 
     /// Under pressure: whether the client's socket is read.
     func admitsInput(of client: Client) -> Bool {
         guard !client.isStalled else { return false }
         if client.mayFinishSince != nil { return true }
-        return pressure == .high && client.appetite == .small
-            && client.unparsedBytes <= Self.smallRequestBytesMax
+        guard client.unparsedBytes <= Self.smallRequestBytesMax else { return false }
+        return client.appetite == .ready
+            ? hasRoomForSmallRequest : client.appetite == .small && pressure == .high
     }
 }
 
 extension Router {
     /// At every tick, and whenever the use may have grown by an eighth of the share.
     func limitMemory() {
-        var (requests, unparsed, kept, spare) = (0, 0, 0, 0)
+        var (requests, small, unparsed, kept, spare) = (0, 0, 0, 0, 0)
         for client in clients.values {
             if client.isStalled { client.mayFinishSince = nil }
             client.isSlowToFinish = client.mayFinishSince.map { now >= $0.advanced(byMillis: 1000) } ?? false
@@ -70,6 +79,9 @@ extension Router {
             spare += client.spareBytes
             guard !client.isBlocked else { continue }
             requests += client.requestBytes
+            if memory.pressure == .none { client.hasSmallRequest = false }
+            // With its copy in a backend's buffer.
+            if client.hasSmallRequest { small += 2 * client.requestBytes }
             if !client.isSlowToFinish { unparsed += client.inputCapacity }
         }
         for backend in backends.values {
@@ -84,7 +96,7 @@ extension Router {
         let total = requests + unparsed + kept
         context.clientBufferBytes.add(
             total - exchange(&memory.reportedBytes, with: total), ordering: .relaxed)
-        (memory.requestBytes, memory.growth) = (requests, 0)
+        (memory.requestBytes, memory.smallRequestBytes, memory.growth) = (requests, small, 0)
         adjustFlow(waitingBytes: requests + unparsed)
     }
 

@@ -114,8 +114,9 @@ extension Router {
         }
         guard staysWithinLimit(client) else { return }
         schedule(client)
-        if client.isStalled || client.deferredCount > 0 { resumeLater(client) }
-        if client.isQuitting || client.hasEndedInput { updateFlow(of: client) }
+        if client.isStalled || client.deferredCount > 0 || client.isQuitting || client.hasEndedInput {
+            resumeLater(client)
+        }
     }
 
     /// Closes a client whose unread replies exceed its limit. Returns whether it is still open.

@@ -39,7 +39,7 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
     mutating func run() {
         while !router.context.isStopping.load(ordering: .relaxed) { turn() }
         for index in listeners.indices { ring.stopListening(index: index) }
-        for client in router.clients.values { client.peerClosed(router) }
+        for client in router.clients.values { router.endInput(of: client) }
         let end = ring.now().advanced(byMillis: 5000)
         while !router.clients.isEmpty, router.now < end { turn() }
         for case let connection? in connections { connection.failed("the proxy is shutting down", router) }
@@ -55,6 +55,7 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
         router.openMailbox()
         for index in 0..<events.count { handle(events[index]) }
         if router.now >= router.nextTick {
+            findHangUps()
             if router.memory.pressure != .none { admitSmallClients() }
             router.tick()
         }
@@ -81,12 +82,25 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
         }
     }
 
+    /// The ring reports nothing of a socket that is not read.
+    private mutating func findHangUps() {
+        for client in router.clients.values where !client.isReceiving && client.leftAt == nil {
+            guard let socket = client.socket, SocketAddress.hasHungUp(ring.descriptor(of: socket)) else {
+                continue
+            }
+            router.noteDeparture(of: client)
+        }
+    }
+
     /// While memory is short, a client is still served if what it has sent is small.
     private mutating func admitSmallClients() {
-        for client in router.clients.values where client.appetite == .unknown {
-            guard let socket = client.socket else { continue }
+        let isFull = router.memory.pressure == .full
+        for client in router.clients.values
+        where isFull ? client.appetite != .large : client.appetite == .unknown {
+            guard let socket = client.socket, !client.isStalled else { continue }
             let bytes = SocketOptions.unreadBytes(of: ring.descriptor(of: socket))
-            client.appetite = bytes <= MemoryUse.smallRequestBytesMax ? .small : .large
+            let hasInput = bytes > 0 || client.leftAt != nil
+            client.appetite = bytes > MemoryUse.smallRequestBytesMax ? .large : hasInput ? .ready : .small
         }
     }
 

@@ -30,10 +30,8 @@ extension Router {
         guard now.nanoseconds(since: backend.lastProgress) > Self.answerNanosMax else { return true }
         (request.state.isBlocked, request.state.started) = (true, now)
         // The requests in front of it still run.
-        if let client = request.client, client.hasEndedInput || client.discardsOutput,
-            client.pending.first === (request.detailsIfAny?.parent ?? request)
-        {
-            close(client)
+        if let client = request.client, client.pending.first === (request.detailsIfAny?.parent ?? request) {
+            if client.isLeaving { close(client) } else { updateFlow(of: client) }
         }
         return true
     }

@@ -46,7 +46,7 @@ extension Router {
             poll.position = wasBlocking ? 0 : poll.position + 1
             if poll.position == poll.lists.count, let deadline = poll.deadline, now >= deadline {
                 complete(request) { $0.nullArray() }
-            } else if client.hasEndedInput, wasBlocking || poll.position == poll.lists.count {
+            } else if client.isLeaving, wasBlocking || poll.position == poll.lists.count {
                 close(client)
             } else {
                 send(request, asStepOf: poll)

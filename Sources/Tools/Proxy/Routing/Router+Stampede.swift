@@ -179,7 +179,7 @@ extension Router {
         readRepeats.clients[client.id] = nil
         client.send(waits.output.count, of: waits.output)
         schedule(client)
-        if client.isQuitting || client.hasEndedInput { updateFlow(of: client) }
+        if client.isQuitting || client.hasEndedInput { resumeLater(client) }
     }
 }
 

@@ -1,0 +1,55 @@
+import Reactor
+
+// What a client has sent still runs after it has left, as on a node. Nobody learns the outcome, though, and the application may
+// have written newer values since. So its requests end at the first that blocks or is given up, and `--timeout` after it left.
+extension Router {
+    /// A departure may be noticed a tick late, and so may its deadline.
+    private static let marginNanos: UInt64 = 100_000_000
+
+    /// The client has closed its side, or its connection is broken. Some of its input may still be unread.
+    func noteDeparture(of client: Client) {
+        guard client.leftAt == nil else { return }
+        client.leftAt = now
+        guard let first = client.pending.first else { return }
+        if first.state.isBlocked {
+            close(client)
+        } else if let gaveUpAt = client.gaveUpAt, first.state.started <= gaveUpAt {
+            dropRequests(of: client, because: "an earlier one got no answer")
+        }
+    }
+
+    /// Every tick, before any request is retried.
+    func reviewDeparted(_ client: Client) {
+        guard let leftAt = client.leftAt, !client.closesWhenSent else { return }
+        let since = min(leftAt, client.pending.first?.state.started ?? leftAt)
+        guard now.nanoseconds(since: since) + Self.marginNanos >= timeoutNanos else { return }
+        dropRequests(of: client, because: "they were not answered within --timeout")
+    }
+
+    /// Fails a request that no node has answered.
+    func giveUp(_ request: Request, _ error: String) {
+        if let client = request.client {
+            client.gaveUpAt = now
+            if client.leftAt != nil { dropRequests(of: client, because: "an earlier one got no answer") }
+        }
+        fail(request, error)
+    }
+
+    /// Before a new connection carries its first requests: removes the writes of clients that were closed while it was made.
+    func withdrawDroppedWrites(from backend: Backend) {
+        for request in exchange(&backend.requests, with: RequestQueue()).all {
+            if request.client?.isClosed == true, !request.state.isRepeatable {
+                backend.requestBytes -= request.command.count
+                complete(request) { _ in }
+            } else {
+                backend.requests.append(request)
+            }
+        }
+    }
+
+    private func dropRequests(of client: Client, because reason: String) {
+        guard !client.isClosed else { return }
+        warn("dropped the last requests of client \(client.id), which has left: \(reason)")
+        close(client)
+    }
+}
