@@ -56,9 +56,10 @@ def doomed():
     return [number for number in range(COUNT) if number % 20]
 
 
-def assert_follows(server, before, peak):
+def assert_follows(server, before, peak, tables=0):
+    """Besides a fifth of the growth, up to 10 MB of waste and 8 MiB of free heap may stay."""
     assert peak - before > 30 * MIB
-    most = before + (peak - before) // 5 + 14 * MIB
+    most = before + tables + (peak - before) // 5 + 18 * MIB
     wait_for(lambda: server.rss() <= most, f"resident memory stays above {most >> 20} MiB; it was {peak >> 20}", seconds=60)
 
 
@@ -74,7 +75,8 @@ def test_data(start, kind):
         peaks = [server.rss() for server in servers]
         run(connection, (command for number in doomed() for command in remove(number)))
     for server, least, peak in zip(servers, before, peaks, strict=True):
-        assert_follows(server, least, peak)
+        # A database that keeps a key keeps 4 KiB of table on each core.
+        assert_follows(server, least, peak, tables=8 * MIB if kind == "many databases" else 0)
     assert_copies(primary, replica)
 
 
