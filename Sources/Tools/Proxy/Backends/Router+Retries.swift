@@ -112,6 +112,10 @@ extension Router {
                 complete(request, withFallback: reply)
                 continue
             }
+            if let client = request.client, !client.isClosed, awaitsReset(client) {
+                held.append(request)
+                continue
+            }
             // It counts as blocked: it would pop an element that has arrived since its client left.
             if request.state.mayBlock, let client = request.client, client.leftAt != nil,
                 client.pending.first === request

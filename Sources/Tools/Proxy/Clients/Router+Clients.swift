@@ -96,6 +96,7 @@ extension Router {
     func resumeClients() {
         while let client = resumable.popLast() {
             client.isResumable = false
+            if awaitsReset(client) { continue }
             if client.deferredCount > 0, !client.isClosed {
                 for request in client.takeReleasedRequests() {
                     request.state.started = now

@@ -2,25 +2,37 @@ import Reactor
 
 // What a client has sent still runs after it has left, as on a node. Nobody learns the outcome, though, and the application may
 // have written newer values since. So its requests end at the first that blocks or is given up, and `--timeout` after it left.
+//
+// A client that has closed only its sending side still reads its replies, and loses nothing. The two look alike until a reply has been
+// sent: only a closed socket answers it with a reset.
 extension Router {
     /// A departure may be noticed a tick late, and so may its deadline.
     private static let marginNanos: UInt64 = 100_000_000
 
     /// The client has closed its side, or its connection is broken. Some of its input may still be unread.
     func noteDeparture(of client: Client) {
-        guard client.leftAt == nil else { return }
-        client.leftAt = now
+        client.leftAt = client.leftAt ?? now
         guard let first = client.pending.first else { return }
         if first.state.isBlocked {
             close(client)
-        } else if let gaveUpAt = client.gaveUpAt, first.state.started <= gaveUpAt {
+        } else if client.discardsOutput, let gaveUpAt = client.gaveUpAt,
+            first.state.started <= gaveUpAt || awaitsReset(client)
+        {
             dropRequests(of: client, because: "an earlier one got no answer")
         }
+    }
+
+    /// A client that has closed its side has just been sent an error. Its next requests wait, in case a reset shows that it has gone.
+    @inline(__always)
+    func awaitsReset(_ client: Client) -> Bool {
+        guard let gaveUpAt = client.gaveUpAt, client.leftAt != nil else { return false }
+        return now.nanoseconds(since: gaveUpAt) < Self.marginNanos
     }
 
     /// Every tick, before any request is retried.
     func reviewDeparted(_ client: Client) {
         guard let leftAt = client.leftAt, !client.closesWhenSent else { return }
+        guard client.discardsOutput else { return client.gaveUpAt == nil ? () : resumeLater(client) }
         let since = min(leftAt, client.pending.first?.state.started ?? leftAt)
         guard now.nanoseconds(since: since) + Self.marginNanos >= timeoutNanos else { return }
         dropRequests(of: client, because: "they were not answered within --timeout")
@@ -30,7 +42,7 @@ extension Router {
     func giveUp(_ request: Request, _ error: String) {
         if let client = request.client {
             client.gaveUpAt = now
-            if client.leftAt != nil { dropRequests(of: client, because: "an earlier one got no answer") }
+            if client.discardsOutput { dropRequests(of: client, because: "an earlier one got no answer") }
         }
         fail(request, error)
     }

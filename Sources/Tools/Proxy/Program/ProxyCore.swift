@@ -82,12 +82,13 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
         }
     }
 
-    /// The ring reports nothing of a socket that is not read.
+    /// The ring reports nothing of a socket that is not read, and no reset after the end of its input.
     private mutating func findHangUps() {
-        for client in router.clients.values where !client.isReceiving && client.leftAt == nil {
-            guard let socket = client.socket, SocketAddress.hasHungUp(ring.descriptor(of: socket)) else {
-                continue
-            }
+        for client in router.clients.values where !client.discardsOutput {
+            guard !client.isReceiving || client.leftAt != nil, let socket = client.socket,
+                case let descriptor = ring.descriptor(of: socket), SocketAddress.hasHungUp(descriptor)
+            else { continue }
+            if !SocketAddress.hasPeer(descriptor) { client.discardsOutput = true }
             router.noteDeparture(of: client)
         }
     }
