@@ -2,6 +2,7 @@
 
 import contextlib
 import fcntl
+import itertools
 import os
 import re
 import resource
@@ -229,6 +230,20 @@ def test_small_requests_are_served_while_uploads_wait_for_a_stalled_node(nodes, 
             for number in range(1, 11):
                 assert bystander.ask("INCR", other) == number and proxy.ask("PING") == b"PONG"
         assert [upload.result() for upload in uploads] == [b"OK"] * count
+
+
+def test_more_held_requests_than_a_connection_takes_are_all_answered(nodes):
+    stalled, healthy = nodes
+    keys = list({slot(key.encode()): key for key in itertools.islice(stalled.keys(), 5000)}.values())[:1000]
+    with Proxy("--cluster", healthy, "--timeout", 600) as proxy, contextlib.ExitStack() as stack:
+        assert proxy.ask("MSET", *(word for key in keys for word in (key, key))) == b"OK"
+        clients = [stack.enter_context(proxy.connect(timeout=120)) for _ in range(220)]
+        with stalled.frozen():
+            for client in clients:
+                client.send(encode("MGET", *keys))
+            eventually(lambda: int(proxy.info("proxy")["proxy_held_requests"]) > 2 * 65536, "too few requests are held")
+        assert {client.read() for client in clients} == {encode(*keys)}
+        eventually(lambda: proxy.info("proxy")["proxy_held_requests"] == "0", "requests are still held")
 
 
 def test_a_command_with_more_keys_than_fit_is_refused(nodes):

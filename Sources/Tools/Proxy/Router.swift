@@ -12,6 +12,8 @@ final class Router {
     let commands = CommandIndex()
     var now = Instant.past
     var nextTick = Instant.past
+    /// When `retryHeldRequests` next looks at every held request, however many there are.
+    var nextWholeRetry = Instant.past
     var map = SlotMap()
     var clients: [Int: Client] = [:]
     var backends: [Backend.Key: Backend] = [:]

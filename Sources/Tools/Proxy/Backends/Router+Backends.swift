@@ -7,6 +7,7 @@ extension Router {
     func dispatch(_ request: Request) {
         (request.state.isAsking, request.state.goesBare) = (false, false)
         if let details = request.detailsIfAny {
+            details.awaitedBackend = nil
             if let backend = details.backend { return send(request, over: backend) }
             if let node = details.node { return dispatch(request, toSuccessorOf: node) }
             if let step = details.scan { return beginAttempt(at: step, request) }
@@ -80,6 +81,7 @@ extension Router {
 
     func send(_ request: Request, over backend: Backend) {
         guard !backend.isFull, !backend.isClosed else {
+            request.details.awaitedBackend = backend
             return hold(request, "\(backend.endpoint) is overloaded")
         }
         if backend.requests.isEmpty { backend.lastProgress = now }

@@ -103,11 +103,28 @@ extension Router {
         return false
     }
 
+    /// Whether it waits for a node that is answering, but has no room yet. Routing all such requests anew at each tick would leave an
+    /// overloaded thread no time to work them off.
+    private func awaitsRoom(_ request: Request) -> Bool {
+        guard let backend = request.detailsIfAny?.awaitedBackend else { return false }
+        return backend.isFull && !backend.isClosed && now < backend.lastProgress.advanced(byMillis: 500)
+    }
+
     func retryHeldRequests() {
         guard !held.isEmpty else { return }
         // A correction by MOVED may name a node that has died since.
         map.forgetMoves()
-        for request in exchange(&held, with: []) {
+        var (waiting, seen) = (exchange(&held, with: []), 0)
+        // Even a look at each of so many takes longer than a tick, so most passes end where the room does.
+        let endsEarly = waiting.count > Backend.requestsMax && now < nextWholeRetry
+        if !endsEarly { nextWholeRetry = now.advanced(byMillis: 1000) }
+        defer {
+            waiting.replaceSubrange(0..<seen, with: held)
+            held = waiting
+        }
+        for request in waiting {
+            if endsEarly, awaitsRoom(request) { break }
+            seen += 1
             if let reply = fallbackReply(for: request) {
                 complete(request, withFallback: reply)
                 continue
@@ -124,7 +141,7 @@ extension Router {
             }
             if request.client?.isClosed == false, now.nanoseconds(since: request.state.started) < timeoutNanos
             {
-                dispatch(request)
+                if awaitsRoom(request) { held.append(request) } else { dispatch(request) }
             } else {
                 giveUp(
                     request,

@@ -25,6 +25,8 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
     private var pacing = TurnPacing()
     private var acceptPacing = AcceptPacing()
     private var busyUntil = Instant.past
+    private var behindUntil = Instant.past
+    private var isPaused = false
 
     init(ring: consuming Ring, router: Router, listeners: [ProxyListener]) {
         self.ring = ring
@@ -74,9 +76,12 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
     private mutating func paceAccepts() {
         let now = ring.now()
         if now >= router.now.advanced(byMillis: 4) { busyUntil = now.advanced(byMillis: 20) }
-        guard !router.context.isStopping.load(ordering: .relaxed),
+        // A thread that is this far behind has not seen its latest accepts yet, and would take their absence for calm.
+        if now >= router.now.advanced(byMillis: 50) { behindUntil = now.advanced(byMillis: 50) }
+        guard !router.context.isStopping.load(ordering: .relaxed), !isPaused || now >= behindUntil,
             let action = acceptPacing.choose(at: now, waiting: now < busyUntil ? router.clients.count : 0)
         else { return }
+        isPaused = action != .resume
         for index in listeners.indices {
             ring.follow(action, onListener: index, backlog: ProxyListener.backlog)
         }
@@ -147,6 +152,8 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
                 ring.now() >= oldest.state.started.advanced(byMillis: 10)
             {
                 acceptPacing.noteDeparture(at: router.now)
+                // In an overload each turn is longer than the last, so the end of this one is too late.
+                if acceptPacing.isOverloaded, !isPaused { paceAccepts() }
             }
             connection.peerClosed(router)
         case .connectFailed: connection.failed(errorName(event.count), router)

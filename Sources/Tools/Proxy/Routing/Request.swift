@@ -92,6 +92,8 @@ final class Request {
         var merge = ReplyMerge.first
         /// Why the last attempt failed.
         var problem = ""
+        /// The full connection for which it is held.
+        var awaitedBackend: Backend?
     }
 
     var state = State()
