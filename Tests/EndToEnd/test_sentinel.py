@@ -1,5 +1,6 @@
 """Three stock sentinels, with the configuration that we ship, fail a Coronet primary over."""
 
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -7,6 +8,7 @@ from redis.sentinel import Sentinel
 
 from support import settings
 from support.replication import ask, assert_copies, follow, wait_for_link
+from support.resp import ConnectionClosed
 from support.server import Server
 from support.waiting import wait_for
 
@@ -49,5 +51,8 @@ def test_sentinels_promote_the_most_recent_replica(start):
         wait_for(lambda: announced() == {ahead.port}, seconds=120)
         wait_for(lambda: all("status=ok" in one.info("sentinel")["master0"] for one in (a, b, c)), seconds=60)
         assert client.append("latest", "y") == 10_001
-        wait_for_link(primary.start())
+        primary.start()
+        with suppress(ConnectionClosed, ConnectionResetError):  # Sentinel closes the clients of a node that it makes a replica.
+            wait_for_link(primary)
+        wait_for_link(primary)
         assert_copies(ahead, behind, primary)
