@@ -31,6 +31,7 @@ extension NodeProgram {
                 hashSeed: (.random(in: 0 ... .max), .random(in: 0 ... .max)), gate: gate)
             let thread = try PinnedThread(name: "core-0") { core.run() }
             let failure = gate.open()
+            // The main thread of `check` has nothing else to do, and a load has no time limit. No core waits here.
             while failure == nil, trial.outcome == nil { usleep(2000) }
             node.stop()
             gate.wakeAll()
