@@ -1,4 +1,4 @@
-// Scenarios for the client libraries. Tests/EndToEnd/test_swift_*.py start the servers, run one scenario per process,
+// Scenarios for the client libraries. Tests/EndToEnd/clients/test_swift_*.py start the servers, run one scenario per process,
 // and inject the faults that it asks for:   client-checks SCENARIO single|cluster|sentinel HOST:PORT...
 
 import CoronetCache

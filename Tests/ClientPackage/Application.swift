@@ -1,4 +1,4 @@
-// The program of a separate package, which Tests/EndToEnd/test_swift_package.py builds:   application PORT [CERTIFICATES]
+// The program of a separate package, which Tests/EndToEnd/clients/test_swift_package.py builds:   application PORT [CERTIFICATES]
 
 import CoronetCache
 import CoronetClient

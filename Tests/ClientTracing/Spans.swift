@@ -1,4 +1,4 @@
-// Prints the spans of some calls. Tests/EndToEnd/test_swift_package.py builds it beside the example:   spans PORT
+// Prints the spans of some calls. Tests/EndToEnd/clients/test_swift_package.py builds it beside the example:   spans PORT
 
 import CoronetCache
 import CoronetClient

@@ -12,7 +12,7 @@ from support.resp import ConnectionClosed
 from support.server import Server
 from support.waiting import wait_for
 
-SHIPPED = Path(__file__).parents[2] / "tuning/sentinel.conf"
+SHIPPED = Path(__file__).parents[3] / "tuning/sentinel.conf"
 
 
 class SentinelServer(Server):

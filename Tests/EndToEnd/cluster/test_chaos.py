@@ -2,7 +2,7 @@
 
 A seed fixes the topology, the persistence, the core counts and the faults, but not their timing. To run other seeds:
 
-    CORONET_CHAOS_SEEDS=200-299 python3 -m pytest Tests/EndToEnd/test_chaos.py -n 5
+    CORONET_CHAOS_SEEDS=200-299 python3 -m pytest Tests/EndToEnd/cluster/test_chaos.py -n 5
 
 `test_links` has seeds of its own, and the same variable chooses them.
 """

@@ -8,7 +8,7 @@ from support import settings
 from support.cluster import eventually
 from support.proxy import Proxy
 from support.resp import ConnectionClosed, ErrorReply
-from test_later_server_commands import compare, pairs, peer
+from operations.test_later_server_commands import compare, pairs, peer
 
 STATISTICS = """
 SET a b; GET a; MSET {b}1 1 {b}2 2; MGET {b}1 {b}2; EVAL "return 1" 1 c

@@ -13,7 +13,7 @@ from support.metrics import Port, traffic
 from support.ports import free_port
 from support.proxy import Proxy
 from support.waiting import wait_for
-from test_cluster_local import local, scratch  # noqa: F401
+from cluster.test_cluster_local import local, scratch  # noqa: F401
 
 FOLDER = settings.ROOT / "tuning/monitoring"
 RULES = (FOLDER / "alerts.yml").read_text()

@@ -15,7 +15,7 @@ from support.proxy import Proxy
 
 HERE = Path(__file__).parent
 DEBIAN_PYTHON = "/usr/bin/python3"
-PYPI_PYTHON = str(HERE.parents[1] / ".build-tests/job-queues/bin/python")
+PYPI_PYTHON = str(HERE.parents[2] / ".build-tests/job-queues/bin/python")
 SPLIT = ("--split-transactions",)
 
 
@@ -46,16 +46,16 @@ APPLICATIONS = {
     "rq": Application(
         [DEBIAN_PYTHON, "rq_jobs.py"], "55 True 6", ("--split-watched-transactions",), probe=[DEBIAN_PYTHON, "-c", "import rq"]),
     "celery": Application(
-        [DEBIAN_PYTHON, "celery_jobs.py"], "49 2470", SPLIT, folder="job_queues",
+        [DEBIAN_PYTHON, "celery_jobs.py"], "49 2470", SPLIT, folder="../clients/job_queues",
         worker=[DEBIAN_PYTHON, "-m", "celery", "-A", "celery_jobs", "worker", "--pool", "solo", "--without-mingle"]),
     "rq-from-pypi": Application([PYPI_PYTHON, "rq_jobs.py"], "55 True 6", environment={"RQ_KEY_PREFIX": "{rq}"}),
     "rq-from-pypi-one-queue": Application(
         [PYPI_PYTHON, "rq_one_queue.py"], "102 True 8 1", is_long=False, environment={"RQ_KEY_PREFIX": "{rq}"}),
     "celery-from-pypi": Application(
-        [PYPI_PYTHON, "celery_jobs.py"], "49 2470", folder="job_queues", environment={"KEY_PREFIX": "{celery}:"},
+        [PYPI_PYTHON, "celery_jobs.py"], "49 2470", folder="../clients/job_queues", environment={"KEY_PREFIX": "{celery}:"},
         worker=[PYPI_PYTHON, "-m", "celery", "-A", "celery_jobs", "worker", "--pool", "solo"]),
     "sidekiq": Application(
-        ["ruby", "sidekiq_jobs.rb"], "2870 0", SPLIT, folder="job_queues",
+        ["ruby", "sidekiq_jobs.rb"], "2870 0", SPLIT, folder="../clients/job_queues",
         worker=["sidekiq", "-r", "./sidekiq_jobs.rb", "-c", "4", "-q", "urgent", "-q", "default"]),
 }
 CASES = [pytest.param(each, id=name, marks=[pytest.mark.long] if each.is_long else []) for name, each in APPLICATIONS.items()]

@@ -45,7 +45,7 @@ def test_epoll_by_choice_is_no_warning():
 @needs_io_uring
 def test_all_cores_fall_back_if_one_has_no_ring(start, tmp_path):
     library = tmp_path / "fail.so"
-    subprocess.run(["cc", "-shared", "-fPIC", "-o", library, Path(__file__).parent / "support/native/one_ring_fails.c"], check=True)
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", library, Path(__file__).parents[1] / "support/native/one_ring_fails.c"], check=True)
     node = start({"cpu-pinning": "no"}, cores=3, environment={"LD_PRELOAD": str(library)})
     with node.connect() as client:
         assert backend(node) == "epoll"
@@ -109,6 +109,6 @@ def test_snapshot_buffers_stay_registered_until_memory_purge(tmp_path):
 def test_the_quick_tier_passes_in_a_container():
     environment = {name: value for name, value in os.environ.items() if name not in ("CORONET_LONG", "CORONET_TIMED")}
     tests = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", "-n", "2", "--dist", "loadfile", "-m", "not long"]
-    files = sorted(str(path) for path in Path(__file__).parent.glob("test_*.py"))
+    files = sorted(str(path) for path in Path(__file__).parents[1].glob("*/test_*.py") if path.parent.name != "tuning")
     result = subprocess.run(CONTAINER + tests + files, env=environment, capture_output=True, text=True, check=False)
     assert result.returncode == 0, result.stdout[-8000:] + result.stderr

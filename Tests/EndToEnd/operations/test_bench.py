@@ -340,7 +340,7 @@ def test_a_password():
 @pytest.mark.long
 def test_allocates_and_retains_nothing(redis, tmp_path):
     library = tmp_path / "count_calls.so"
-    source = Path(__file__).parent / "support" / "native" / "count_calls.c"
+    source = Path(__file__).parents[1] / "support" / "native" / "count_calls.c"
     subprocess.run(["cc", "-O2", "-shared", "-fPIC", "-o", library, source, "-ldl"], check=True)
     answer = tmp_path / "counts"
     process = subprocess.Popen(

@@ -305,7 +305,7 @@ def test_memcached_clients_share_the_leases(start):
 
 
 def test_the_python_example_of_the_manual(node1):
-    page = (Path(__file__).parents[2] / "docs/stampede.md").read_text()
+    page = (Path(__file__).parents[3] / "docs/stampede.md").read_text()
     example = {}
     exec(re.search(r"```python\n(.*?)```", page, re.DOTALL).group(1), example)
     loads = []

@@ -14,7 +14,7 @@ from support.replication import follow, position
 from support.resharding import migrations, outcome, stored_keys
 from support.routing import Client
 from support.waiting import wait_for
-from test_dump import crc64
+from commands.test_dump import crc64
 
 PATIENT = {"cluster-node-timeout": 15000}
 LOW_LIMIT = {"proto-max-bulk-len": "1mb"}

@@ -16,7 +16,7 @@ from support.stampede import Database, entrance, fresh_keys
 from support.waiting import wait_for
 
 CLIENTS = Path(__file__).parent / "stampede_clients"
-MANUAL = Path(__file__).parents[2] / "docs/stampede.md"
+MANUAL = Path(__file__).parents[3] / "docs/stampede.md"
 GOPATH = Path("/usr/share/gocode")
 PROCESSES, REQUESTS = 2, 20
 ALL = PROCESSES * REQUESTS

@@ -10,7 +10,7 @@ from support.proxy import Proxy
 from support.resharding import migrations, outcome
 from support.resp import ErrorReply, parse
 from support.tags import NO_RECLAIMING, store
-from test_proxy_caching import heat
+from proxy.test_proxy_caching import heat
 
 PATIENT = {"cluster-node-timeout": 60_000}
 # In the slots 3300, 7365 and 15495: one for each of three primaries.

@@ -9,7 +9,7 @@ from support import settings
 from support.append_log import client, contents, kill, last_increment, refuses_to_start, run_check, start_in, start_redis_in
 from support.resp import encode
 from support.server import Server
-from test_dump import with_footer
+from commands.test_dump import with_footer
 
 
 @pytest.mark.parametrize("cores", [1, 2])

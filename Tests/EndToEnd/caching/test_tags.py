@@ -6,7 +6,7 @@ from support.acl import log_in
 from support.resp import ErrorReply, encode, parse
 from support.tags import NO_RECLAIMING, Model, figures, store, wait_until_reclaimed
 from support.waiting import wait_for
-from test_read_copies import HOT, connect_beside, copy_reads, heat
+from cores.test_read_copies import HOT, connect_beside, copy_reads, heat
 
 LONG = 600_000
 # On two cores, each has one of these.

@@ -29,7 +29,7 @@ def _run(*arguments):
 
 def _run_without(call, *arguments):
     """The same where the kernel answers EPERM to a system call."""
-    program = [sys.executable, os.path.join(os.path.dirname(__file__), "support", "forbid.py"), call, settings.CORONET, *arguments]
+    program = [sys.executable, os.path.join(os.path.dirname(__file__), "..", "support", "forbid.py"), call, settings.CORONET, *arguments]
     result = subprocess.run(program, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=RUN_SECONDS, text=True)
     return result.returncode, result.stdout
 

@@ -21,7 +21,7 @@ def test_freed_memory_is_returned_and_its_neighbours_are_intact(start, tmp_path,
     if page < os.sysconf("SC_PAGESIZE"):
         pytest.skip("this machine's pages are larger")
     library = tmp_path / "pages.so"
-    source = Path(__file__).parent / "support/native/large_pages.c"
+    source = Path(__file__).parents[1] / "support/native/large_pages.c"
     subprocess.run(["cc", "-shared", "-fPIC", f"-DPAGE={page}", "-o", library, source], check=True)
     node = start({"huge-pages": "no"}, environment={"LD_PRELOAD": str(library)})
     sizes = random.Random(page)
