@@ -1,15 +1,54 @@
-"""What perf/run shares with the scripts that run one scenario with flags of their own."""
+"""What the scripts share: their flags, how they start and end, and how they report and publish."""
 
 import argparse
+import importlib.util
+import os
+import re
 import signal
 import sys
 import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, NoReturn
 
 from . import lineup, results, scenario, servers, table
-from .session import Run
+from .session import FAILURES, Run
+
+
+def main(body: Callable[[], int | None]) -> NoReturn:
+    """Runs a script to its exit. A failure ends it with a message, and SIGTERM unwinds it, which stops its servers."""
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    try:
+        sys.exit(body())
+    except (results.ResultError, *FAILURES) as error:
+        sys.exit(f"perf/{Path(sys.argv[0]).name}: {error}")
+
+
+def require_matplotlib() -> None:
+    """Restarts under the tests' Python if this one cannot draw. Call it before any time is spent measuring."""
+    if importlib.util.find_spec("matplotlib"):
+        return
+    python = Path(os.environ.get("CORONET_VENV", servers.ROOT / ".build-tests/venv")) / "bin/python"
+    if python.exists() and sys.prefix == sys.base_prefix:
+        os.execv(python, [str(python), *sys.argv])
+    raise RuntimeError("matplotlib is missing: run tuning/setup perf")
+
+
+def verdicts(rows: Sequence[tuple[str, str, str, bool]]) -> int:
+    """Prints rows of (name, figure, target or "", whether it is met). Returns the exit status."""
+    cells = [[name, figure, target, target and ("met" if is_met else "MISSED")] for name, figure, target, is_met in rows]
+    print(table.markdown(["", "Measured", "Target", ""], cells))
+    return int(not all(row[3] for row in rows))
+
+
+def publish(name: str, text: str) -> None:
+    """Replaces the part of docs/performance.md that perf/NAME writes."""
+    page = servers.ROOT / "docs/performance.md"
+    begin, end = f"<!-- {name}: written by perf/{name} -->", f"<!-- end of {name} -->"
+    whole, found = re.subn(f"(?s){begin}.*{end}", lambda _: f"{begin}\n\n{text}\n\n{end}", page.read_text())
+    if not found:
+        raise RuntimeError(f"{page} lacks the lines {begin} and {end}")
+    page.write_text(whole)
 
 
 def perform(run: Run, out: Path | None = None) -> int:
@@ -23,10 +62,18 @@ def perform(run: Run, out: Path | None = None) -> int:
     return 1 if run.failures else 0
 
 
-def parser(description: str) -> argparse.ArgumentParser:
-    """The flags that every script has."""
+def node_parser(description: str) -> argparse.ArgumentParser:
+    """For a script that measures one build. Its path is absolute, because servers run in folders of their own."""
     made = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
-    made.add_argument("--coronet", metavar="PATH", help="another build of the node; default .build/release/coronet")
+    made.add_argument("--coronet", type=os.path.abspath, default=str(servers.RELEASE / "coronet"), metavar="PATH",
+                      help="the build to measure; default .build/release/coronet")
+    return made
+
+
+def parser(description: str) -> argparse.ArgumentParser:
+    """For a script that runs scenarios."""
+    made = node_parser(description)
+    made.set_defaults(coronet=None)
     made.add_argument("--floor", metavar="PATH", help="another build of the floor server")
     made.add_argument("--out", type=Path, metavar="FILE", help="where the result goes; default .build-perf/DATE.json")
     return made

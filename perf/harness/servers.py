@@ -172,6 +172,17 @@ class Memcached(Contender):
         return b"set %b 0 %d %d noreply\r\n%b\r\n" % (key, expires_at, len(value), value)
 
 
+class Proxy(Contender):
+    """`coronet proxy` in front of the cluster of `node`."""
+
+    def __init__(self, binary: str, node: Contender, *flags: str) -> None:
+        super().__init__("coronet", binary)
+        self.flags = ["--cluster", f"127.0.0.1:{node.port}", *flags]
+
+    def arguments(self) -> list[str]:
+        return [self.binary, "proxy", "--port", str(self.port), *self.flags]
+
+
 def make(name: str, binary: str, **options) -> Contender:
     return (Memcached if name == "memcached" else Contender)(name, binary, **options)
 
