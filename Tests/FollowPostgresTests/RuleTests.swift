@@ -22,7 +22,7 @@ func text(_ bytes: [UInt8]) -> String { String(decoding: bytes, as: UTF8.self) }
     func mistakes(source: String) { #expect(throws: FollowError.self) { try Rule(.key, source) } }
 
     @Test func aFile() throws {
-        let rules = try Rule.parse(file: "# Shop\r\n\n  key\ta=b {c} \r\ntag a={c}")
+        let rules = try Rule.parse(file: "# Shop\r\n\n  key\ta='b {c}' \r\ntag a={c}")
         #expect(rules.map(\.description) == ["key a=b {c}", "tag a={c}"])
         let error = #expect(throws: FollowError.self) { try Rule.parse(file: "\nkeys a=b") }
         #expect(error?.description.hasPrefix("line 2:") == true)

@@ -146,4 +146,5 @@ groups:
           summary: "The slot {{ $labels.slot }} keeps {{ $value | humanize1024 }}B of PostgreSQL's log"
           runbook: |
             The database's disk fills until the slot advances. Look for CoronetPostgresLag, or for a transaction that stays open.
+            After a switchover, the follower's log names the standby on which to drop the old slot.
             In an emergency, stop the follower and run pg_drop_replication_slot. Its next start invalidates all that its rules cover.

@@ -1,11 +1,12 @@
 // FollowPostgres: `coronet follow-postgres`, which reads PostgreSQL's logical replication and invalidates the cache keys and
-// tags of each changed row. It is a client of both, runs on one thread with blocking calls, and keeps no files.
+// tags of each changed row. It is a client of both, follows on one thread with blocking calls, and keeps no files.
 //
 //     slot ── pgoutput ──▶ ChangeMapper ── batch ──▶ wait until visible ──▶ Cache: UNLINK, TAG.INVALIDATE
 //       ▲                                                                     │
 //       └────────────── confirm, some seconds later ◀── marker in each shard ◀┘
 //
-// Any error ends the session, and the next one resumes at the slot's confirmed position, as after kill -9.
+// An error ends the session, and the next one resumes at the slot's confirmed position, as after kill -9. The trouble of one row
+// or table only widens what is invalidated, and that of one shard leaves a `Gap`.
 //
 //   Changes/    Rules, the pgoutput decoder, and which names a change invalidates. Pure.
 //   Database/   libpq, the checks of the database's setup, and the replication stream

@@ -58,7 +58,10 @@ struct FollowPostgresCommand: ParsableCommand {
             valueName: "url"))
     var standby: [String] = []
 
-    @Flag(help: "Check the database and the cache, print the SQL that is missing, and exit.")
+    @Flag(
+        help:
+            "Check the database and the cache, print the missing SQL or the names that a row gives, and exit."
+    )
     var check = false
 
     @Option(
@@ -113,9 +116,7 @@ struct FollowPostgresCommand: ParsableCommand {
                 AdminClient(user: user, password: password, tls: source)
             }
             guard check else { return try FollowProgram.run(options, makeClient: makeClient) }
-            for warning in try FollowProgram.check(options, client: makeClient()) {
-                Terminal.say("Warning: \(warning)")
-            }
+            for line in try FollowProgram.check(options, client: makeClient()) { Terminal.say(line) }
             Terminal.say("PostgreSQL and the cache are ready.")
         }
     }
@@ -125,7 +126,7 @@ struct FollowPostgresCommand: ParsableCommand {
         case .failure(let refusal): Terminal.fail("cannot read \(path): \(refusal.text)")
         case .success(let bytes):
             do {
-                let rules = try Rule.parse(file: String(decoding: bytes, as: UTF8.self))
+                let rules = try Rule.parse(fileBytes: bytes)
                 if rules.isEmpty { Terminal.fail("\(path) has no rules") }
                 return rules
             } catch {

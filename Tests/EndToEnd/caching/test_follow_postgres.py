@@ -1,7 +1,6 @@
-"""`coronet follow-postgres` with Debian's PostgreSQL: which changes invalidate what, and when."""
+"""`coronet follow-postgres` with PostgreSQL: which changes invalidate what, and when."""
 
 import contextlib
-import itertools
 import re
 import select
 import signal
@@ -13,61 +12,17 @@ import pytest
 from support import settings, tls
 from support.freezing import frozen
 from support.ports import free_port
-from support.postgres import Follower, Postgres
+from support.postgres import VERSIONS, Postgres
 from support.proxy import Proxy
 from support.replication import ask, follow
+from support.shop import Shop
 from support.slots import slot
 from support.waiting import wait_for
 
-SCHEMA = """
-    CREATE TABLE products (id int PRIMARY KEY, category_id int, cents int DEFAULT 0, slug text, notes text);
-    ALTER TABLE products REPLICA IDENTITY FULL, ALTER slug SET STORAGE EXTERNAL;
-    INSERT INTO products SELECT n, n, 0 FROM generate_series(1, 9) n;
-    CREATE TABLE barriers (id int PRIMARY KEY);
-    CREATE PUBLICATION coronet FOR TABLE products, barriers
-"""
-RULES = ["--key", "products=product:{id}", "--tag", "products=category:{category_id}"]
-numbers = itertools.count()
 
-
-class Shop:
-    """A database of its own, with a slot of the same name."""
-
-    def __init__(self, postgres, schema=SCHEMA):
-        self.postgres, self.name = postgres, f"shop{next(numbers)}"
-        postgres.run(f"CREATE DATABASE {self.name}")
-        self.run(schema)
-
-    def run(self, *statements):
-        return self.postgres.run(*statements, database=self.name)
-
-    def follower(self, *caches, rules=RULES, options=(), login="admin", environment=None):
-        return Follower(
-            self.postgres.url(self.name, login), caches, "--slot", self.name, "--key", "barriers=barrier:{id}", *rules, *options,
-            environment=environment)
-
-    def settle(self, ask_cache):
-        """Returns when every earlier commit has been applied. The second barrier is in a later batch than those."""
-        for number in (next(numbers), next(numbers)):
-            assert ask_cache("SET", f"barrier:{number}", 1) == b"OK"
-            self.run(f"INSERT INTO barriers VALUES ({number})")
-            wait_for(lambda number=number: ask_cache("GET", f"barrier:{number}") is None, "the change is not applied", 120)
-
-    def invalidated(self, cache, names, *statements):
-        """Caches the names (those with `category:` as tags), runs the statements, and returns the names that are gone."""
-        with cache.connect(timeout=60) as connection:
-            connection.pipeline([("TAG.SET", f"of:{n}", 1, "TAGS", n) if "category:" in n else ("SET", n, 1) for n in names])
-            self.run(*statements)
-            self.settle(connection.ask)
-            return {name for name in names if not connection.ask("EXISTS", name, f"of:{name}")}
-
-    def slot(self, column):
-        return self.run(f"SELECT {column} FROM pg_replication_slots WHERE slot_name = '{self.name}'")[0][0]
-
-
-@pytest.fixture(scope="module")
-def postgres():
-    with Postgres() as server:
+@pytest.fixture(scope="module", params=[VERSIONS[0], pytest.param(VERSIONS[1], marks=pytest.mark.long)])
+def postgres(request):
+    with Postgres(version=request.param) as server:
         yield server
 
 
@@ -110,6 +65,7 @@ def test_a_load_in_flight_is_not_stored(shop, start, sql):
         tokens = {key: reader.ask("LEASE.GET", key, 600000)[2] for key in ("product:1", "product:2", "product:3", "listing")}
         shop.run(sql)
         shop.settle(reader.ask)
+        shop.await_sweeps()
         for key, token in tokens.items():
             tags = ["TAGS", "category:1"] if key == "listing" else []
             assert reader.ask("LEASE.SET", key, token, "old", "PX", 600000, *tags) is None
@@ -213,7 +169,9 @@ def test_changes_during_its_downtime_are_replayed_and_a_lost_slot_invalidates_al
             shop.run(sql)
             follower.start()
             if "PUBLICATION" in sql:
-                wait_for(lambda: follower.log.read_text().count("creating the slot") == 3 and follower.metric("streaming"), seconds=60)
+                # PostgreSQL 18 skips the changes from before a publication, where older ones fail.
+                slots = 2 if int(shop.run("SHOW server_version_num")[0][0]) >= 180000 else 3
+                wait_for(lambda n=slots: follower.log.read_text().count("creating the slot") == n and follower.metric("streaming"), seconds=60)
             shop.settle(lambda *command: ask(cache, *command))
             assert {name for name in NAMES if not ask(cache, "EXISTS", name)} == expected, sql
 
@@ -289,6 +247,7 @@ def test_a_slot_that_postgres_has_invalidated_and_a_replaced_table(start):
             ask(cache, "SET", "product:1", "old")
             shop.run("CREATE TABLE fresh (LIKE products INCLUDING ALL); DROP TABLE products; ALTER TABLE fresh RENAME TO products")
             follower.wait_for_log("ALTER PUBLICATION coronet ADD TABLE products")
+            ask(cache, "SET", "product:1", "old")
             shop.run("ALTER TABLE products REPLICA IDENTITY FULL", "ALTER PUBLICATION coronet ADD TABLE products")
             wait_for(lambda: ask(cache, "GET", "product:1") is None, seconds=60)
 
@@ -330,6 +289,7 @@ def test_tls_a_user_and_another_database(shop):
             connection.pipeline([("SET", "product:1", 1), ("SELECT", 3), *(("SET", f"product:{n}", 1) for n in range(20))])
             shop.run("TRUNCATE products")
             shop.settle(connection.ask)
+            shop.await_sweeps()
             assert (connection.ask("KEYS", "product:*"), connection.ask("SELECT", 0), connection.ask("DBSIZE")) == ([], b"OK", 1)
 
 

@@ -19,8 +19,13 @@ def valkey9() -> str:
     return _installed(settings.VALKEY)
 
 
+def postgres18() -> str:
+    """The path of PostgreSQL 18's server."""
+    return _installed(settings.POSTGRES18)
+
+
 def _installed(path: str) -> str:
     if not os.access(path, os.X_OK):
         give_up = pytest.fail if settings.NEEDS_PEERS else pytest.skip
-        give_up(f"{path} is not installed: run tuning/setup peers")
+        give_up(f"{path} is not installed: run tuning/setup peers, which needs micromamba")
     return path

@@ -1,4 +1,4 @@
-"""Debian's PostgreSQL in a temporary directory, a plain connection to it, and `coronet follow-postgres` as a test server."""
+"""PostgreSQL in a temporary directory, a plain connection to it, and `coronet follow-postgres` as a test server."""
 
 import contextlib
 import os
@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from . import peers
 from .metrics import Port
 from .ports import free_port
 from .server import Server, directories
@@ -22,6 +23,19 @@ SETTINGS = {
     "wal_level": "logical", "fsync": "off", "shared_buffers": "16MB", "autovacuum": "off", "listen_addresses": "127.0.0.1",
     "unix_socket_directories": "", "max_replication_slots": 64, "dynamic_shared_memory_type": "mmap",
 }
+
+
+# Debian's, which is 15 on Debian 12, and conda-forge's.
+VERSIONS = ["debian", "18"]
+
+
+def programs(version: str) -> Path:
+    if version == "debian":
+        installed = sorted(Path("/usr/lib/postgresql").glob("*/bin/initdb"))
+        if not installed:
+            pytest.fail("PostgreSQL is not installed: run tuning/setup tests", pytrace=False)
+        return installed[-1].parent
+    return Path(peers.postgres18()).parent
 
 
 class SQLError(Exception):
@@ -84,11 +98,9 @@ class Session:
 class Postgres:
     """A server whose superuser `admin` needs no password. Other roles do."""
 
-    def __init__(self, standby_of: "Postgres | None" = None, **settings: object) -> None:
-        installed = sorted(Path("/usr/lib/postgresql").glob("*/bin/initdb"))
-        if not installed:
-            pytest.fail("PostgreSQL is not installed: run tuning/setup tests", pytrace=False)
-        self.tools, self.port, self.directory = installed[-1].parent, free_port(), directories.make()
+    def __init__(self, standby_of: "Postgres | None" = None, version: str = "debian", **settings: object) -> None:
+        self.tools: Path = standby_of.tools if standby_of else programs(version)
+        self.port, self.directory = free_port(), directories.make()
         self.data = self.directory / "data"
         if OWNER:
             shutil.chown(self.directory, OWNER)

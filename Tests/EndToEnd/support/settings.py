@@ -41,7 +41,9 @@ SEED = int(os.environ.get("CORONET_SEED", "0")) or None
 PEERS = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "coronet"
 REDIS8 = os.environ.get("REDIS8_SERVER") or str(PEERS / "redis-server-8.8.0/bin/redis-server")
 VALKEY = os.environ.get("VALKEY_SERVER") or shutil.which("valkey-server") or str(PEERS / "valkey-server-9.1.0/bin/valkey-server")
-# CORONET_PEERS=1 fails the tests that miss one of the two, instead of skipping them.
+# PostgreSQL does not run as root, so it cannot live in root's home.
+POSTGRES18 = str((Path("/var/cache/coronet") if os.geteuid() == 0 else PEERS) / "postgresql-18/bin/postgres")
+# CORONET_PEERS=1 fails the tests that miss one of these, instead of skipping them.
 NEEDS_PEERS = os.environ.get("CORONET_PEERS", "") == "1"
 # The Redis that replies are compared with: Redis 8 where it is installed, unless CORONET_ORACLE=7. See oracle.py.
 ORACLE = REDIS8 if os.environ.get("CORONET_ORACLE") != "7" and (NEEDS_PEERS or os.access(REDIS8, os.X_OK)) else REDIS

@@ -9,6 +9,8 @@ struct Batch: Equatable {
     var sweeps: Set<Rule> = []
     /// These must be visible to readers first.
     var transactions: [Change.Transaction] = []
+    /// Those of `sweeps` that are due to a row whose name is unknown.
+    var unmapped: Set<Rule> = []
     var byteCount = 0
 
     var isFull: Bool {
@@ -38,7 +40,12 @@ struct ChangeMapper {
     /// A transaction becomes visible as a whole, so one sweep of a rule covers all its rows.
     private var swept: Set<Rule> = []
 
-    init(from position: LSN) { self.position = position }
+    /// Values are in an encoding that the cache's names do not use, so only ASCII can be trusted.
+    private let isUnconverted: Bool
+
+    init(from position: LSN, isUnconverted: Bool = false) {
+        (self.position, self.isUnconverted) = (position, isUnconverted)
+    }
 
     mutating func takeBatch() -> Batch { exchange(&batch, with: Batch()) }
 
@@ -59,6 +66,7 @@ struct ChangeMapper {
                     add(new, before: old, binding)
                 else {
                     sweep(binding.rule)
+                    batch.unmapped.insert(binding.rule)
                     continue
                 }
             }
@@ -99,6 +107,7 @@ struct ChangeMapper {
             }
         }
         guard values.reduce(0, { $0 + $1.count }) <= Self.nameBytesMax else { return false }
+        if isUnconverted, values.joined().contains(where: { $0 >= 0x80 }) { return false }
         let name = binding.rule.name(values)
         let isNew =
             binding.rule.kind == .key ? batch.keys.insert(name).inserted : batch.tags.insert(name).inserted

@@ -15,42 +15,15 @@ package struct Rule: Hashable, Sendable, CustomStringConvertible {
 
     /// Reads `TABLE=TEMPLATE`. In the template, `{name}` is a column, and `{{` and `}}` are literal braces.
     package init(_ kind: Kind, _ text: String) throws(FollowError) {
-        let sides = text.utf8.split(
-            separator: UInt8(ascii: "="), maxSplits: 1, omittingEmptySubsequences: false)
-        guard sides.count == 2, !sides[0].isEmpty, !sides[1].isEmpty, !text.utf8.contains(0) else {
-            throw FollowError(
-                "'\(text)' is not a rule: expected TABLE=TEMPLATE, such as products=product:{id}")
-        }
-        guard let parts = Self.parts(of: Array(sides[1])[...]) else {
+        let sides = try RuleText(text)
+        guard let parts = Self.parts(of: Array(sides.template.utf8)[...]) else {
             throw FollowError("'\(text)' has a stray brace: write {column}, or {{ and }} for literal braces")
         }
-        (self.kind, self.parts, description) = (kind, parts, "\(kind.rawValue) \(text)")
-        table = String(decoding: sides[0], as: UTF8.self)
+        (self.kind, self.parts, table) = (kind, parts, sides.table)
+        description = "\(kind.rawValue) \(sides.table)=\(sides.template)"
         guard kind == .tag || parts.count > columns.count else {
             throw FollowError("'\(text)' matches every key of the cache: add a prefix, such as product:{id}")
         }
-    }
-
-    /// Reads a rules file: lines of `key RULE` or `tag RULE`, empty lines, and comments that start with `#`.
-    package static func parse(file text: String) throws(FollowError) -> [Rule] {
-        var rules: [Rule] = []
-        for (index, line) in text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline)
-            .enumerated()
-        {
-            var rest = line.drop(while: \.isWhitespace)
-            while rest.last?.isWhitespace == true { rest.removeLast() }
-            if rest.isEmpty || rest.first == "#" { continue }
-            let word = rest.prefix { !$0.isWhitespace }
-            guard let kind = Kind(rawValue: String(word)) else {
-                throw FollowError("line \(index + 1): expected 'key TABLE=TEMPLATE' or 'tag TABLE=TEMPLATE'")
-            }
-            do {
-                rules.append(try Rule(kind, String(rest.dropFirst(word.count).drop(while: \.isWhitespace))))
-            } catch {
-                throw FollowError("line \(index + 1): \(error)")
-            }
-        }
-        return rules
     }
 
     private static func parts(of template: ArraySlice<UInt8>) -> [Part]? {
@@ -66,7 +39,7 @@ package struct Rule: Hashable, Sendable, CustomStringConvertible {
                 rest = rest.dropFirst(name.count)
                 guard byte == open, !name.isEmpty, rest.popFirst() == close else { return nil }
                 if !text.isEmpty { parts.append(.text(exchange(&text, with: []))) }
-                parts.append(.column(String(decoding: name, as: UTF8.self)))
+                parts.append(.column(String(String(decoding: name, as: UTF8.self).trimmed)))
             }
         }
         return text.isEmpty ? parts : parts + [.text(text)]

@@ -1,4 +1,5 @@
 import Glibc
+import Reactor
 
 /// The functions of libpq, which is loaded on first use, so that nothing else in the program needs it.
 ///
@@ -12,12 +13,18 @@ import Glibc
     let status: @convention(c) (Handle) -> Int32
     let socket: @convention(c) (Handle) -> Int32
     let errorMessage: @convention(c) (Handle) -> Text
-    let exec: @convention(c) (Handle, Text) -> Handle?
-    let execParams:
+    let ping: @convention(c) (UnsafePointer<Text?>, UnsafePointer<Text?>, Int32) -> Int32
+    let host: @convention(c) (Handle) -> Text
+    let port: @convention(c) (Handle) -> Text
+    let options: @convention(c) (Handle) -> UnsafeMutableRawPointer?
+    let freeOptions: @convention(c) (UnsafeMutableRawPointer) -> Void
+    let sendQuery: @convention(c) (Handle, Text) -> Int32
+    let sendQueryParams:
         @convention(c) (
             Handle, Text, Int32, UnsafeRawPointer?, UnsafePointer<Text?>, UnsafeRawPointer?,
             UnsafeRawPointer?, Int32
-        ) -> Handle?
+        ) -> Int32
+    let isBusy: @convention(c) (Handle) -> Int32
     let getResult: @convention(c) (Handle) -> Handle?
     let resultStatus: @convention(c) (Handle) -> Int32
     let errorField: @convention(c) (Handle, Int32) -> Text?
@@ -48,8 +55,14 @@ import Glibc
         unsafe status = try load("PQstatus")
         unsafe socket = try load("PQsocket")
         unsafe errorMessage = try load("PQerrorMessage")
-        unsafe exec = try load("PQexec")
-        unsafe execParams = try load("PQexecParams")
+        unsafe ping = try load("PQpingParams")
+        unsafe host = try load("PQhost")
+        unsafe port = try load("PQport")
+        unsafe options = try load("PQconninfo")
+        unsafe freeOptions = try load("PQconninfoFree")
+        unsafe sendQuery = try load("PQsendQuery")
+        unsafe sendQueryParams = try load("PQsendQueryParams")
+        unsafe isBusy = try load("PQisBusy")
         unsafe getResult = try load("PQgetResult")
         unsafe resultStatus = try load("PQresultStatus")
         unsafe errorField = try load("PQresultErrorField")
@@ -67,7 +80,17 @@ import Glibc
     }
 }
 
-/// A blocking connection to PostgreSQL. After an error it must not be used again.
+/// One of the servers that a connection string lists.
+struct PostgresServer: Equatable, CustomStringConvertible {
+    let host: String
+    let port: String
+    /// libpq's `hostaddr`, or empty.
+    var address = ""
+
+    var description: String { "\(host.isEmpty ? address : host):\(port)" }
+}
+
+/// A blocking connection to PostgreSQL. After an error without a code it must not be used again.
 ///
 /// Safe: the handle lives as long as this object, and results and strings are copied before they are freed.
 @safe final class PostgresConnection {
@@ -79,41 +102,122 @@ import Glibc
         ("fallback_application_name", "coronet"), ("connect_timeout", "10"), ("keepalives_idle", "10"),
         ("keepalives_interval", "5"), ("keepalives_count", "3"), ("tcp_user_timeout", "30000"),
     ]
-    /// PGRES_COMMAND_OK, PGRES_TUPLES_OK and PGRES_COPY_BOTH.
-    private static let successes: [Int32] = [1, 2, 8]
+    /// PGRES_COPY_BOTH.
+    private static let streaming: Int32 = 8
+    /// With PGRES_COMMAND_OK and PGRES_TUPLES_OK.
+    private static let successes: [Int32] = [1, 2, streaming]
 
     private let library: LibPQ
     private let handle: OpaquePointer
+    private let patienceSeconds: UInt64?
 
     static func checkLibrary() throws(FollowError) { _ = try LibPQ() }
 
-    init(_ address: String, isReplication: Bool = false) throws(FollowError) {
-        let library = try LibPQ()
+    private static func settings(_ address: String, at server: PostgresServer?, isReplication: Bool) -> [(
+        String, String
+    )] {
         let fixed = [
             ("dbname", address), ("client_encoding", "UTF8"),
             ("replication", isReplication ? "database" : "0"),
         ]
-        let names = CStrings((Self.defaults + fixed).map(\.0))
-        let values = CStrings((Self.defaults + fixed).map(\.1))
+        guard let server else { return defaults + fixed }
+        return defaults + fixed + [
+            ("host", server.host), ("hostaddr", server.address), ("port", server.port),
+            ("target_session_attrs", "any"),
+        ]
+    }
+
+    /// Whether the server runs but takes no new sessions, as during a shutdown.
+    static func refusesConnections(_ address: String, at server: PostgresServer) -> Bool {
+        guard let library = try? LibPQ() else { return false }
+        let settings = settings(address, at: server, isReplication: false)
+        let (names, values) = (CStrings(settings.map(\.0)), CStrings(settings.map(\.1)))
+        defer { withExtendedLifetime((names, values)) {} }
+        // PQPING_REJECT.
+        return unsafe library.ping(names.pointers, values.pointers, 1) == 1
+    }
+
+    /// - Parameters:
+    ///   - server: which of the address's servers to use, whatever its role.
+    ///   - patienceSeconds: how long a query may take.
+    init(
+        _ address: String, at server: PostgresServer? = nil, isReplication: Bool = false,
+        patienceSeconds: UInt64? = nil
+    )
+        throws(FollowError)
+    {
+        let library = try LibPQ()
+        let settings = Self.settings(address, at: server, isReplication: isReplication)
+        let (names, values) = (CStrings(settings.map(\.0)), CStrings(settings.map(\.1)))
         defer { withExtendedLifetime((names, values)) {} }
         guard let handle = unsafe library.connect(names.pointers, values.pointers, 1) else {
             throw FollowError("out of memory for a connection to PostgreSQL")
         }
-        self.library = library
+        (self.library, self.patienceSeconds) = (library, patienceSeconds)
         unsafe self.handle = handle
         guard unsafe library.status(handle) == 0 else { throw lastError() }
     }
 
     deinit { unsafe library.finish(handle) }
 
-    /// Runs one statement. A replication connection takes no parameters.
+    /// The server that it is connected to.
+    var server: PostgresServer {
+        let (host, port) = unsafe (
+            String(cString: library.host(handle)), String(cString: library.port(handle))
+        )
+        return servers.first { ($0.host.isEmpty ? $0.address : $0.host) == host && $0.port == port }
+            ?? PostgresServer(host: host, port: port)
+    }
+
+    /// All that the address, the environment or a service file list.
+    var servers: [PostgresServer] {
+        guard let options = unsafe library.options(handle) else { return [] }
+        defer { unsafe library.freeOptions(options) }
+        // A PQconninfoOption is seven words: the keyword is the first, and the value the fourth.
+        var words = unsafe options.assumingMemoryBound(to: UnsafePointer<CChar>?.self)
+        var lists: [String: [String]] = [:]
+        while let keyword = unsafe words[0] {
+            if let value = unsafe words[3] {
+                let (name, text) = unsafe (String(cString: keyword), String(cString: value))
+                lists[name] = text.split(separator: ",", omittingEmptySubsequences: false).map(String.init)
+            }
+            unsafe words += 7
+        }
+        let (hosts, addresses, ports) = (lists["host"] ?? [], lists["hostaddr"] ?? [], lists["port"] ?? [])
+        return (0..<max(hosts.count, addresses.count)).map { index in
+            let port = ports.dropFirst(index).first ?? ports.first ?? ""
+            return PostgresServer(
+                host: hosts.dropFirst(index).first ?? "", port: port.isEmpty ? "5432" : port,
+                address: addresses.dropFirst(index).first ?? "")
+        }
+    }
+
+    /// Returns the rows of the last statement. A replication connection takes no parameters.
     @discardableResult
     func query(_ sql: String, _ parameters: String...) throws(FollowError) -> [Row] {
-        guard !parameters.isEmpty else { return unsafe try rows(of: library.exec(handle, sql)) }
         let values = CStrings(parameters)
         defer { withExtendedLifetime(values) {} }
-        return unsafe try rows(
-            of: library.execParams(handle, sql, Int32(parameters.count), nil, values.pointers, nil, nil, 0))
+        let sent =
+            unsafe parameters.isEmpty
+            ? library.sendQuery(handle, sql)
+            : library.sendQueryParams(handle, sql, Int32(parameters.count), nil, values.pointers, nil, nil, 0)
+        guard sent == 1 else { throw lastError() }
+        let deadline = patienceSeconds.map { SystemClock.monotonic.advanced(byMillis: $0 * 1000) }
+        var outcome = Result<[Row], FollowError>.success([])
+        while true {
+            while unsafe library.isBusy(handle) == 1 {
+                if let deadline, SystemClock.monotonic > deadline {
+                    throw FollowError("PostgreSQL at \(server) does not answer")
+                }
+                var polled = pollfd(fd: unsafe library.socket(handle), events: Int16(POLLIN), revents: 0)
+                _ = unsafe poll(&polled, 1, 1000)
+                guard unsafe library.consumeInput(handle) == 1 else { throw lastError() }
+            }
+            guard let result = unsafe library.getResult(handle) else { return try outcome.get() }
+            let isStreaming = unsafe library.resultStatus(result) == Self.streaming
+            do { outcome = .success(unsafe try rows(of: result)) } catch { outcome = .failure(error) }
+            if isStreaming { return [] }
+        }
     }
 
     /// The next message of a replication stream; nil if none has come within the time.

@@ -7,15 +7,20 @@ import Service
 
 /// The main thread of `coronet follow-postgres`, and the loop of its follower thread.
 package enum FollowProgram {
-    /// Checks the database and the cache, and changes nothing. Returns the warnings.
+    /// Checks the database and the cache, and changes nothing. Returns the lines to print.
     package static func check(_ options: FollowOptions, client: AdminClient) throws -> [String] {
         let database = try Database(options)
-        let setup = try database.checkedSetup()
+        let setup = try database.setup()
+        let problems = setup.problems(for: options.rules)
+        guard problems.allSatisfy(\.isTolerated) else { throw SetupError(problems: problems) }
         _ = try database.slot()
         _ = try PostgresConnection(options.postgres, isReplication: true)
         for standby in options.standbys { _ = try PostgresConnection(standby) }
         _ = try Primaries.find(among: options.cache, client)
-        return warnings(setup, options)
+        let tolerated = problems.map {
+            "\($0) Until then, each update invalidates everything of the table's rules."
+        }
+        return try database.samples(setup) + (tolerated + warnings(setup, options)).map { "Warning: \($0)" }
     }
 
     /// Follows until SIGTERM or SIGINT. Stopping needs no steps of its own, since every start resumes as after a crash.
@@ -33,11 +38,16 @@ package enum FollowProgram {
             context.failure = follow(context)
             Signals.reportCoreEnded()
         }
+        _ = try PinnedThread(name: "server-watch") {
+            var watch = ServerWatch(context: context)
+            watch.run()
+        }
         let client = makeClient()
         while true {
             if case .stop = Signals.next(withinNanos: 1_000_000_000) { break }
             if let failure = context.failure { throw FollowError(failure) }
             context.watchPrimaries(client)
+            context.watchGaps(client)
         }
         context.log.notice(
             "stopping; the slot \(options.slot) keeps PostgreSQL's log until it is followed again or dropped")
@@ -55,11 +65,22 @@ package enum FollowProgram {
                 let database = try Database(context.options)
                 let retainedBytes = try database.progress().retainedBytes
                 context.update { $0.retainedBytes = retainedBytes }
-                let setup = try database.checkedSetup()
+                let setup = try database.setup()
+                // Once there is a slot, a table's problem must not keep the other tables from being followed.
+                let (problems, isNew) = (
+                    setup.problems(for: context.options.rules), try database.slot() == nil
+                )
+                if problems.contains(where: {
+                    $0.effect == .stopsAll || isNew && !hasPassedChecks && !$0.isTolerated
+                }) {
+                    throw SetupError(problems: problems)
+                }
                 if !exchange(&hasPassedChecks, with: true) {
                     for warning in warnings(setup, context.options) { context.log.warning("\(warning)") }
                 }
                 if context.mustDiscardSlot {
+                    context.log.warning(
+                        "dropping the slot \(context.options.slot), which cannot get past that error")
                     try database.connection.query(
                         "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = $1",
                         context.options.slot)
@@ -88,7 +109,7 @@ package enum FollowProgram {
             "When you stop following for good, run: SELECT pg_drop_replication_slot('\(options.slot)');"
         return [
             "An abandoned slot keeps all of PostgreSQL's log and fills the database's disk. \(drop) To limit the log that "
-                + "slots keep, run: ALTER SYSTEM SET max_slot_wal_keep_size = '10GB'; SELECT pg_reload_conf();"
+                + "slots keep, also those of standbys, run: ALTER SYSTEM SET max_slot_wal_keep_size = '10GB'; SELECT pg_reload_conf();"
         ]
     }
 

@@ -44,6 +44,11 @@ struct FollowStatus {
     var currentAsOf: Instant
     var lagBytes: UInt64 = 0
     var retainedBytes: UInt64 = 0
+    /// Kept by a slot of the same name on a standby.
+    var abandonedBytes: UInt64 = 0
+    var setupProblems = 0
+    var cacheGaps = 0
+    var unmappedSweeps: UInt64 = 0
     var rows: UInt64 = 0
     var keys: UInt64 = 0
     var tags: UInt64 = 0
@@ -57,7 +62,19 @@ struct FollowStatus {
             ("streaming", isStreaming ? 1 : 0, "1 while changes are read and applied."),
             ("lag_seconds", lag, "The cache has applied every commit older than this."),
             ("lag_bytes", lagBytes, "Log that has not been applied."),
-            ("slot_retained_bytes", retainedBytes, "Log that the slot keeps on the database's disk."),
+            (
+                "slot_retained_bytes", max(retainedBytes, abandonedBytes),
+                "Log that the slot keeps on the disk of the primary or of a standby."
+            ),
+            ("setup_problems", setupProblems, "Problems of tables whose rules are invalidated more widely."),
+            (
+                "cache_gaps", cacheGaps,
+                "Failures of cache nodes whose invalidations are still to be repeated."
+            ),
+            (
+                "unmapped_sweeps_total", unmappedSweeps,
+                "Sweeps of a rule because the changed rows were unknown."
+            ),
             ("rows_total", rows, "Changed rows of the rules' tables."),
             ("keys_invalidated_total", keys, "Keys invalidated for changed rows."),
             ("tags_invalidated_total", tags, "Tags invalidated for changed rows."),

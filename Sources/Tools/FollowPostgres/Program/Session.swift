@@ -10,6 +10,8 @@ final class Session {
     /// Schema changes are not in the stream, so the catalogs are read again every so many checkpoints.
     private static let checkpointsPerSetupCheck = 5
     private static let messagesPerBatchMax = 16384
+    /// For so long PostgreSQL keeps the log that a missing shard needs. After that the shard's return costs a sweep.
+    private static let gapReplayNanos: UInt64 = 300_000_000_000
 
     private let context: FollowContext
     private let database: Database
@@ -24,6 +26,12 @@ final class Session {
     private var statusSentAt = SystemClock.monotonic
     private var hasMemoryForMarkers = true
     private var hasWarnedOfReplicas = false
+    private var pendingSweeps: Set<Rule> = []
+    private var reportedProblems: [Setup.Problem] = []
+    private var reportedUnmapped: Set<Rule> = []
+    private var gapSince: Instant?
+    /// Before this position lies a character that PostgreSQL cannot convert to UTF-8.
+    private var unconvertedUntil: LSN?
 
     private var options: FollowOptions { context.options }
     private var log: Logger { context.log }
@@ -32,9 +40,12 @@ final class Session {
     init(_ context: FollowContext, _ database: Database, _ setup: Setup, seeds: [NodeAddress]) throws {
         (self.context, self.database, self.setup) = (context, database, setup)
         let (options, client) = (context.options, context.makeClient())
+        context.beginSession(with: database.connection)
         let primaries = try Primaries.find(among: seeds, client)
-        standbys = try options.standbys.map { try PostgresConnection($0) }
+        standbys = try options.standbys.map { try PostgresConnection($0, patienceSeconds: 5) }
         stream = try PostgresConnection(options.postgres, isReplication: true)
+        if context.mustSkipConversion { unconvertedUntil = try database.progress().end }
+        if database.hasNoEncoding || context.mustSkipConversion { try stream.stopConverting() }
         let system = try stream.query("IDENTIFY_SYSTEM").first ?? [:]
         history = "\(system["timeline"] ?? "")-\(String(setup.fingerprint(for: options.rules), radix: 16))"
         cache = try Cache(
@@ -45,27 +56,53 @@ final class Session {
     var primaries: Primaries { cache.primaries }
 
     func run() throws -> Never {
+        report(setup.problems(for: options.rules))
         try prepareSlot()
         try start()
         var (checkedAt, checkpoints) = (SystemClock.monotonic, 0)
         try checkpoint()
         while true {
-            try readBatch()
-            try apply(mapper.takeBatch())
-            applied = mapper.position
-            progress.noteApplied(applied)
-            if let time = progress.currentAsOf { context.update { $0.currentAsOf = time } }
+            try applyBatch(withinMillis: pendingSweeps.isEmpty ? 100 : 0)
+            let position = mapper.position
+            if !pendingSweeps.isEmpty {
+                // Later changes do not wait for the scan. Their own sweeps come next.
+                try sweep(Array(exchange(&pendingSweeps, with: []))) { try applyBatch(withinMillis: 0) }
+            }
+            applied = position
+            noteApplied()
             guard SystemClock.monotonic.nanoseconds(since: checkedAt) >= Self.checkpointNanos else {
                 continue
             }
             (checkedAt, checkpoints) = (SystemClock.monotonic, checkpoints + 1)
             try checkpoint()
-            guard checkpoints % Self.checkpointsPerSetupCheck == 0 else { continue }
-            guard
-                try database.checkedSetup().fingerprint(for: options.rules)
-                    == setup.fingerprint(for: options.rules)
-            else { throw FollowError("a table has been replaced, or the publication has changed") }
+            if checkpoints % Self.checkpointsPerSetupCheck == 0 { try checkSetup() }
         }
+    }
+
+    private func checkSetup() throws {
+        let current = try database.setup()
+        let problems = current.problems(for: options.rules)
+        if problems.contains(where: { $0.effect == .stopsAll }) { throw SetupError(problems: problems) }
+        guard current.fingerprint(for: options.rules) == setup.fingerprint(for: options.rules) else {
+            throw FollowError("a table has been replaced, or the publication has changed")
+        }
+        report(problems)
+        let blind = current.blindRules(among: options.rules)
+        pendingSweeps.formUnion(blind)
+        context.update { $0.unmappedSweeps += UInt64(blind.count) }
+    }
+
+    private func report(_ problems: [Setup.Problem]) {
+        for problem in problems where !reportedProblems.contains(problem) {
+            let when =
+                problem.effect == .hidesChanges ? "every 5 seconds" : "at each change that it cannot map"
+            let text = ([problem.reason] + problem.fixes).joined(separator: " ")
+            log.warning(
+                "invalidating everything of \(problem.tables.sorted().joined(separator: ", ")) \(when). \(text)"
+            )
+        }
+        reportedProblems = problems
+        context.update { $0.setupProblems = problems.count }
     }
 
     // MARK: Starting
@@ -99,14 +136,15 @@ final class Session {
             throw FollowError("the slot has been dropped")
         }
         (mapper, applied, progress) = (
-            ChangeMapper(from: confirmed), confirmed, Progress(confirmed: confirmed)
+            ChangeMapper(from: confirmed, isUnconverted: unconvertedUntil != nil), confirmed,
+            Progress(confirmed: confirmed)
         )
         cache.heartbeat = { [unowned self] in try heartbeat() }
         let (start, end) = (Marker(history: history, position: confirmed), try database.progress().end)
         if try !cache.markers().allSatisfy({ $0?.allowsReplay(from: start, end: end) == true }) {
             log.notice("the cache may hold values from before \(confirmed)")
             try waitForStandbys(toReach: confirmed)
-            try sweep(options.rules)
+            try sweep(options.rules) {}
         }
         context.beginStreaming(to: cache.primaries)
         log.notice("following the slot \(options.slot) from \(confirmed)")
@@ -115,9 +153,9 @@ final class Session {
     // MARK: Applying
 
     /// Waits briefly for a message, and then takes those that have arrived.
-    private func readBatch() throws {
+    private func readBatch(withinMillis millis: Int32) throws {
         for count in 0..<Self.messagesPerBatchMax {
-            guard !mapper.batch.isFull, let bytes = try receive(withinMillis: count == 0 ? 100 : 0) else {
+            guard !mapper.batch.isFull, let bytes = try receive(withinMillis: count == 0 ? millis : 0) else {
                 return
             }
             let (message, rows) = (try StreamMessage(bytes), mapper.rowCount)
@@ -131,13 +169,14 @@ final class Session {
         do {
             return try stream.receive(withinMillis: millis)
         } catch {
-            // undefined_object: the publication did not exist at this point of the log, which the slot can never pass.
-            if error.code == "42704" { context.discardSlot() }
+            if let code = error.code { context.noteStreamFailure(code: code) }
             throw error
         }
     }
 
-    private func apply(_ batch: Batch) throws {
+    private func applyBatch(withinMillis millis: Int32) throws {
+        try readBatch(withinMillis: millis)
+        let batch = mapper.takeBatch()
         guard let last = batch.transactions.last else { return }
         // A commit is streamed before it is visible. A reader that missed in between would cache the old row for good.
         try wait(for: "a commit to become visible; is a synchronous standby down?", heartbeat: heartbeat) {
@@ -146,16 +185,26 @@ final class Session {
         try waitForStandbys(toReach: LSN(last.commit.value + 1))
         try cache.remove(Array(batch.keys))
         try cache.invalidate(tags: Array(batch.tags))
-        if !batch.sweeps.isEmpty { try sweep(Array(batch.sweeps)) }
+        pendingSweeps.formUnion(batch.sweeps)
+        for rule in batch.unmapped where reportedUnmapped.insert(rule).inserted {
+            log.warning(
+                "a change does not show which name of '\(rule)' it concerns, so all of them are invalidated")
+        }
         context.update {
+            $0.unmappedSweeps += UInt64(batch.unmapped.count)
             $0.keys += UInt64(batch.keys.count)
             $0.tags += UInt64(batch.tags.count)
         }
     }
 
-    private func sweep(_ rules: [Rule]) throws {
-        log.notice("invalidating everything of: \(rules.map(\.description).sorted().joined(separator: ", "))")
-        try cache.sweep(rules)
+    private func sweep(_ rules: [Rule], meanwhile: () throws -> Void) throws {
+        // Sweeps that recur have had their warning.
+        let troubled = Set(reportedProblems.flatMap(\.tables))
+        if rules.contains(where: { !troubled.contains($0.table) && !reportedUnmapped.contains($0) }) {
+            log.notice(
+                "invalidating everything of: \(rules.map(\.description).sorted().joined(separator: ", "))")
+        }
+        try cache.sweep(rules, meanwhile: meanwhile)
         context.update { $0.sweeps += 1 }
     }
 
@@ -187,7 +236,7 @@ final class Session {
     // MARK: Confirming
 
     private func checkpoint() throws {
-        guard !context.havePrimariesChanged else { throw FollowError("the cache has another primary") }
+        if let reason = context.interruption { throw FollowError(reason) }
         let isStored = try cache.write(Marker(history: history, position: applied))
         if hasMemoryForMarkers, !isStored { log.warning("the cache has no memory to record its position") }
         hasMemoryForMarkers = isStored
@@ -195,20 +244,40 @@ final class Session {
             log.warning("the cache lacks replicas for sync-replicas, which slows invalidations down")
         }
         let now = SystemClock.monotonic
-        progress.noteMarked(applied, at: now)
+        for gap in context.report(cache.gaps) {
+            log.warning("\(gap.reason) (the rest goes on, and what is missed will be repeated)")
+        }
+        if !cache.gaps.isEmpty { gapSince = gapSince ?? now }
+        let confirmed = progress.confirmed
+        if gapSince.map({ now.nanoseconds(since: $0) >= Self.gapReplayNanos }) ?? true {
+            progress.noteMarked(applied, at: now)
+        }
+        if progress.confirmed > confirmed { context.noteConfirmation() }
         try sendStatus()
         let (end, retainedBytes) = try database.progress()
         progress.noteLogEnd(end, at: now)
-        progress.noteApplied(applied)
-        context.update {
-            ($0.lagBytes, $0.retainedBytes) = (end.bytes(after: applied), retainedBytes)
-            $0.currentAsOf = progress.currentAsOf ?? $0.currentAsOf
+        noteApplied()
+        context.update { ($0.lagBytes, $0.retainedBytes) = (end.bytes(after: applied), retainedBytes) }
+        if let unconvertedUntil, confirmed >= unconvertedUntil {
+            context.resumeConversion()
+            throw FollowError("the stream has passed the character that PostgreSQL cannot convert")
         }
     }
 
+    private func noteApplied() {
+        progress.noteApplied(applied)
+        if cache.gaps.isEmpty, let time = progress.currentAsOf { context.update { $0.currentAsOf = time } }
+    }
+
     /// Keeps PostgreSQL from taking a long wait or sweep for a dead client.
+    ///
+    /// A server that shuts down waits until its stream is confirmed or closed, but ends its ordinary sessions at once. So the
+    /// query fails then, which closes the stream.
     private func heartbeat() throws {
-        if SystemClock.monotonic.nanoseconds(since: statusSentAt) >= Self.checkpointNanos { try sendStatus() }
+        guard SystemClock.monotonic.nanoseconds(since: statusSentAt) >= Self.checkpointNanos else { return }
+        if let reason = context.interruption { throw FollowError(reason) }
+        try sendStatus()
+        try database.connection.query("SELECT")
     }
 
     private func sendStatus() throws {
