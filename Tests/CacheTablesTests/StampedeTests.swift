@@ -86,8 +86,9 @@ private struct Output: ~Copyable {
     private let name = LeaseName(hash: 1, database: 0)
 
     private func load(_ name: LeaseName, in table: inout LeaseTable, millis: Int64) {
+        table.setStampedePrefixes(StampedePrefixes(["page:"]))
         _ = table.grant(name, kind: .miss, slot: 0, millis: 5000, at: 0, random: 0)
-        table.noteWrite(of: name, replacesValue: true, at: millis)
+        table.noteWrite(of: name, prefix: 0, .replacement, at: millis)
     }
 
     @Test(arguments: [

@@ -22,6 +22,13 @@ package struct Lease: Sendable {
     let slot: Int
     var hasWaiters = false
     var kind = Kind.explicit
+    /// Plain reads that were given a miss beside the holder, and how many of them because the load was overdue.
+    var extraLoaders: Int32 = 0
+    var overdueMisses: Int32 = 0
+    /// Milliseconds from the grant to the first overdue miss. That reader may be the holder, which has not begun to load before.
+    var waitedMillis: Int32 = 0
+
+    var loadBegan: Int64 { grantedAt + Int64(waitedMillis) }
 
     /// A clock that is set back ends the lease instead of prolonging it.
     func isLive(at now: Int64) -> Bool { now < deadline && now >= grantedAt - 1000 }
@@ -56,6 +63,7 @@ package struct LeaseTable {
     /// How many of the leases belong to plain reads.
     package private(set) var implicitCount = 0
     private var leases: [LeaseName: Lease] = [:]
+    private var strays = StrayLoaders()
     package private(set) var lastToken: Int64 = 0
     private var earliestDeadline = Int64.max
     private var sweptAt = Int64.min
@@ -66,9 +74,10 @@ package struct LeaseTable {
     package var isEmpty: Bool { leases.isEmpty }
     package var byteCount: Int {
         leases.capacity * MemoryLayout<(LeaseName, Lease)>.stride * 4 / 3 + stampede.byteCount
+            + strays.byteCount
     }
     /// Whether `noteWrite` has to hear of writes.
-    package var watchesWrites: Bool { !leases.isEmpty || stampede.hasUnfilled }
+    package var watchesWrites: Bool { !leases.isEmpty || stampede.hasUnfilled || !strays.isEmpty }
 
     /// False if the key certainly has no lease, which saves hashing it.
     package func mayConcern(_ key: RawSpan) -> Bool {
@@ -110,30 +119,63 @@ package struct LeaseTable {
 
     package mutating func fulfil(_ name: LeaseName) { if remove(name) { counts.fulfilled += 1 } }
     package mutating func release(_ name: LeaseName) { if remove(name) { counts.released += 1 } }
-    package mutating func void(_ name: LeaseName) { if remove(name) { counts.voided += 1 } }
+
+    package mutating func void(_ name: LeaseName) {
+        if let lease = leases[name], lease.kind != .explicit {
+            strays.add(
+                1 + Int(lease.extraLoaders), of: name, until: lease.deadline, countMax: stampede.countMax)
+        }
+        end(name)
+    }
+
+    private mutating func end(_ name: LeaseName) { if remove(name) { counts.voided += 1 } }
+
+    /// Whether a loader whose lease was voided may still write the key.
+    package func hasStrayLoader(_ name: LeaseName, at now: Int64) -> Bool { strays.mayWrite(name, at: now) }
+
+    /// A plain read of a leased key has been given the miss.
+    package mutating func addLoader(of name: LeaseName, isOverdue: Bool, at now: Int64) {
+        guard var lease = leases[name], lease.extraLoaders < .max else { return }
+        lease.extraLoaders += 1
+        if isOverdue {
+            if lease.overdueMisses == 0 { lease.waitedMillis = Int32(clamping: now - lease.grantedAt) }
+            lease.overdueMisses += 1
+        }
+        leases[name] = lease
+    }
 
     package mutating func release(_ name: LeaseName, token: Int64) {
         if leases[name]?.token == token { release(name) }
     }
 
     /// A write names the key, which ends its lease.
-    /// - Parameter replacesValue: it stores a value whether or not the key exists.
-    package mutating func noteWrite(of name: LeaseName, replacesValue: Bool, at now: Int64) {
+    /// - Parameter prefix: the index of the key's `stampede-prefix`.
+    package mutating func noteWrite(
+        of name: LeaseName, prefix: Int?, _ write: StampedeTable.Write, at now: Int64
+    ) {
         removeIfExpired(name, at: now)
-        let began = leases[name].flatMap { $0.kind == .explicit ? nil : $0.grantedAt }
-        if began != nil { stampede.counts.fills += 1 }
-        if replacesValue {
-            stampede.noteFill(of: name, began: began, at: now)
-        } else {
+        let lease = leases[name].flatMap { $0.kind == .explicit ? nil : $0 }
+        if lease != nil { stampede.counts.fills += 1 }
+        guard write != .other, let prefix else {
             stampede.noteWrite(of: name)
+            return void(name)
         }
-        void(name)
+        if strays.mayWrite(name, at: now) {
+            // It is unknown whose load this was.
+            stampede.noteWrite(of: name)
+        } else {
+            stampede.noteFill(
+                of: name, prefix: prefix, under: lease, replacesValue: write == .replacement, at: now)
+        }
+        strays.noteStore(of: name, others: lease.map { 1 + Int($0.extraLoaders) } ?? 0)
+        end(name)
     }
 
     /// Other prefixes end the leases of plain reads.
     package mutating func setStampedePrefixes(_ prefixes: StampedePrefixes) {
         guard prefixes != stampede.prefixes else { return }
-        for (name, lease) in leases where lease.kind != .explicit { void(name) }
+        for (name, lease) in leases where lease.kind != .explicit { end(name) }
+        strays = StrayLoaders()
         stampede.reset(prefixes: prefixes)
     }
 
@@ -148,7 +190,7 @@ package struct LeaseTable {
         if remove(name) { counts.expired += 1 }
         guard lease.kind == .miss else { return }
         stampede.counts.unfilled += 1
-        stampede.markUnfilled(name, since: lease.grantedAt, at: now)
+        stampede.markUnfilled(name, since: lease.loadBegan, at: now)
     }
 
     package mutating func voidAll(where isLost: (_ database: Int, _ slot: Int) -> Bool) {
@@ -172,6 +214,7 @@ package struct LeaseTable {
             for name in expired { removeIfExpired(name, at: now) }
         }
         stampede.sweep(at: now)
+        strays.sweep(at: now)
         if leases.count <= leases.capacity / 8 {
             leases = Dictionary(uniqueKeysWithValues: leases.lazy.map { $0 })
         }

@@ -4,11 +4,15 @@ import Wire
 /// the client.
 ///
 ///     *3  :token  :milliseconds  <the reply that says "missing">
+///
+/// The token is 0 if another client has the lease, and -1 if in addition a loader whose lease was voided may still write.
 package struct MissReport: Equatable {
     /// The lease that the reader has been given; nil if another client has it.
     package var token: Int64?
-    /// How long the reader may wait.
+    /// How long the reader may wait, from its arrival. With 0 it loads the key beside the holder of the lease.
     package let waitMillis: Int64
+    /// False if the next write may be older than this read. Reads that wait already are older still, and go on.
+    let admitsWaiters: Bool
     /// Where the reply for the client begins.
     package let missStart: Int
 
@@ -22,13 +26,16 @@ package struct MissReport: Equatable {
             let millis = Decimal.parse(reply.extracting(second.payload)), 0...LeaseTable.millisMax ~= millis
         else { return nil }
         (self.token, waitMillis, missStart) = (token > 0 ? token : nil, millis, second.end)
+        admitsWaiters = token >= 0 && millis > 0
     }
 
     /// The reply for the client follows.
-    package static func writeHeader(token: Int64?, waitMillis: Int64, to reply: inout ReplyWriter) {
+    package static func writeHeader(
+        token: Int64?, waitMillis: Int64, hasStrayLoader: Bool, to reply: inout ReplyWriter
+    ) {
         reply.array(3)
-        reply.integer(token ?? 0)
-        reply.integer(waitMillis)
+        reply.integer(token ?? (hasStrayLoader ? -1 : 0))
+        reply.integer(token != nil && hasStrayLoader ? 0 : waitMillis)
     }
 }
 
@@ -63,7 +70,8 @@ package struct WaitingReads<Request> {
         /// Of its miss; add `shift` for the offset in the output.
         let position: Int
         let length: Int
-        let deadline: Int64
+        let arrival: Int64
+        var deadline: Int64
     }
 
     package static var countMax: Int { 65_536 }
@@ -80,7 +88,7 @@ package struct WaitingReads<Request> {
     private var shift = 0
     /// While the first read is being repeated: `nextNumber` at the time that was sent.
     private var askedBelow: Int?
-    /// The repeat has given the first read the lease, so it keeps its miss.
+    /// The repeat has made the first read a loader, so it keeps its miss.
     private var hasLease = false
 
     package init() {}
@@ -94,7 +102,7 @@ package struct WaitingReads<Request> {
     package mutating func add(
         _ report: MissReport, miss: Range<Int>, identity: [UInt8], at now: Int64, request: () -> Request
     ) -> Bool {
-        guard report.token == nil || !reads.isEmpty, reads.count < Self.countMax,
+        guard report.admitsWaiters, report.token == nil || !reads.isEmpty, reads.count < Self.countMax,
             questions.count < Self.distinctMax || questions[identity] != nil
         else { return false }
         let question = questions[identity] ?? Question(identity, request())
@@ -103,7 +111,7 @@ package struct WaitingReads<Request> {
         reads.append(
             Read(
                 question: question, number: nextNumber, position: miss.lowerBound - shift, length: miss.count,
-                deadline: now + report.waitMillis))
+                arrival: now, deadline: now + report.waitMillis))
         nextNumber += 1
         return true
     }
@@ -121,9 +129,12 @@ package struct WaitingReads<Request> {
     package mutating func receive(_ reply: RawSpan, at now: Int64) -> Bool {
         guard let below = askedBelow.take(), let read = reads.first else { return true }
         let report = MissReport(reply)
-        hasLease = report?.token != nil
+        hasLease = report?.token != nil || report?.waitMillis == 0
         if hasLease { return true }
-        if report != nil, now < read.deadline { return false }
+        if let report, now < read.arrival + report.waitMillis {
+            reads[reads.startIndex].deadline = read.arrival + report.waitMillis
+            return false
+        }
         if answerBytes > Self.answerBytesMax {
             for question in questions.values { forgetAnswer(of: question) }
         }

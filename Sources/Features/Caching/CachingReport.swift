@@ -55,6 +55,7 @@ package struct CachingReport: Sendable {
             "stampede_early_misses": \.stampede.earlyMisses, "stampede_waits": \.stampede.waits,
             "stampede_fills": \.stampede.fills, "stampede_unfilled": \.stampede.unfilled,
             "stampede_plain_misses": \.stampede.plainMisses, "stampede_overflows": \.stampede.overflows,
+            "stampede_overdue_misses": \.stampede.overdueMisses,
         ]
         var lines = InfoLines()
         for (name, path) in fields { lines.field(name, reports.reduce(0) { $0 + $1[keyPath: path] }) }

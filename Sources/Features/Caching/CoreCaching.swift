@@ -130,6 +130,7 @@ package struct CoreCaching {
         stampedePrefixes = StampedePrefixes(settings.stampedePrefixes)
         shard.observation.leases.setStampedePrefixes(stampedePrefixes)
         shard.observation.leases.stampede.leaseMillis = Int64(settings.stampedeLeaseMillis)
+        shard.observation.leases.stampede.waitFactor = Int64(settings.stampedeWaitFactor)
         // Plain reads leave half of the table to LEASE.GET.
         shard.observation.leases.stampede.countMax = max(
             1, min(shard.observation.leases.countMax / 2, shares.implicitLeases))

@@ -3,6 +3,7 @@ package struct CachingSettings: Sendable, Equatable {
     package var leasesMax: Int
     package var stampedePrefixes: [String]
     package var stampedeLeaseMillis: Int
+    package var stampedeWaitFactor: Int
     /// 0 for no limit.
     package var trackedKeysMax: Int
     /// For each core and database.
@@ -16,6 +17,7 @@ package struct CachingSettings: Sendable, Equatable {
         leasesMax = store.integer("lease-table-max-keys")
         stampedePrefixes = store["stampede-prefix"].split(separator: " ").map(String.init)
         stampedeLeaseMillis = store.integer("stampede-lease-ms")
+        stampedeWaitFactor = store.integer("stampede-wait-factor")
         trackedKeysMax = store.integer("tracking-table-max-keys")
         tagsMax = store.integer("tag-table-max-tags")
         samplesKeys = store.flag("hotkeys-sampling")

@@ -15,7 +15,10 @@ extension Directive {
         ),
         .init(
             "stampede-lease-ms", .integer(1...3_600_000), "5000", .live, .honoured, .clients,
-            "milliseconds for which readers wait for the value of a key under a stampede-prefix"),
+            "most milliseconds for which readers wait for the value of a key under a stampede-prefix"),
+        .init(
+            "stampede-wait-factor", .integer(0...1000), "3", .live, .honoured, .clients,
+            "measured load times for which those readers wait; 0 always allows stampede-lease-ms"),
         .init(
             "hotkeys-sampling", .flag, "yes", .live, .honoured, .clients, "sample requests to find hot keys"),
         .init(

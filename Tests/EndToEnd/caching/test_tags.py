@@ -75,7 +75,7 @@ def test_expiry_and_eviction_leave_no_tags(start):
     ("TAG.SET k v PX soon TAGS t", "not an integer"), ("TAG.SET k v TAGS", "wrong number"), ("TAG.SET k v TAGS t ", "1 to 1024 bytes"),
     pytest.param("TAG.SET k v TAGS " + "t" * 1025, "1 to 1024 bytes", id="long tag"),
     pytest.param("TAG.SET k v TAGS" + " t" * 129, "at most 128", id="many tags"),
-    ("LEASE.SET k 1 v PX 10 TAGS", "syntax"), ("LEASE.SET k 1 v TAGS t u", "syntax"), ("TAG.INVALIDATE", "wrong number"),
+    ("LEASE.SET k 1 v PX 10 TAGS", "syntax"), ("LEASE.SET k 1 v PX TAGS t", "syntax"), ("TAG.INVALIDATE", "wrong number"),
     pytest.param("TAG.INVALIDATEPREFIX" + " old" * 257, "at most 256", id="many prefixes"), ("TAG.APPLY FIRM TAGS  old", "syntax"),
 ])
 def test_a_mistake_changes_nothing(node1, command, error):

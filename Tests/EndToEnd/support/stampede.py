@@ -13,8 +13,8 @@ from .server import Server
 from .waiting import wait_for
 
 LONG = 600_000
-# Django puts its version before each key.
-PROTECTED = {"stampede-prefix": ["page:", ":1:page:"], "stampede-lease-ms": LONG}
+# Django puts its version before each key. Reads wait for as long as a test needs.
+PROTECTED = {"stampede-prefix": ["page:", ":1:page:"], "stampede-lease-ms": LONG, "stampede-wait-factor": 0}
 _numbers = itertools.count()
 
 

@@ -429,7 +429,7 @@ extension CacheClient {
 extension Command {
     /// Reads a string; if it is missing or stale, gives one client a lease to load it.
     ///
-    /// `LEASE.GET key lease-ms [WAIT wait-ms] [BETA beta] [PEEK]`
+    /// `LEASE.GET key lease-ms [WAIT wait-ms] [BETA beta] [PEEK] [REFRESH]`
     public static func leaseGet<Value: ReplyDecodable>(
         _ key: some KeyArgument,
         lease: Duration,
@@ -459,7 +459,7 @@ extension Command {
 extension CacheClient {
     /// Reads a string; if it is missing or stale, gives one client a lease to load it.
     ///
-    /// `LEASE.GET key lease-ms [WAIT wait-ms] [BETA beta] [PEEK]`
+    /// `LEASE.GET key lease-ms [WAIT wait-ms] [BETA beta] [PEEK] [REFRESH]`
     public func leaseGet<Value: ReplyDecodable>(
         _ key: some KeyArgument,
         lease: Duration,

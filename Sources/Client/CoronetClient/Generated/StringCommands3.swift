@@ -4,12 +4,12 @@
 extension Command {
     /// Stores a string if the lease is still valid. Returns false if the lease has expired or was voided.
     ///
-    /// `LEASE.SET key token value PX hard-ms [SOFT soft-ms] [TAGS tag ...]`
+    /// `LEASE.SET key token value [PX hard-ms] [SOFT soft-ms] [TAGS tag ...]`
     public static func leaseSet(
         _ key: some KeyArgument,
         _ value: some Argument,
         token: Int,
-        ttl: Duration,
+        ttl: Duration? = nil,
         staleAfter: Duration? = nil,
         tags: [any Argument] = [],
     ) -> Self where Response == Bool {
@@ -17,7 +17,7 @@ extension Command {
         command.key(key)
         command.add(token)
         command.add(value)
-        command.add("PX"); command.add(ttl)
+        if let ttl { command.add("PX"); command.add(ttl) }
         if let staleAfter { command.add("SOFT"); command.add(staleAfter) }
         if !tags.isEmpty { command.add("TAGS"); command.add(tags) }
         return Self(command.finish())
@@ -27,13 +27,13 @@ extension Command {
 extension CacheClient {
     /// Stores a string if the lease is still valid. Returns false if the lease has expired or was voided.
     ///
-    /// `LEASE.SET key token value PX hard-ms [SOFT soft-ms] [TAGS tag ...]`
+    /// `LEASE.SET key token value [PX hard-ms] [SOFT soft-ms] [TAGS tag ...]`
     @discardableResult
     public func leaseSet(
         _ key: some KeyArgument,
         _ value: some Argument,
         token: Int,
-        ttl: Duration,
+        ttl: Duration? = nil,
         staleAfter: Duration? = nil,
         tags: [any Argument] = [],
     ) async throws(ClientError) -> Bool {

@@ -2,15 +2,20 @@ import CacheTables
 import Keyspace
 import Wire
 
-/// The arguments of `LEASE.GET key lease-ms [WAIT ms] [BETA b]`.
+/// The arguments of `LEASE.GET key lease-ms [WAIT ms] [BETA b]`, or of `LEASE.GET key lease-ms REFRESH`.
 package struct LeaseRequest {
     let leaseMillis: Int64
     package private(set) var waitMillis: Int64 = 0
     package private(set) var beta = 1.0
 
-    /// Nil if the command is malformed.
+    /// The client cannot use the value that it has seen, so a fresh one counts as stale.
+    private(set) var refreshes = false
+
+    /// Nil if the command is malformed, or has `REFRESH`: neither waits, and no copy answers them.
     package init?(_ arguments: Arguments) {
-        guard arguments.count >= 3, let request = try? Self(parsing: arguments) else { return nil }
+        guard arguments.count >= 3, let request = try? Self(parsing: arguments), !request.refreshes else {
+            return nil
+        }
         self = request
     }
 
@@ -20,6 +25,8 @@ package struct LeaseRequest {
             throw .message("ERR lease-ms must be from 1 to 3600000")
         }
         leaseMillis = millis
+        refreshes = arguments.count == 4 && arguments[3].spells("refresh")
+        if refreshes { return }
         guard arguments.count % 2 == 1 else { throw .syntax }
         for index in stride(from: 3, to: arguments.count, by: 2) {
             if arguments[index].spells("wait") {
@@ -119,7 +126,7 @@ package enum Leases {
             return nil
         }
         let tag = shard.tag(of: id)
-        let isStale = shard.isStale(id, at: call.now)
+        let isStale = request.refreshes || shard.isStale(id, at: call.now)
         let isEarly = tag.freshness?.refreshesEarly(
             at: call.now.rawValue, hardExpiry: shard.expiry(of: id)?.rawValue, beta: request.beta,
             random: call.random)
@@ -149,7 +156,7 @@ package enum Leases {
         writeMiss("load", token: token, to: &reply)
     }
 
-    /// LEASE.SET key token value PX hard-ms [SOFT ms] [TAGS tag [tag ...]]
+    /// LEASE.SET key token value [PX hard-ms] [SOFT ms] [TAGS tag [tag ...]]
     static func set(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter)
         throws(CommandError)
     {
@@ -172,10 +179,11 @@ package enum Leases {
         let value = call.arguments[3]
         let tag = ItemTag(Freshness(softExpiry: soft, loadMillis: now - lease.grantedAt))
         try shard.store(
-            value, .natural(for: value), .at(UnixMillis(rawValue: hard)), tag: tag, tags: tags, for: call)
+            value, .natural(for: value), hard.map { .at(UnixMillis(rawValue: $0)) } ?? .clear, tag: tag,
+            tags: tags, for: call)
         shard.observation.leases.fulfil(call.leaseName)
         shard.notify("set", .string, key: call.key, in: call.database.number)
-        shard.notify("expire", .generic, key: call.key, in: call.database.number)
+        if hard != nil { shard.notify("expire", .generic, key: call.key, in: call.database.number) }
         reply.ok()
     }
 
@@ -217,7 +225,7 @@ package enum Leases {
     }
 
     private static func expiries(_ call: borrowing Call, end: Int) throws(CommandError) -> (
-        hard: Int64, soft: Int64?
+        hard: Int64?, soft: Int64?
     ) {
         var (hard, soft): (Int64?, Int64?) = (nil, nil)
         guard end % 2 == 0 else { throw .syntax }
@@ -231,8 +239,7 @@ package enum Leases {
             guard millis > 0, !overflows else { throw .expireTime }
             if isHard { hard = time } else { soft = time }
         }
-        guard let hard else { throw .syntax }
-        guard soft ?? hard <= hard else { throw .message("ERR SOFT must not be longer than PX") }
+        guard soft ?? .min <= hard ?? .max else { throw .message("ERR SOFT must not be longer than PX") }
         return (hard, soft)
     }
 

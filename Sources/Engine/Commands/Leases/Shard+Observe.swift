@@ -56,8 +56,9 @@ extension Shard {
         }
         for index in call.keyIndices where observation.leases.mayConcern(call.arguments[index]) {
             let name = LeaseName(hash: hash(call.arguments[index]).rawValue, database: call.database.number)
+            let prefix = observation.leases.stampede.prefixes.index(of: call.arguments[index])
             observation.leases.noteWrite(
-                of: name, replacesValue: Stampede.replacesValue(call), at: call.now.rawValue)
+                of: name, prefix: prefix, Stampede.write(call), at: call.now.rawValue)
         }
     }
 }

@@ -34,26 +34,49 @@ package enum Stampede {
 
     /// Until when a protected read would be told to wait; nil if it would not. The end of that lease will be reported.
     package static func waitEnd(of call: borrowing Call, on shard: inout Shard) -> UnixMillis? {
-        guard shard.protects(call.key), let lease = shard.lease(for: call),
+        guard let prefix = shard.protectingPrefix(of: call.key), let lease = shard.lease(for: call),
             shard.find(call.key, call.hash, in: call.database, at: call.now, .peek) == nil
         else { return nil }
+        let millis = shard.observation.leases.stampede.waitMillis(for: call.leaseName, prefix: prefix)
+        let end = shard.observation.leases.stampede.nextMiss(under: lease, prefix: prefix, waitMillis: millis)
+        guard call.now.rawValue < end else { return nil }
         shard.observation.leases.expectEnd(
             of: call.leaseName, slot: call.slot, by: lease.deadline, at: call.now.rawValue)
-        return UnixMillis(rawValue: lease.deadline)
+        return UnixMillis(rawValue: end)
     }
 
     /// Before a protected read runs. Returns true if the caller is to answer with a miss instead, which may follow the header of a
     /// `MissReport` that has been written here.
     @inline(never)
     static func intercepts(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter) -> Bool {
-        guard shard.protects(call.key) else { return false }
+        guard let prefix = shard.protectingPrefix(of: call.key) else { return false }
         if let id = shard.find(call.key, call.hash, in: call.database, at: call.now, .peek) {
             return missesEarly(id, call, &shard)
         }
         let (name, now) = (call.leaseName, call.now.rawValue)
         var token: Int64?
-        if shard.lease(for: call) != nil {
-            if !call.isRetry { shard.observation.leases.stampede.counts.waits += 1 }
+        let hasStrayLoader = shard.observation.leases.hasStrayLoader(name, at: now)
+        let usualMillis = shard.observation.leases.stampede.waitMillis(for: name, prefix: prefix)
+        let millisMax = shard.observation.leases.stampede.leaseMillis
+        // The reader's clock is another one, and its wait must not end before the load is overdue.
+        var waitMillis = min(usualMillis + 2, millisMax)
+        if let lease = shard.lease(for: call) {
+            if now
+                >= shard.observation.leases.stampede.nextMiss(
+                    under: lease, prefix: prefix, waitMillis: usualMillis)
+            {
+                shard.observation.leases.addLoader(of: name, isOverdue: true, at: now)
+                shard.observation.leases.stampede.counts.overdueMisses += 1
+                _ = shard.read(call)
+                waitMillis = 0
+            } else {
+                if now >= lease.grantedAt + usualMillis { waitMillis = millisMax }
+                if !call.isRetry, hasStrayLoader {
+                    shard.observation.leases.addLoader(of: name, isOverdue: false, at: now)
+                } else if !call.isRetry {
+                    shard.observation.leases.stampede.counts.waits += 1
+                }
+            }
         } else {
             shard.observation.leases.removeIfExpired(name, at: now)
             guard !shard.observation.leases.stampede.staysUnfilled(name, at: now) else {
@@ -67,7 +90,7 @@ package enum Stampede {
             _ = shard.read(call)
         }
         MissReport.writeHeader(
-            token: token, waitMillis: shard.observation.leases.stampede.leaseMillis, to: &reply)
+            token: token, waitMillis: waitMillis, hasStrayLoader: hasStrayLoader, to: &reply)
         return true
     }
 
@@ -95,9 +118,14 @@ package enum Stampede {
         return token
     }
 
+    static func write(_ call: borrowing Call) -> StampedeTable.Write {
+        if replacesValue(call) { return .replacement }
+        return CommandTable.profile(of: call.command).flags.contains(.denyOOM) ? .addition : .other
+    }
+
     /// Whether a write stores a value whether or not the key exists. Only such keys get early misses: after one, `SET NX` and
     /// `add` would store nothing, and `INCR` would count on from a value that its client took for missing.
-    static func replacesValue(_ call: borrowing Call) -> Bool {
+    private static func replacesValue(_ call: borrowing Call) -> Bool {
         switch call.command {
         case .setex, .psetex, .mset, .tagSet: return true
         case .set:
@@ -113,9 +141,11 @@ package enum Stampede {
 
 extension Shard {
     /// A passive region's clients cannot fill a key, so they do not wait for each other.
-    fileprivate func protects(_ key: RawSpan) -> Bool {
-        observation.leases.refusal == nil && observation.leases.stampede.prefixes.contains(key)
+    fileprivate func protectingPrefix(of key: RawSpan) -> Int? {
+        observation.leases.refusal == nil ? observation.leases.stampede.prefixes.index(of: key) : nil
     }
+
+    fileprivate func protects(_ key: RawSpan) -> Bool { protectingPrefix(of: key) != nil }
 
     fileprivate mutating func earlyWindow(of id: EntryID, _ name: LeaseName) -> (
         start: Int64, loadMillis: Int64

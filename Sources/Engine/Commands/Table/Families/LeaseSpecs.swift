@@ -9,16 +9,16 @@ extension CommandTable {
             .tips("nondeterministic_output")
             .arguments(
                 .key(), .integer("lease-ms"), .integer("wait-ms").after("WAIT").optional,
-                .double("beta").after("BETA").optional, .word("PEEK").optional
+                .double("beta").after("BETA").optional, .word("PEEK").optional, .word("REFRESH").optional
             )
             .runs(Leases.get)
         CommandSpec(
-            .leaseSet, "lease.set", -6, [.write, .denyOOM, .fast], .string, since: "1.0.0", propagates: .value
+            .leaseSet, "lease.set", -4, [.write, .denyOOM, .fast], .string, since: "1.0.0", propagates: .value
         )
         .summary("Stores a string if the lease is still valid.", "O(1)")
         .keys(.at(1, [.readWrite, .update]))
         .arguments(
-            .key(), .integer("token"), .string("value"), .integer("hard-ms").after("PX"),
+            .key(), .integer("token"), .string("value"), .integer("hard-ms").after("PX").optional,
             .integer("soft-ms").after("SOFT").optional, .string("tag").after("TAGS").multiple.optional
         )
         .runs(Leases.set)
