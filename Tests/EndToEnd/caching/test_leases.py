@@ -314,3 +314,25 @@ def test_the_python_example_of_the_manual(node1):
             example["cached"](client, "k", lambda: 1 / 0)
         assert [example["cached"](client, "k", lambda: loads.append(1) or b"row") for _ in range(3)] == [b"row"] * 3
     assert loads == [1]
+
+
+def test_a_value_is_stored_without_an_expiry(start):
+    with start().connect() as client:
+        client.ask("SET", "k", "old", "PX", LONG)
+        assert client.ask("LEASE.SET", "k", client.ask("LEASE.GET", "k", LONG, "REFRESH")[2], "v") == b"OK"
+        assert [client.ask("PTTL", "k"), client.ask("LEASE.GET", "k", LONG)] == [-1, [b"hit", b"v", None]]
+        assert client.ask("LEASE.SET", "soft", take(client, "soft"), "v", "SOFT", 1, "TAGS", "t") == b"OK"
+        wait_for(lambda: client.ask("LEASE.GET", "soft", LONG)[0] == b"refresh")
+        assert client.ask("PTTL", "soft") == -1
+
+
+def test_refresh_leases_a_key_that_is_present(start):
+    with start().connect() as client:
+        client.ask("SET", "k", "old")
+        state, value, token = client.ask("LEASE.GET", "k", LONG, "REFRESH")
+        assert (state, value) == (b"refresh", b"old")
+        assert client.ask("LEASE.GET", "k", LONG, "REFRESH") == [b"stale", b"old", None]
+        assert client.ask("LEASE.GET", "k", LONG) == [b"hit", b"old", None]
+        client.ask("DEL", "k")
+        assert client.ask("LEASE.SET", "k", token, "new") is None
+        assert [client.ask("LEASE.GET", "k", LONG, "REFRESH")[0] for _ in range(2)] == [b"load", b"busy"]

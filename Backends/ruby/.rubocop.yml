@@ -1,0 +1,10 @@
+AllCops:
+  TargetRubyVersion: 3.1
+  NewCops: disable
+  SuggestExtensions: false
+Layout/LineLength:
+  Max: 140
+Metrics:
+  Enabled: false
+Style/StringLiterals:
+  EnforcedStyle: double_quotes

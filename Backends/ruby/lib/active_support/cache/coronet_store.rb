@@ -1,0 +1,270 @@
+# frozen_string_literal: true
+
+require "active_support"
+require "active_support/cache"
+require "active_support/cache/redis_cache_store"
+require "coronet/lease"
+
+module ActiveSupport
+  module Cache
+    # Rails's Redis store with leases and tags. Both store entries alike, so they can share a cache.
+    class CoronetStore < RedisCacheStore
+      INVALIDATION_ATTEMPTS = 3
+      TAGS_MAX = 128
+      TAG_BYTES = (1..1024)
+      # From Rails 7 on, the local cache keeps payloads, and the coder compresses.
+      KEEPS_ENTRIES = ActiveSupport::VERSION::MAJOR < 7
+
+      # Runs its block when the outermost transaction commits. Active Record takes it for a record.
+      class AfterCommit
+        def initialize(&block) = @block = block
+        def committed!(**) = @block.call
+        def before_committed!(*) = nil
+        def rolledback!(**) = nil
+        def trigger_transactional_callbacks? = true
+      end
+      private_constant :AfterCommit, :KEEPS_ENTRIES
+
+      # A loader has `lease` seconds to store its value, and others wait `wait` seconds for it. The other options are the Redis store's.
+      def initialize(lease: 30, wait: 10, **options)
+        raise ArgumentError, "lease must be above 0 and at most 3600 seconds" unless lease.positive? && lease <= 3600
+        raise ArgumentError, "wait must not be negative" if wait.negative?
+
+        @lease_millis = millis(lease)
+        @wait = wait.to_f
+        super(**options)
+      end
+
+      # Of all callers that miss the key, one runs the block. It also runs when the cache is down.
+      def fetch(name, options = nil, &block)
+        return super if block.nil? || options&.[](:force)
+
+        options = merged_options(options)
+        lease = lease_for(name, options)
+        entry = instrument(:read, KEEPS_ENTRIES ? name : lease.key, options) do |event|
+          found = local_entry(lease.key, name, options) || await_entry(lease, name, options)
+          event&.merge!(super_operation: :fetch, hit: !found.nil?)
+          found
+        end
+        entry ? get_entry_value(entry, name, options) : generate(lease, name, options, &block)
+      ensure
+        lease&.release(uncached: lease.waited?)
+      end
+
+      # Loads the keys whose leases it gets, and only then waits for the others. So two callers never wait for each other.
+      def fetch_multi(*names, &block)
+        raise ArgumentError, "Missing block: `Cache#fetch_multi` requires a block." unless block
+
+        options = merged_options(names.extract_options!)
+        return names.to_h { |name| [name, fetch(name, options) { block.call(name) }] } if options[:force]
+
+        leases = names.to_h { |name| [name, lease_for(name, options)] }
+        instrument(:read_multi, names, options) do |event|
+          values = read_leased(leases, options)
+          event&.merge!(super_operation: :fetch_multi, hits: values.keys)
+          own, others = leases.except(*values.keys).partition { |_, lease| lease.token }
+          own.each { |name, lease| values[name] = generate(lease, name, options) { block.call(name) } }
+          others.each do |name, lease|
+            entry = lease.state && await_entry(lease, name, options)
+            values[name] = entry ? entry.value : generate(lease, name, options) { block.call(name) }
+          end
+          values.slice(*names)
+        end
+      ensure
+        leases&.each_value { |lease| lease.release(uncached: lease.waited?) }
+      end
+
+      # Removes the entries that have one of the tags, or with `soft` marks them stale. Inside a transaction of `database` (by default
+      # ActiveRecord::Base) that happens when it commits. Raises if some shard may still serve the entries.
+      def invalidate_tags(*tags, soft: false, database: nil, **options)
+        names = tag_names(tags, merged_options(options))
+        return if names.empty?
+
+        connection = open_transaction(database)
+        action = -> { instrument(:invalidate_tags, names) { invalidate(names, soft) } }
+        connection ? connection.add_transaction_record(AfterCommit.new(&action)) : action.call
+        nil
+      end
+
+      def read_multi(*names)
+        return super unless cluster?
+
+        options = merged_options(names.extract_options!)
+        instrument(:read_multi, names, options) do |event|
+          read_multi_entries(names, **options).tap { |values| event[:hits] = values.keys }
+        end
+      end
+
+      private
+
+      def lease_for(name, options)
+        key = normalize_key(name, options)
+        Coronet::Lease.new(key, @lease_millis) { |words| send_command(words) }
+      end
+
+      def send_command(words)
+        failsafe(words.first) { redis.with { |client| (client.respond_to?(:node_for) ? client.node_for(words[1]) : client).call(*words) } }
+      end
+
+      def usable?(entry, name, options) = entry && !entry.mismatched?(normalize_version(name, options))
+
+      def local_entry(key, name, options)
+        entry = read_entry(key, **options) if local_cache&.read_entry(key)
+        entry if usable?(entry, name, options) && !entry.expired?
+      end
+
+      # The entry in the last reply, if this caller is to use it.
+      def leased_entry(lease, name, options)
+        lease.hold
+        return if lease.token || lease.payload.nil?
+
+        entry = deserialize_entry(lease.payload, raw: options[:raw])
+        return unless usable?(entry, name, options)
+        return (entry if lease.state == "stale" && Time.now.to_f - entry.expires_at <= options[:race_condition_ttl].to_f) if entry.expired?
+
+        local_cache&.write_entry(lease.key, KEEPS_ENTRIES ? entry.dup : lease.payload) if lease.state == "hit"
+        entry
+      end
+
+      # Nil if this caller is to load the value.
+      def await_entry(lease, name, options)
+        loop do
+          lease.ask
+          entry = leased_entry(lease, name, options) || replace_unusable(lease, name, options)
+          return entry if entry || lease.token || lease.state.nil? || !lease.pause(@wait)
+        end
+      end
+
+      # The version and the expiry are inside the entry, so the server's hit can be a miss. Returns an entry that has come meanwhile.
+      def replace_unusable(lease, name, options)
+        return unless lease.state == "hit"
+
+        seen = lease.payload
+        lease.ask(refresh: true)
+        if lease.token && lease.payload && lease.payload != seen
+          entry = deserialize_entry(lease.payload, raw: options[:raw])
+          return entry.tap { lease.release } if usable?(entry, name, options) && !entry.expired?
+        end
+        leased_entry(lease, name, options)
+      end
+
+      # The values that are there. The leases of the others are taken if they are free.
+      def read_leased(leases, options)
+        entries = leases.to_h { |name, lease| [name, local_entry(lease.key, name, options)] }.compact
+        remote = leases.except(*entries.keys)
+        remote.values.zip(send_all(remote.values.map(&:request))) { |lease, reply| lease.receive(reply) }
+        remote.each { |name, lease| entries[name] = leased_entry(lease, name, options) || replace_unusable(lease, name, options) }
+        entries.compact.transform_values(&:value)
+      end
+
+      def send_all(commands)
+        return commands.map { |words| send_command(words) } if commands.size < 2 || cluster? || distributed?
+
+        failsafe(:fetch_multi, returning: []) do
+          redis.with { |client| client.pipelined { |pipeline| commands.each { |words| pipeline.call(*words) } } }
+        end
+      end
+
+      def generate(lease, name, options)
+        options = options.dup
+        value = instrument(:generate, KEEPS_ENTRIES ? name : lease.key, options) do
+          Cache.const_defined?(:WriteOptions) ? yield(name, WriteOptions.new(options)) : yield(name)
+        end
+        if value.nil? && options[:skip_nil]
+          lease.release(uncached: true)
+        else
+          write(name, value, options.merge(coronet_lease: lease))
+          lease.release(uncached: lease.waited?)
+        end
+        value
+      end
+
+      def write_entry(key, entry, coronet_lease: nil, tags: nil, **options)
+        names = tag_names(tags, options)
+        return super(key, entry, **options) if coronet_lease.nil? && names.empty?
+        raise ArgumentError, "an entry can have #{TAGS_MAX} tags at most" if names.size > TAGS_MAX
+
+        local_cache&.delete_entry(key)
+        payload = KEEPS_ENTRIES ? serialize_entry(entry, raw: options[:raw]) : serialize_entry(entry, **options)
+        ttl = options[:expires_in] || (entry.expires_at && (entry.expires_at - Time.now.to_f))
+        stale = options[:raw] ? 0 : options[:race_condition_ttl].to_f
+        arguments = ttl ? ["PX", [millis(ttl.to_f + stale), 1].max] : []
+        arguments.push("SOFT", [millis(ttl), 1].max) if ttl && stale.positive? && coronet_lease
+        arguments.push("TAGS", *names) unless names.empty?
+        return coronet_lease.store(payload, arguments) if coronet_lease
+        raise ArgumentError, "unless_exist cannot be combined with tags" if options[:unless_exist]
+
+        send_command(["TAG.SET", key, payload, *arguments]) == "OK"
+      end
+
+      # MGET, MSET and DEL cannot span the slots of a cluster, and MSET takes no tags.
+      def read_multi_entries(names, **options)
+        return super unless cluster?
+
+        entries = names.to_h { |name| [name, read_entry(normalize_key(name, options), **options)] }
+        entries.select { |name, entry| usable?(entry, name, options) && !entry.expired? }.transform_values(&:value)
+      end
+
+      def write_multi_entries(entries, **options)
+        return super unless cluster? || options[:tags]
+
+        entries.each { |key, entry| write_entry(key, entry, **options) }
+      end
+
+      def delete_multi_entries(keys, **options)
+        cluster? ? keys.count { |key| [true, 1].include?(delete_entry(key, **options)) } : super
+      end
+
+      def tag_names(tags, options)
+        Array.wrap(tags).flatten.map do |tag|
+          name = namespace_key(expanded_key(tag), options).to_s
+          TAG_BYTES.cover?(name.bytesize) ? name : raise(ArgumentError, "a tag must have 1 to #{TAG_BYTES.end} bytes")
+        end
+      end
+
+      def open_transaction(database)
+        database ||= ::ActiveRecord::Base if defined?(::ActiveRecord::Base)
+        return unless database&.connected?
+
+        connection = database.connection_pool.active_connection?
+        connection if connection&.current_transaction&.joinable?
+      end
+
+      def invalidate(names, soft)
+        # A last word SOFT is the option, unless it is the only word.
+        ambiguous, plain = names.partition { |name| !soft && name.casecmp?("SOFT") }
+        [plain, *ambiguous.map { |name| [name] }].reject(&:empty?).each do |group|
+          redis.with do |client|
+            (distributed? ? client.nodes : [client]).each { |node| insist(node, ["TAG.INVALIDATE", *group, *("SOFT" if soft)]) }
+          end
+        end
+      ensure
+        local_cache&.clear
+      end
+
+      def insist(client, words, attempt = 1)
+        client.call(*words)
+      rescue ::Redis::BaseError => e
+        raise if attempt == INVALIDATION_ATTEMPTS || (e.is_a?(::Redis::CommandError) && !e.message.start_with?("PARTIAL"))
+
+        sleep(0.1 * attempt)
+        insist(client, words, attempt + 1)
+      end
+
+      def cluster? = client_kind == :cluster
+      def distributed? = client_kind == :distributed
+
+      def client_kind
+        @client_kind ||= failsafe(:connect) do
+          redis.with do |client|
+            next :distributed if client.respond_to?(:node_for)
+
+            [client, client._client].any? { |each| each.class.name.include?("Cluster") } ? :cluster : :single
+          end
+        end
+      end
+
+      def millis(seconds) = (seconds.to_f * 1000).ceil
+    end
+  end
+end

@@ -1,0 +1,125 @@
+# frozen_string_literal: true
+
+# Rails's cache on the installed coronet-cache.
+#
+#   rails_app.rb URL node|cluster checks CLOSED_PORT
+#   rails_app.rb URL node|cluster herd DATABASE_URL KEY REQUESTS
+require "logger"
+require "net/http"
+require "securerandom"
+require "active_support/all"
+require "coronet/cache"
+
+URL, KIND, MODE, *ARGUMENTS = ARGV.slice!(0..)
+
+# A caller that waits for a lease in vain makes the test time out. The pool is smaller than any herd.
+def store(url = URL, **options)
+  location = KIND == "cluster" ? { cluster: [url] } : { url: url }
+  patience = { lease: 600, wait: 600, read_timeout: 60, pool_size: 2, pool_timeout: 60 }
+  ActiveSupport::Cache.lookup_store(:coronet_store, namespace: "shop", **patience, **location, **options)
+end
+
+def together(count = 10, &task) = Array.new(count) { |index| Thread.new(index, &task) }.map(&:value)
+
+CACHE = store(error_handler: ->(exception:, **) { abort exception.full_message })
+if MODE == "herd"
+  database, key, requests = ARGUMENTS
+  puts together(requests.to_i) { CACHE.fetch(key) { Net::HTTP.get(URI(database)) } }
+  exit
+end
+
+require "active_record"
+require "minitest/autorun"
+ActiveRecord::Base.establish_connection(adapter: "sqlite3", database: ":memory:")
+
+# What the store promises.
+class Checks < Minitest::Test
+  def setup
+    @key = SecureRandom.hex
+    @queries = Queue.new
+  end
+
+  def query(value = "row")
+    @queries << value
+    sleep 0.05
+    value
+  end
+
+  def test_values
+    [nil, false, "", "\xff".b * 100_000, { a: [1] }].each_with_index do |value, index|
+      assert_equal [value] * 2, [CACHE.fetch([@key, index]) { value }, CACHE.fetch([@key, index]) { flunk }]
+    end
+    CACHE.fetch(@key, raw: true) { 1 }
+    assert_equal 2, CACHE.increment(@key)
+    assert_equal %w[new new], [CACHE.fetch(@key, force: true) { "new" }, CACHE.read(@key)]
+  end
+
+  def test_a_load_that_is_invalidated_is_returned_and_not_stored
+    %i[delete invalidate_tags].each do |action|
+      CACHE.with_local_cache do
+        assert_equal("old", CACHE.fetch(@key, tags: [@key]) { "old".tap { CACHE.send(action, @key) } })
+        assert_nil CACHE.read(@key)
+      end
+    end
+  end
+
+  def test_a_failed_skipped_or_nested_load_keeps_nobody_waiting
+    assert_raises(KeyError) { CACHE.fetch(@key) { raise KeyError } }
+    assert_raises(KeyError) { CACHE.fetch_multi(@key, "#{@key}2") { raise KeyError } }
+    assert_equal("inner+outer", CACHE.fetch("#{@key}2") { "#{CACHE.fetch("#{@key}2") { 'inner' }}+outer" })
+    assert_equal([nil] * 10, together { CACHE.fetch(@key, skip_nil: true) { query(nil) } })
+    refute CACHE.exist?(@key)
+  end
+
+  def test_a_new_version_is_loaded_once_and_the_old_one_is_not_served
+    CACHE.fetch(@key, version: 1) { "old" }
+    assert_equal(["row"] * 10, together { CACHE.fetch(@key, version: 2) { query } })
+    assert_equal 1, @queries.size
+  end
+
+  def test_race_condition_ttl_serves_the_old_value_during_the_reload
+    options = { expires_in: 0.2, race_condition_ttl: 600 }
+    CACHE.fetch(@key, options) { "old" }
+    sleep 0.02 while (value = CACHE.fetch(@key, options) { together(2) { CACHE.fetch(@key, options) { flunk } } }) == "old"
+    assert_equal %w[old old], value
+  end
+
+  def test_fetch_multi_loads_each_key_once_in_any_order
+    keys = Array.new(5) { |index| "#{@key}#{index}" }
+    CACHE.write(keys[0], "old", version: 1)
+    together do |index|
+      names = keys.rotate(index)
+      assert_equal names.zip(names), CACHE.fetch_multi(*names, version: 2, tags: [@key]) { |name| query(name) }.to_a
+    end
+    assert_equal [5, 5], [@queries.size, CACHE.read_multi(*keys).size]
+    CACHE.invalidate_tags(@key)
+    assert_empty CACHE.read_multi(*keys)
+    CACHE.write_multi(keys.index_with(1))
+    assert_equal 5, CACHE.delete_multi(keys)
+  end
+
+  def test_tags_are_invalidated_at_commit_and_not_at_rollback
+    CACHE.write(@key, "old", tags: [@key])
+    CACHE.with_local_cache do
+      ActiveRecord::Base.transaction do
+        ActiveRecord::Base.transaction(requires_new: true) { CACHE.invalidate_tags(@key) || raise(ActiveRecord::Rollback) }
+      end
+      ActiveRecord::Base.transaction do
+        ActiveRecord::Base.transaction(requires_new: true) { CACHE.invalidate_tags(@key) }
+        assert_equal ["old"] * 2, Array.new(2) { CACHE.fetch(@key) { flunk } }
+      end
+      assert_equal("new", CACHE.fetch(@key) { "new" })
+    end
+  end
+
+  def test_a_soft_invalidation_serves_the_old_value_during_the_reload
+    CACHE.fetch(@key, tags: @key) { "old" }
+    CACHE.invalidate_tags(@key, soft: true)
+    assert_equal(["old"], CACHE.fetch(@key) { together(1) { CACHE.fetch(@key) { flunk } } })
+  end
+
+  def test_the_block_runs_when_the_cache_is_down
+    down = store("redis://127.0.0.1:#{ARGUMENTS[0]}")
+    assert_equal ["row", { "a" => "A", "b" => "B" }], [down.fetch(@key) { "row" }, down.fetch_multi("a", "b", &:upcase)]
+  end
+end

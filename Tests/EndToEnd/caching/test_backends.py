@@ -1,0 +1,79 @@
+"""The Python package and the Ruby gem of Backends/, built and installed outside the checkout, under the real frameworks."""
+
+import contextlib
+import os
+import shutil
+import socket
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from support import programs
+from support.stampede import Database, entrance, fresh_keys
+from support.waiting import wait_for
+
+BACKENDS = Path(__file__).parents[3] / "Backends"
+CLIENTS = Path(__file__).parent / "backend_clients"
+
+
+@pytest.fixture(scope="module", params=["node", "proxy", "cluster"])
+def cache(request):
+    """The servers, and the arguments that tell an application about them."""
+    with entrance("2cores" if request.param == "node" else "proxy") as servers:
+        front = servers.nodes[0] if request.param == "cluster" else servers.front
+        yield servers, [f"redis://127.0.0.1:{front.port}", request.param]
+
+
+@pytest.fixture(scope="session")
+def django(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("wheel")
+    source = shutil.copytree(BACKENDS / "python", folder / "source")
+    subprocess.run([sys.executable, "-m", "flit_core.wheel", "--outdir", folder, source], check=True, timeout=120)
+    install = [sys.executable, "-m", "pip", "install", "--quiet", "--no-index", "--no-deps", "--target", folder / "site"]
+    subprocess.run([*install, *folder.glob("*.whl")], check=True, timeout=120)
+    return [sys.executable, CLIENTS / "django_app.py"], {"PYTHONPATH": str(folder / "site")}
+
+
+@pytest.fixture(scope="session")
+def rails(tmp_path_factory):
+    programs.require("ruby")
+    folder = tmp_path_factory.mktemp("gem")
+    source = shutil.copytree(BACKENDS / "ruby", folder / "source")
+    environment = {"GEM_HOME": str(folder / "gems")}
+    for words in (["build", "coronet-cache.gemspec", "--output", "built.gem"], ["install", "--local", "--no-document", "built.gem"]):
+        subprocess.run(["gem", *words], cwd=source, env={**os.environ, **environment}, check=True, timeout=120)
+    return ["ruby", CLIENTS / "rails_app.rb"], environment
+
+
+@pytest.fixture(params=["django", "rails"])
+def launch(request, cache, tmp_path):
+    command, environment = request.getfixturevalue(request.param)
+    with contextlib.ExitStack() as stack:
+        def launch(*arguments):
+            process = stack.enter_context(subprocess.Popen(
+                list(map(str, [*command, *cache[1], *arguments])), cwd=tmp_path, stdout=subprocess.PIPE, text=True,
+                env={**os.environ, **environment, "no_proxy": "127.0.0.1"}))
+            stack.callback(process.kill)
+            return process
+        yield launch
+
+
+def test_the_framework_checks_pass(launch):
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        process = launch("checks", closed.getsockname()[1])
+        output = process.communicate(timeout=150)[0]
+    assert process.returncode == 0, output
+
+
+def test_200_requests_of_two_processes_make_one_query(cache, launch):
+    servers, key = cache[0], "herd:" + fresh_keys(1)[0]
+    busy = servers.count("lease_busy_replies")
+    with Database() as database:
+        processes = [launch("herd", database.url, key, 100) for _ in range(2)]
+        wait_for(lambda: database.queries and servers.count("lease_busy_replies") - busy >= 1000, seconds=90)
+        database.finish.set()
+        assert [word for process in processes for word in process.communicate(timeout=120)[0].split()] == ["row"] * 200
+        assert len(database.queries) == 1
