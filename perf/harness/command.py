@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, NoReturn
 
-from . import lineup, results, scenario, servers, table
+from . import lineup, results, scenario, servers, table, targets
 from .session import FAILURES, Run
 
 
@@ -51,15 +51,16 @@ def publish(name: str, text: str) -> None:
     page.write_text(whole)
 
 
-def perform(run: Run, out: Path | None = None) -> int:
-    """Measures, writes the result and prints its tables. Returns the exit status."""
+def perform(run: Run, out: Path | None = None, checks_targets: bool = False) -> int:
+    """Measures, writes the result and prints its tables. Returns the exit status; with `checks_targets`, a missed target fails too."""
     path = out or servers.ROOT / ".build-perf" / time.strftime("%Y%m%d-%H%M%S.json")
     result = run.perform(save=lambda so_far: results.write(so_far, path))
     print(table.whole(result))
     print(f"\nwritten to {path}")
     for failure in run.failures:
         print(f"{sys.argv[0]}: {failure}", file=sys.stderr)
-    return 1 if run.failures else 0
+    has_missed = checks_targets and any(row[-1] != "met" for row in targets.rows(result)[1])
+    return int(bool(run.failures) or has_missed)
 
 
 def node_parser(description: str) -> argparse.ArgumentParser:

@@ -1,7 +1,10 @@
 """Stores an exact number of keys of an exact size, without the load generator: for what is counted in bytes or is due at a
 moment."""
 
+import itertools
 import socket
+from collections.abc import Iterable, Sequence
+from typing import Any
 
 BATCH_KEYS = 10_000
 BATCH_BYTES = 4 << 20
@@ -20,6 +23,15 @@ def fill(server, count: int, value_size: int, expires_at: int = 0, prefix: bytes
             numbers = range(start, min(start + batch, count))
             connection.sendall(b"".join([b"%b%b%0*d%b" % (head, prefix, width, number, tail) for number in numbers]) + question)
             _wait_for(connection, answer)
+
+
+def send(server: Any, commands: Iterable[Sequence[object]], batch: int = 1000) -> None:
+    """Pipelines any commands, `batch` at a time. An error reply raises."""
+    left = iter(commands)
+    with server.connect(timeout=TIMEOUT_SECONDS) as connection:
+        while part := list(itertools.islice(left, batch)):
+            if errors := [reply for reply in connection.pipeline(part) if reply.startswith(b"-")]:
+                raise RuntimeError(f"{server.name} refused a command: {errors[0]!r}")
 
 
 def _wait_for(connection, answer: bytes):

@@ -4,14 +4,19 @@ from . import lineup, stats
 from .results import Result
 
 CPU = "cpuMicrosPerOperation"
-# Kind -> the metric that a target limits, and its name. A cost's target is a ratio to the best peer.
-LIMITED = {"cost": (CPU, "CPU / best peer"), "steady": ("latencyMicrosP99", "p99 µs"), "memory": ("usedBytesPerKey", "used B/key")}
+# Kind -> the metric that a target limits, and its name. A cost's target is a ratio to the best peer, as is one with `of-best-peer`.
+LIMITED = {"cost": (CPU, "CPU"), "steady": ("latencyMicrosP99", "p99 µs"), "memory": ("usedBytesPerKey", "used B/key")}
 
 
-def best_peer(result: Result, scenario: str, cell: str) -> str:
-    """The peer with the lowest median CPU time per operation, or "" if none was measured."""
-    costs = {name: stats.median(values.values()) for name in lineup.PEERS if (values := result.values(scenario, cell, name, CPU))}
+def best_peer(result: Result, scenario: str, cell: str, metric: str = CPU) -> str:
+    """The peer with the lowest median, or "" if none was measured."""
+    costs = {name: stats.median(values.values()) for name in lineup.PEERS if (values := result.values(scenario, cell, name, metric))}
     return min(costs, key=lambda name: costs[name], default="")
+
+
+def _is_ratio(result: Result, scenario: str, cell: str) -> bool:
+    described = result.scenarios[scenario]
+    return described["kind"] == "cost" or any(each["options"].get("of-best-peer") for each in described["cells"] if each["name"] == cell)
 
 
 def figure(result: Result, scenario: str, cell: str, server: str) -> float | None:
@@ -19,8 +24,8 @@ def figure(result: Result, scenario: str, cell: str, server: str) -> float | Non
     metric, _ = LIMITED[result.scenarios[scenario]["kind"]]
     values = result.values(scenario, cell, server, metric)
     found = list(values.values())
-    if metric == CPU:
-        found = stats.paired_ratios(values, result.values(scenario, cell, best_peer(result, scenario, cell), CPU))
+    if _is_ratio(result, scenario, cell):
+        found = stats.paired_ratios(values, result.values(scenario, cell, best_peer(result, scenario, cell, metric), metric))
     return stats.median(found) if found else None
 
 
@@ -34,7 +39,8 @@ def rows(result: Result) -> tuple[list[str], list[list[str]]]:
                 continue
             figures = [figure(result, name, cell["name"], build) for build in builds]
             texts = ["-" if each is None else f"{each:.2f}" for each in figures]
-            found.append([cell["name"], LIMITED[scenario["kind"]][1], *texts, f"{limit:g}", _verdict(result, name, cell["name"], limit)])
+            title = LIMITED[scenario["kind"]][1] + " / best peer" * _is_ratio(result, name, cell["name"])
+            found.append([cell["name"], title, *texts, f"{limit:g}", _verdict(result, name, cell["name"], limit)])
     return ["", "figure", *builds, "at most", "verdict"], found
 
 

@@ -54,6 +54,15 @@ def test_cores(script):
     assert hops["core ports"] < hops["one port"]
 
 
+def test_data_types():
+    sizes = "--repeats 1 --requests 1600 --elements 1000".split()
+    line = [sys.executable, servers.ROOT / "perf/data-types", "--coronet", settings.CORONET, "--peers", settings.REDIS, *sizes]
+    done = subprocess.run(line, stdout=subprocess.PIPE, text=True)
+    verdicts = [row.split("|")[-2].strip() for row in done.stdout.partition("### Targets")[2].splitlines() if "/ best peer" in row]
+    assert len(verdicts) == 15 and set(verdicts) <= {"met", "MISSED"}
+    assert done.returncode == ("MISSED" in verdicts)
+
+
 def test_eviction_resident(script):
     (measured,) = script("eviction resident --seconds 5 --megabytes 32 --cores 1 --policy allkeys-lfu --servers coronet").measurements
     assert measured.metrics["limitBytes"] == 32 << 20 and measured.metrics["evictedKeys"] > 0
