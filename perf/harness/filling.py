@@ -31,7 +31,7 @@ def send(server: Any, commands: Iterable[Sequence[object]], batch: int = 1000) -
     with server.connect(timeout=TIMEOUT_SECONDS) as connection:
         while part := list(itertools.islice(left, batch)):
             if errors := [reply for reply in connection.pipeline(part) if reply.startswith(b"-")]:
-                raise RuntimeError(f"{server.name} refused a command: {errors[0]!r}")
+                raise RuntimeError(f"the server refused a command: {errors[0]!r}")
 
 
 def _wait_for(connection, answer: bytes):

@@ -8,6 +8,7 @@ import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
+from ..background import beside
 from ..load import KEY_DIGITS, KEY_PREFIX
 from ..scenario import Load
 from ..servers import Contender
@@ -124,19 +125,14 @@ def probe_lag(rig: Rig, primary: Contender, replica: Contender, load: Load, rate
 def full_sync(rig: Rig, binary: str) -> Metrics:
     """The time from REPLICAOF until the link is up, and the primary's peak extra memory, while keys are overwritten."""
     load = Load(keys=rig.sync_megabytes * 1_000_000 // SYNC_VALUE_BYTES, value_size=str(SYNC_VALUE_BYTES))
-    done = threading.Event()
-    with _pair(binary) as (primary, replica), ThreadPoolExecutor() as pool:
+    with _pair(binary) as (primary, replica):
         rig.generator.populate(primary, load)
         before = primary.rss()
         primary.forget_peak()
-        writing = pool.submit(_overwrite, primary, load.keys, done)
-        began = time.monotonic()
-        try:
+        with beside(_overwrite, primary, load.keys):
+            began = time.monotonic()
             follow(replica, primary)
             seconds = time.monotonic() - began
-        finally:
-            done.set()
-        writing.result()
         extra = max(0, primary.peak_rss() - before) + _fork_bytes(primary)
         if ask(primary, "DBSIZE") != str(load.keys):
             raise RuntimeError(f"the primary does not hold exactly {load.keys} keys")

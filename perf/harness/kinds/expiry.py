@@ -4,9 +4,11 @@ they answered, what does the server spend, and how soon is the memory back?"""
 import math
 import threading
 import time
+from typing import Any
 
 from .. import filling
-from ..results import Measurement
+from ..background import beside
+from .common import each_alone
 
 POLL_SECONDS = 0.05
 # The load is under way when the keys fall due.
@@ -17,15 +19,8 @@ SPARE = 1.5
 starts_own = True
 
 
-def measure(scenario, cells, servers, run):
-    for cell in cells:
-        for server in servers:
-            with server:
-                metrics = _measure(server, cell, run)
-            yield Measurement(scenario.name, cell.name, server.name, run.repetition, metrics, {})
-
-
-def _measure(server, cell, run) -> dict:
+@each_alone
+def measure(server, cell, run) -> dict:
     keys, size, rate = cell.options["keys"], int(cell.load.value_size), cell.options["rate"]
     run.generator.populate(server, cell.load)
     staying = server.key_count()
@@ -36,18 +31,19 @@ def _measure(server, cell, run) -> dict:
     if left < 0:
         raise RuntimeError(f"{server.name} was filled {-left:.1f} s too late: the machine slowed down meanwhile")
     time.sleep(left)
-    with _Watch(server, staying, due) as watch:
+    with beside(_watch, server, staying, due) as watch:
         storm, _ = run.generator.measure(server, cell.load, cell.load.seconds, rate=rate)
+    remaining, reclaimed_after = watch.result()
     metrics = {
         "quietMicrosP99": quiet["latencyMicrosP99"], "quietMicrosMax": quiet["latencyMicrosMax"],
         "stormMicrosP99": storm["latencyMicrosP99"], "stormMicrosMax": storm["latencyMicrosMax"],
         "cpuMicrosPerExpiredKey": (storm["cpuMicrosPerOperation"] - quiet["cpuMicrosPerOperation"])
         * storm["operationsPerSecond"] * cell.load.seconds / keys,
-        "leftShare": watch.left / keys,
+        "leftShare": remaining / keys,
         "unsentShare": storm["unsentShare"],
     }
-    if watch.reclaimed_after is not None:
-        metrics["reclaimedAfterSeconds"] = watch.reclaimed_after
+    if reclaimed_after is not None:
+        metrics["reclaimedAfterSeconds"] = reclaimed_after
     return metrics
 
 
@@ -58,37 +54,12 @@ def _fill_seconds(server, keys: int, size: int) -> float:
     return (time.monotonic() - began) * 10 * SPARE + 2
 
 
-class _Watch:
-    """Asks for the number of keys until only those that stay are left; a server may leave them until they are asked for."""
-
-    def __init__(self, server, staying: int, due: float):
-        self.server, self.staying, self.due = server, staying, due
-        self.reclaimed_after = None
-        self.left = None
-        self._failure = None
-        self._ended = threading.Event()
-        self._thread = threading.Thread(target=self._run, daemon=True)
-
-    def __enter__(self):
-        self._thread.start()
-        return self
-
-    def __exit__(self, *_):
-        self._ended.set()
-        self._thread.join(10)
-        if self._failure:
-            raise self._failure
-
-    def _run(self):
-        try:
-            while not self._ended.is_set() and self.reclaimed_after is None:
-                self._look()
-                self._ended.wait(POLL_SECONDS)
-            self._look()
-        except Exception as failure:  # carried to the thread that waits for it
-            self._failure = failure
-
-    def _look(self):
-        self.left = max(0, self.server.key_count() - self.staying)
-        if not self.left and time.time() >= self.due and self.reclaimed_after is None:
-            self.reclaimed_after = time.time() - self.due
+def _watch(server: Any, staying: int, due: float, done: threading.Event) -> tuple[int, float | None]:
+    """How many expired keys are left, and after how many seconds none was. A server may leave them until they are asked for."""
+    while True:
+        is_last = done.wait(POLL_SECONDS)
+        left = max(0, server.key_count() - staying)
+        if not left and time.time() >= due:
+            return 0, time.time() - due
+        if is_last:
+            return left, None

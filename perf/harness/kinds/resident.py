@@ -3,13 +3,13 @@
 import random
 import threading
 import time
-from collections.abc import Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from typing import Any
 
-from ..results import Measurement
-from ..scenario import Cell, Scenario
+from ..background import beside
+from ..scenario import Cell
 from ..servers import Contender
+from .common import each_alone
 
 WRITERS = 2
 BATCH = 64
@@ -20,27 +20,16 @@ LIMIT_BYTES_PER_KEY = 2000
 starts_own = True
 
 
-def measure(scenario: Scenario, cells: Sequence[Cell], servers: Sequence[Contender], run: Any) -> Iterator[Measurement]:
-    for cell in cells:
-        for server in servers:
-            with server:
-                metrics = _measure(server, cell.load.seconds)
-            yield Measurement(scenario.name, cell.name, server.name, run.repetition, metrics)
-
-
-def _measure(server: Contender, seconds: float) -> dict[str, float]:
+@each_alone
+def measure(server: Contender, cell: Cell, run: Any) -> dict[str, float]:
     limit = int(server.info("memory")["maxmemory"])
-    done = threading.Event()
     began, resident, used = time.monotonic(), 0, 0
-    with ThreadPoolExecutor() as pool:
-        writers = [pool.submit(_write, server, seed, limit // LIMIT_BYTES_PER_KEY, done) for seed in range(WRITERS)]
-        try:
-            while time.monotonic() - began < seconds:
-                resident, used = max(resident, server.rss()), max(used, server.used_memory())
-                # The sampling interval.
-                time.sleep(SAMPLE_SECONDS)
-        finally:
-            done.set()
+    with ExitStack() as stack:
+        writers = [stack.enter_context(beside(_write, server, seed, limit // LIMIT_BYTES_PER_KEY)) for seed in range(WRITERS)]
+        while time.monotonic() - began < cell.load.seconds:
+            resident, used = max(resident, server.rss()), max(used, server.used_memory())
+            # The sampling interval.
+            time.sleep(SAMPLE_SECONDS)
     return {
         "limitBytes": limit,
         "writtenBytesPerSecond": sum(writer.result()[0] for writer in writers) / (time.monotonic() - began),

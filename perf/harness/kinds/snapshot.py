@@ -8,9 +8,11 @@ import contextlib
 import shutil
 import threading
 import time
-from dataclasses import dataclass, field
+from dataclasses import dataclass
+from typing import Any
 
 from .. import machine, stats
+from ..background import beside
 from ..load import MACHINE_CORES
 from ..results import Measurement
 
@@ -67,20 +69,20 @@ def measure(scenario, cells, servers, run):
 
 def _measure(server, cell, run, control) -> dict:
     run.generator.populate(server, cell.load)
-    jobs = _Jobs(server, JOBS[cell.options["job"]])
-    _finish(server, jobs.job)
-    quiet, busy = [], []
+    job = JOBS[cell.options["job"]]
+    _finish(server, job)
+    quiet, busy, finished = [], [], []
     for _ in range(cell.options.get("pairs", 1)):
         control()
         quiet += _quiet(server, cell, run)
-        busy += _seconds("busy", server, cell, run, cell.load.seconds, jobs)
+        busy += _seconds("busy", server, cell, run, cell.load.seconds, beside(_repeat, server, job, finished))
     metrics = _medians(_calmer(quiet)) | _medians(_calmer(busy))
     data = cell.load.keys * int(cell.load.value_size)
-    seconds = sum(jobs.seconds) / len(jobs.seconds)
+    seconds = sum(took for took, _ in finished) / len(finished)
     return metrics | {
         "ratioOfP99": metrics["busyMicrosP99"] / metrics["quietMicrosP99"],
         "jobSeconds": seconds, "jobMegabytesPerSecond": data / seconds / 1e6,
-        "heldShare": max(jobs.held) / data,
+        "heldShare": max(held for _, held in finished) / data,
     }
 
 
@@ -142,43 +144,14 @@ def _files(server, job: Job) -> frozenset:
         return frozenset()
 
 
-@dataclass
-class _Jobs:
-    """One job after the other while the body runs. The last one ends before it is left. Can be entered again."""
-
-    server: object
-    job: Job
-    seconds: list = field(default_factory=list)
-    held: list = field(default_factory=list)
-    failure: Exception = None
-
-    def __enter__(self):
-        self.ended = threading.Event()
-        self.thread = threading.Thread(target=self._run, daemon=True)
-        self.thread.start()
-        return self
-
-    def __exit__(self, kind, *_):
-        self.ended.set()
-        self.thread.join(JOB_SECONDS_MAX)
-        if kind is None and self.failure:
-            raise self.failure
-
-    def _run(self):
-        try:
-            while not self.ended.is_set():
-                self._once()
-        except Exception as failure:  # carried to the thread that waits for it
-            self.failure = failure
-
-    def _once(self):
-        before = _files(self.server, self.job)
-        began = time.monotonic()
-        with self.server.connect(timeout=JOB_SECONDS_MAX) as client:
-            client.ask(self.job.command)
-        _finish(self.server, self.job, before)
-        facts = self.server.info("persistence")
-        if facts[self.job.status] != "ok":
-            raise RuntimeError(f"{self.server.name}: {self.job.command} failed: {self.server.log_end(5)}")
-        self.seconds.append(time.monotonic() - began)
-        self.held.append(int(facts[self.job.held]))
+def _repeat(server: Any, job: Job, finished: list[tuple[float, int]], done: threading.Event) -> None:
+    """One job after the other. Adds the seconds of each, and the bytes that it held, to `finished`."""
+    while not done.is_set():
+        before, began = _files(server, job), time.monotonic()
+        with server.connect(timeout=JOB_SECONDS_MAX) as client:
+            client.ask(job.command)
+        _finish(server, job, before)
+        facts = server.info("persistence")
+        if facts[job.status] != "ok":
+            raise RuntimeError(f"{server.name}: {job.command} failed: {server.log_end(5)}")
+        finished.append((time.monotonic() - began, int(facts[job.held])))

@@ -9,11 +9,11 @@ import threading
 import time
 import urllib.request
 from collections.abc import Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from typing import Any
 
 from .. import lineup
+from ..background import beside
 from ..distributed import rig
 from ..results import Measurement
 from ..scenario import Cell, Load, Scenario
@@ -46,18 +46,13 @@ def _measure(server: Contender, cell: Cell, run: Any, metrics_port: int) -> dict
     rate = cell.options["rate"]
     run.generator.run(server, cell.load, min(WARM_SECONDS, cell.load.seconds), rate)
     evicted = _evicted(server)
-    done = threading.Event()
-    with ThreadPoolExecutor() as pool:
-        beside = [pool.submit(_scrape, server, metrics_port, done)] if metrics_port else []
+    with contextlib.ExitStack() as stack:
         if "write-rate" in cell.options:
             writes = Load(mix="set=100", value_size=cell.load.value_size, keys=NEW_KEYS, connections=4, pipeline=8)
-            beside.append(pool.submit(run.generator.run, server, writes, cell.load.seconds + 1, cell.options["write-rate"]))
-        try:
-            metrics, report = run.generator.measure(server, cell.load, cell.load.seconds, rate=rate)
-        finally:
-            done.set()
-        for work in beside:
-            work.result()
+            stack.enter_context(beside(lambda _: run.generator.run(server, writes, cell.load.seconds + 1, cell.options["write-rate"])))
+        if metrics_port:
+            stack.enter_context(beside(_scrape, server, metrics_port))
+        metrics, report = run.generator.measure(server, cell.load, cell.load.seconds, rate=rate)
     evicted = _evicted(server) - evicted
     if not evicted and dict(cell.setup.directives).get("maxmemory", "0") != "0":
         raise RuntimeError(f"{server.name} evicted nothing in {cell.name}: the data fits in maxmemory")

@@ -15,8 +15,6 @@ from ..results import Measurement
 from ..scenario import Cell, Scenario
 from ..servers import Contender
 
-BATCH = 1000
-
 starts_own = True
 
 
@@ -32,8 +30,7 @@ def measure(scenario: Scenario, cells: Sequence[Cell], servers: Sequence[Contend
                     prefix, stored = cell.options["prefix"].encode(), cell.options["store"]
                     filling.fill(server, stored, int(cell.load.value_size), prefix=prefix, width=KEY_DIGITS)
                 numbers = random.Random(5).sample(range(stored), int(stored * cell.options.get("delete", 0)))
-                for first in range(0, len(numbers), BATCH):
-                    connection.pipeline([("DEL", b"%b%0*d" % (prefix, KEY_DIGITS, number)) for number in numbers[first : first + BATCH]])
+                filling.send(server, (("DEL", b"%b%0*d" % (prefix, KEY_DIGITS, number)) for number in numbers))
                 # The figure is how much memory has come back after this time.
                 time.sleep(cell.options.get("wait", 0))
                 used, resident = server.used_memory(), server.rss()
