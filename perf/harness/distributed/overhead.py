@@ -1,34 +1,64 @@
-"""What a single node pays for cluster mode and the journal."""
+"""What a single node pays for cluster mode, TLS, the Memcached protocol and the AOF."""
 
 import contextlib
+import copy
 import shutil
 import statistics
 
+from ..load import Generator
 from ..scenario import Load
-from ..servers import Contender
+from ..servers import Contender, Memcached
+from .report import Repetition
 from .rig import Metrics, Rig, form_cluster, node
+
+# Importing `servers` puts `support` on the path.
+from support.ports import free_port
+from support.tls import identity
 
 TURNS = 4
 
 
-def get_cost(rig: Rig, programs: dict[str, str]) -> dict[str, Metrics]:
+class _TLSGenerator(Generator):
+    def arguments(self, server: Contender, load: Load, amount: list[str], rate: float = 0) -> list[str]:
+        return [*super().arguments(server, load, amount, rate), *identity().flags]
+
+
+def get_cost(rig: Rig, programs: dict[str, str]) -> Repetition:
     """CPU time per GET, plain and as a cluster of one node. The baseline is a plain node in both comparisons."""
-    metrics: dict[str, Metrics] = {name: {} for name in programs}
     with contextlib.ExitStack() as stack:
         servers = {name: stack.enter_context(node(binary)) for name, binary in programs.items()}
-        clustered = {
-            f"{name} cluster": stack.enter_context(node(binary, cluster_enabled="yes"))
-            for name, binary in programs.items()
-            if name != "baseline"
+        for name in programs:
+            if name != "baseline":
+                servers[f"{name} cluster"] = stack.enter_context(node(programs[name], cluster_enabled="yes"))
+                form_cluster([servers[f"{name} cluster"]])
+        found = _get_costs(rig.generator, servers, rig.keys, rig.seconds)
+    return {
+        name: {
+            metric.replace("CPU us", f"CPU us, {mode}"): costs[metric]
+            for metric in found[name]
+            for mode, costs in (("plain", found[name]), ("cluster", found.get(f"{name} cluster", found[name])))
         }
-        for server in clustered.values():
-            form_cluster([server])
-        for pipeline in (1, 16):
-            found = cpu_micros(rig, servers | clustered, Load(mix="get=100", keys=rig.keys, pipeline=pipeline))
-            for name in programs:
-                metrics[name][f"CPU us, plain, pipeline {pipeline}"] = found[name]
-                metrics[name][f"CPU us, cluster, pipeline {pipeline}"] = found.get(f"{name} cluster", found[name])
-    return metrics
+        for name in programs
+    }
+
+
+def tls_cost(rig: Rig, programs: dict[str, str]) -> Repetition:
+    """CPU time of the whole process per GET, with TLS 1.3 and client certificates. The handshakes of each load count too."""
+    with contextlib.ExitStack() as stack:
+        targets = {}
+        for name, binary in programs.items():
+            port = free_port()
+            targets[name] = _through(stack.enter_context(node(binary, (0,), tls_port=port, **identity().directives)), port)
+        # Longer than the other loads, so that the handshakes weigh little.
+        return _get_costs(_TLSGenerator(rig.bench, rig.generator.cpus), targets, rig.keys, 8 * rig.seconds)
+
+
+def memcached_cost(rig: Rig, binary: str) -> Repetition:
+    """CPU time per text-protocol `get`, with one thread on CPU 0 for either server."""
+    port = free_port()
+    with node(binary, memcached_port=port) as coronet, Memcached("memcached", "/usr/bin/memcached") as memcached:
+        targets = {"coronet": _through(coronet, port, "memcached"), "memcached": memcached}
+        return _get_costs(rig.generator, targets, rig.keys, rig.seconds, unpipelined="unpipelined")
 
 
 def everysec(rig: Rig, binary: str) -> Metrics:
@@ -41,11 +71,25 @@ def everysec(rig: Rig, binary: str) -> Metrics:
     return {"operations/s": found["operationsPerSecond"], "CPU us": found["cpuMicrosPerOperation"]}
 
 
-def cpu_micros(rig: Rig, servers: dict[str, Contender], load: Load) -> dict[str, float]:
-    """Median CPU time per operation. The servers take short turns, so that drift of the machine affects them alike."""
-    samples: dict[str, list[float]] = {name: [] for name in servers}
-    for _ in range(TURNS):
-        for name, server in servers.items():
-            rig.generator.populate(server, load)
-            samples[name].append(rig.generator.measure(server, load, rig.seconds / TURNS)[0]["cpuMicrosPerOperation"])
-    return {name: statistics.median(found) for name, found in samples.items()}
+def _through(server: Contender, port: int, protocol: str = "resp2") -> Contender:
+    """The same process, as the load generator sees it on another of its ports."""
+    target = copy.copy(server)
+    target.port, target.protocol = port, protocol
+    return target
+
+
+def _get_costs(
+    generator: Generator, servers: dict[str, Contender], keys: int, seconds: float, unpipelined: str = "pipeline 1"
+) -> Repetition:
+    """Median CPU time per GET at pipelines 1 and 16. The servers take short turns, so that drift of the machine affects them alike."""
+    metrics: Repetition = {name: {} for name in servers}
+    for pipeline, label in ((1, unpipelined), (16, "pipeline 16")):
+        load = Load(mix="get=100", keys=keys, pipeline=pipeline)
+        samples: dict[str, list[float]] = {name: [] for name in servers}
+        for _ in range(TURNS):
+            for name, server in servers.items():
+                generator.populate(server, load)
+                samples[name].append(generator.measure(server, load, seconds / TURNS)[0]["cpuMicrosPerOperation"])
+        for name, found in samples.items():
+            metrics[name][f"CPU us, {label}"] = statistics.median(found)
+    return metrics

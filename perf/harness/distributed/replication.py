@@ -5,7 +5,7 @@ import math
 import random
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 from ..background import beside
@@ -35,18 +35,22 @@ def _pair(binary: str) -> Iterator[tuple[Contender, Contender]]:
 
 
 def set_cost(rig: Rig, binary: str) -> Metrics:
-    """The primary's CPU time per SET, counted until the replica has applied the last one."""
-    metrics = {}
     with _pair(binary) as (primary, replica):
         follow(replica, primary)
-        for pipeline in (1, 16):
-            load = Load(mix="set=100", keys=rig.keys, pipeline=pipeline)
-            rig.generator.populate(primary, load)
-            caught_up(replica, primary)
-            before = primary.cpu_seconds()
-            report = rig.generator.run(primary, load, rig.seconds)
-            caught_up(replica, primary)
-            metrics[f"CPU us, pipeline {pipeline}"] = (primary.cpu_seconds() - before) / report["operations"] * 1e6
+        return set_micros(rig, primary, lambda: caught_up(replica, primary))
+
+
+def set_micros(rig: Rig, writer: Contender, drain: Callable[[], None]) -> Metrics:
+    """The writing node's CPU time per SET, counted until `drain` returns: the other side has applied the last one then."""
+    metrics = {}
+    for pipeline in (1, 16):
+        load = Load(mix="set=100", keys=rig.keys, pipeline=pipeline)
+        rig.generator.populate(writer, load)
+        drain()
+        before = writer.cpu_seconds()
+        report = rig.generator.run(writer, load, rig.seconds)
+        drain()
+        metrics[f"CPU us, pipeline {pipeline}"] = (writer.cpu_seconds() - before) / report["operations"] * 1e6
     return metrics
 
 
