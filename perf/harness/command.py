@@ -3,7 +3,6 @@
 import argparse
 import importlib.util
 import os
-import re
 import signal
 import sys
 import time
@@ -12,6 +11,7 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 from . import lineup, results, scenario, servers, table, targets
+from .marks import with_part
 from .session import FAILURES, Run
 
 
@@ -44,11 +44,7 @@ def verdicts(rows: Sequence[tuple[str, str, str, bool]]) -> int:
 def publish(name: str, text: str) -> None:
     """Replaces the part of docs/performance.md that perf/NAME writes."""
     page = servers.ROOT / "docs/performance.md"
-    begin, end = f"<!-- {name}: written by perf/{name} -->", f"<!-- end of {name} -->"
-    whole, found = re.subn(f"(?s){begin}.*{end}", lambda _: f"{begin}\n\n{text}\n\n{end}", page.read_text())
-    if not found:
-        raise RuntimeError(f"{page} lacks the lines {begin} and {end}")
-    page.write_text(whole)
+    page.write_text(with_part(page.read_text(), name, text, script=name))
 
 
 def perform(run: Run, out: Path | None = None, checks_targets: bool = False) -> int:

@@ -1,11 +1,11 @@
 """The parts of the README and the manual that `perf/headline` writes, all from one result."""
 
-import re
 import statistics
 from pathlib import Path
 
 from . import capacity, results, table, targets
 from .load import is_bound_by_generator
+from .marks import with_part
 from .results import Result
 from .servers import ROOT
 
@@ -142,15 +142,6 @@ PAGES = {
     "docs/capacity.md": {"inputs": inputs, "example": example},
     "perf/results.md": {"figures": table.whole},
 }
-
-
-def with_part(page: str, name: str, part: str) -> str:
-    """The page's text with `part` between its marks."""
-    begin, end = f"<!-- {name}: written by perf/headline -->", f"<!-- end of {name} -->"
-    text, found = re.subn(f"(?s){begin}.*{end}", lambda _: f"{begin}\n\n{part}\n\n{end}", page)
-    if not found:
-        raise RuntimeError(f"a page lacks the lines {begin} and {end}")
-    return text
 
 
 def write(result: Result, root: Path) -> None:

@@ -3,10 +3,10 @@
 from pathlib import Path
 
 from . import table
+from .marks import with_part
 from .results import Result
 
 PERF = Path(__file__).resolve().parents[1]
-BEGIN, END = "<!-- figures: written by perf/headline -->", "<!-- end of figures -->"
 CHARTS = {"latency": "Latency against load", "cpu": "CPU time per operation by server"}
 
 
@@ -18,8 +18,4 @@ def update(result: Result, charts: dict, readme: Path = PERF / "results.md", fol
         if name in charts:
             (folder / f"{name}.svg").write_text(charts[name])
             pictures.append(f"![{alternative}]({folder.name}/{name}.svg)")
-    before, _, rest = readme.read_text().partition(BEGIN)
-    _, found, after = rest.partition(END)
-    if not found:
-        raise ValueError(f"{readme.name} lacks the marks {BEGIN} and {END}")
-    readme.write_text("\n\n".join([before + BEGIN, *pictures, table.whole(result), END]) + after)
+    readme.write_text(with_part(readme.read_text(), "figures", "\n\n".join([*pictures, table.whole(result)])))

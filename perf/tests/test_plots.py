@@ -63,7 +63,7 @@ def test_a_name_in_an_svg_is_used_by_it_alone(drawn):
 
 def test_the_readme_is_renewed_between_its_marks(result, tmp_path):
     page = tmp_path / "README.md"
-    page.write_text(f"above\n\n{readme.BEGIN}\nold\n{readme.END}\n\nbelow\n")
+    page.write_text("above\n\n<!-- figures: written by perf/headline -->\nold\n<!-- end of figures -->\n\nbelow\n")
     readme.update(result(), {"cpu": "<svg/>"}, page, tmp_path / "charts")
     text = page.read_text()
     assert text.startswith("above\n") and text.endswith("below\n") and "old" not in text
@@ -74,7 +74,7 @@ def test_the_readme_is_renewed_between_its_marks(result, tmp_path):
 def test_a_readme_without_marks_is_left_alone(result, tmp_path):
     page = tmp_path / "README.md"
     page.write_text("nothing\n")
-    with pytest.raises(ValueError, match="lacks the marks"):
+    with pytest.raises(RuntimeError, match="lacks the lines"):
         readme.update(result(), {}, page, tmp_path / "charts")
     assert page.read_text() == "nothing\n"
 

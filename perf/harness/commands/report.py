@@ -1,10 +1,10 @@
 """The cells of perf/commands as a result file, as text, and as the manual's section and chart."""
 
-import re
 from collections.abc import Callable
 from pathlib import Path
 
 from .. import machine, servers, table
+from ..marks import with_part
 from ..results import Measurement, Result
 from . import atomic, loads
 from .requests import CONNECTIONS, SIZES
@@ -15,7 +15,6 @@ BAR = 2.0
 # How much worse perf/compare lets one cell get, and a geometric mean. A cell's samples are short, so they scatter.
 CELL_BUDGET, MEAN_BUDGET = 0.75, 0.15
 CORE_NAMES = {1: "one core", 2: "two cores"}
-BEGIN, END = "<!-- commands: written by perf/commands -->", "<!-- end of commands -->"
 PAGE, CHART = "docs/performance.md", "perf/charts/commands.svg"
 
 
@@ -162,9 +161,6 @@ def chart(cells: list[Cell]) -> str:
 
 
 def publish(saved: Result, root: Path) -> None:
-    written = f"{BEGIN}\n\n{section(saved)}\n\n{END}"
-    page, found = re.subn(f"(?s){BEGIN}.*{END}", lambda _: written, (root / PAGE).read_text())
-    if not found:
-        raise RuntimeError(f"{PAGE} lacks the lines {BEGIN} and {END}")
+    page = with_part((root / PAGE).read_text(), "commands", section(saved), script="commands")
     (root / CHART).write_text(chart(cells_of(saved)))
     (root / PAGE).write_text(page)
