@@ -4,4 +4,5 @@ In reading order: `scenario` (what is measured, as data), `lineup` and `servers`
 `load` and `tools` (the load generators),
 `counters` (what the kernel counted), `kinds` (how each kind of scenario is measured), `session` (who takes turns when),
 `results` (the JSON file), `table`, `targets`, `comparison`, `budgets`, `charts`, `page`, `readme`, `published` (what is made of it).
+`command` is what the scripts share.
 """

@@ -4,6 +4,7 @@ import argparse
 import importlib.util
 import os
 import signal
+import subprocess
 import sys
 import time
 from collections.abc import Callable, Sequence
@@ -20,8 +21,8 @@ def main(body: Callable[[], int | None]) -> NoReturn:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     try:
         sys.exit(body())
-    except (results.ResultError, *FAILURES) as error:
-        sys.exit(f"perf/{Path(sys.argv[0]).name}: {error}")
+    except (results.ResultError, AssertionError, *FAILURES) as error:
+        sys.exit(f"perf/{os.path.relpath(sys.argv[0], servers.ROOT / 'perf')}: {error}")
 
 
 def require_matplotlib() -> None:
@@ -32,6 +33,12 @@ def require_matplotlib() -> None:
     if python.exists() and sys.prefix == sys.base_prefix:
         os.execv(python, [str(python), *sys.argv])
     raise RuntimeError("matplotlib is missing: run tuning/setup perf")
+
+
+def build(package: Path, product: str) -> str:
+    """Makes a release build, and returns the program's path."""
+    subprocess.run(["swift", "build", "-c", "release", "--package-path", package, "--product", product], check=True)
+    return str(package / ".build/release" / product)
 
 
 def verdicts(rows: Sequence[tuple[str, str, str, bool]]) -> int:

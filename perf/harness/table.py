@@ -1,5 +1,7 @@
 """A result as markdown tables, side by side: what perf/run prints and the README shows."""
 
+from collections.abc import Callable, Sequence
+
 from . import lineup, stats, targets
 from .load import is_bound_by_generator
 from .results import Result
@@ -225,6 +227,16 @@ def markdown(head: list, rows: list) -> str:
 
     rule = "|" + "|".join("-" * (width + 2) if index < min(texts, 2) else "-" * (width + 1) + ":" for index, width in enumerate(widths)) + "|"
     return "\n".join([line(head), rule, *(line(row) for row in rows)])
+
+
+def streamed(head: Sequence[str], texts: int = 1) -> Callable[..., None]:
+    """Prints a table's head, and returns a function that prints one row at once. Columns after the first `texts` hold numbers."""
+    def row(*cells: object) -> None:
+        print(f"| {' | '.join(map(str, cells))} |", flush=True)
+
+    row(*head)
+    print("|---" * texts + "|--:" * (len(head) - texts) + "|")
+    return row
 
 
 READING = """µs/op: CPU time of the server's threads per operation, median of the repetitions, ± half the distance between the quartiles.

@@ -7,7 +7,7 @@ from statistics import median
 Repetition = dict[str, dict[str, float]]
 
 SERVERS = ("coronet", "redis", "baseline")
-HEADING = "| scenario | metric | coronet | redis | baseline | target | measured (range) | verdict |\n" + "|---" * 8 + "|"
+HEAD = ("scenario", "metric", *SERVERS, "target", "measured (range)", "verdict")
 
 
 @dataclass(frozen=True)
