@@ -64,8 +64,13 @@ package struct WaitingReads<Request> {
         init(_ identity: [UInt8], _ request: Request) { (self.identity, self.request) = (identity, request) }
     }
 
+    private enum Subject {
+        case one(Question)
+        case many(WaitingKeys<Request>)
+    }
+
     private struct Read {
-        let question: Question
+        let subject: Subject
         let number: Int
         /// Of its miss; add `shift` for the offset in the output.
         let position: Int
@@ -84,6 +89,12 @@ package struct WaitingReads<Request> {
     private var reads: ArraySlice<Read> = []
     private var questions: [[UInt8]: Question] = [:]
     private var answerBytes = 0
+    /// Of all `MGET`s.
+    private var keyCount = 0
+    /// The reads numbered below this have stood behind one that waited.
+    private var waitedBelow = 0
+    /// Leases that an `MGET` has to give back before the next repeat is sent.
+    private var unwanted: [(request: Request, token: Int64)] = []
     private var nextNumber = 0
     private var shift = 0
     /// While the first read is being repeated: `nextNumber` at the time that was sent.
@@ -102,7 +113,7 @@ package struct WaitingReads<Request> {
     package mutating func add(
         _ report: MissReport, miss: Range<Int>, identity: [UInt8], at now: Int64, request: () -> Request
     ) -> Bool {
-        guard report.admitsWaiters, report.token == nil || !reads.isEmpty, reads.count < Self.countMax,
+        guard report.admitsWaiters, report.token == nil || isHeldUp, reads.count < Self.countMax,
             questions.count < Self.distinctMax || questions[identity] != nil
         else { return false }
         let question = questions[identity] ?? Question(identity, request())
@@ -110,16 +121,42 @@ package struct WaitingReads<Request> {
         question.readCount += 1
         reads.append(
             Read(
-                question: question, number: nextNumber, position: miss.lowerBound - shift, length: miss.count,
+                subject: .one(question), number: nextNumber, position: miss.lowerBound - shift,
+                length: miss.count,
                 arrival: now, deadline: now + report.waitMillis))
         nextNumber += 1
         return true
     }
 
+    /// An `MGET` has its reply at this offset of the output, now or later. Returns false if it is left as it is.
+    package mutating func add(_ keys: WaitingKeys<Request>, offset: Int, at now: Int64) -> Bool {
+        guard reads.count < Self.countMax, keyCount + keys.keyCount <= 4 * WaitingKeys<Request>.countMax
+        else { return false }
+        keyCount += keys.keyCount
+        reads.append(
+            Read(
+                subject: .many(keys), number: nextNumber, position: offset - shift, length: 0, arrival: now,
+                deadline: now))
+        nextNumber += 1
+        return true
+    }
+
+    private var isHeldUp: Bool {
+        if case .many(let keys) = reads.first?.subject, keys.hasWaited { return true }
+        return !questions.isEmpty
+    }
+
+    package mutating func takeUnwantedLeases() -> [(request: Request, token: Int64)] {
+        exchange(&unwanted, with: [])
+    }
+
     /// The request to send next, and until when it may wait. Nil while there is nothing to ask.
     package var nextRepeat: (request: Request, deadline: Int64)? {
         guard askedBelow == nil, let read = reads.first, !isAnswered(read) else { return nil }
-        return (read.question.request, read.deadline)
+        switch read.subject {
+        case .one(let question): return (question.request, read.deadline)
+        case .many(let keys): return keys.nextRepeat
+        }
     }
 
     /// `nextRepeat` is being sent. Its reply goes to `receive`.
@@ -128,6 +165,20 @@ package struct WaitingReads<Request> {
     /// Takes the reply to the repeat. Returns false if the read goes on waiting.
     package mutating func receive(_ reply: RawSpan, at now: Int64) -> Bool {
         guard let below = askedBelow.take(), let read = reads.first else { return true }
+        switch read.subject {
+        case .one(let question):
+            waitedBelow = nextNumber
+            return receive(reply, to: question, of: read, below: below, at: now)
+        case .many(let keys):
+            if read.number < waitedBelow { keys.hasWaited = true }
+            if keys.hasWaited { waitedBelow = nextNumber }
+            return keys.receive(reply, arrival: read.arrival, at: now, releasing: &unwanted)
+        }
+    }
+
+    private mutating func receive(
+        _ reply: RawSpan, to question: Question, of read: Read, below: Int, at now: Int64
+    ) -> Bool {
         let report = MissReport(reply)
         hasLease = report?.token != nil || report?.waitMillis == 0
         if hasLease { return true }
@@ -136,11 +187,11 @@ package struct WaitingReads<Request> {
             return false
         }
         if answerBytes > Self.answerBytesMax {
-            for question in questions.values { forgetAnswer(of: question) }
+            for other in questions.values { forgetAnswer(of: other) }
         }
-        forgetAnswer(of: read.question)
-        (read.question.answer, read.question.answeredBelow) = (report == nil ? reply.copied() : nil, below)
-        answerBytes += read.question.answer?.count ?? 0
+        forgetAnswer(of: question)
+        (question.answer, question.answeredBelow) = (report == nil ? reply.copied() : nil, below)
+        answerBytes += question.answer?.count ?? 0
         return true
     }
 
@@ -148,18 +199,17 @@ package struct WaitingReads<Request> {
     package mutating func writeAnswers(into output: inout ByteBuffer) -> Bool {
         var answered = ByteBuffer()
         var copied = 0
-        while let read = reads.first, isAnswered(read), answered.count < Self.answerBytesMax {
-            if !exchange(&hasLease, with: false), let answer = read.question.answer {
-                let start = read.position + shift
-                answered.append(output.bytes.extracting(copied..<start))
-                answered.append(answer)
-                copied = start + read.length
+        while let read = reads.first, answered.count < Self.answerBytesMax {
+            let start = read.position + shift
+            if case .many(let keys) = read.subject, start < output.count {
+                keys.open(output.bytes.from(start))
             }
-            reads.removeFirst()
-            read.question.readCount -= 1
-            guard read.question.readCount == 0 else { continue }
-            forgetAnswer(of: read.question)
-            questions[read.question.identity] = nil
+            guard isAnswered(read) else { break }
+            for (range, value) in removeFirst(read) {
+                answered.append(output.bytes.extracting(copied..<start + range.lowerBound))
+                answered.append(value)
+                copied = start + range.upperBound
+            }
         }
         // A slice keeps the elements that it has dropped.
         if reads.startIndex > reads.count { reads = Array(reads)[...] }
@@ -170,13 +220,36 @@ package struct WaitingReads<Request> {
         return true
     }
 
+    /// Returns what is to be replaced in its reply.
+    private mutating func removeFirst(_ read: Read) -> [(range: Range<Int>, value: [UInt8])] {
+        reads.removeFirst()
+        switch read.subject {
+        case .many(let keys):
+            keyCount -= keys.keyCount
+            return keys.replacements
+        case .one(let question):
+            let answer = exchange(&hasLease, with: false) ? nil : question.answer
+            question.readCount -= 1
+            if question.readCount == 0 {
+                forgetAnswer(of: question)
+                questions[question.identity] = nil
+            }
+            return answer.map { [(0..<read.length, $0)] } ?? []
+        }
+    }
+
     /// How much of the output may be sent; nil for all.
     package var sendableBytes: Int? { reads.first.map { $0.position + shift } }
 
     /// So many bytes have left the front of the output.
     package mutating func noteSent(_ count: Int) { shift -= count }
 
-    private func isAnswered(_ read: Read) -> Bool { hasLease || read.number < read.question.answeredBelow }
+    private func isAnswered(_ read: Read) -> Bool {
+        switch read.subject {
+        case .one(let question): hasLease || read.number < question.answeredBelow
+        case .many(let keys): keys.isAnswered
+        }
+    }
 
     private mutating func forgetAnswer(of question: Question) {
         answerBytes -= question.answer?.count ?? 0

@@ -25,6 +25,7 @@ final class Router {
     /// Requests that wait for another attempt. Bounded by the clients' pipelines.
     var held: [Request] = []
     var readRepeats = ReadRepeats()
+    var knownPrefixes = KnownPrefixes()
     var spareRequests: [Request] = []
     var argumentRanges: [ArgumentRange] = []
     var commandCount = 0

@@ -74,8 +74,8 @@ def test_bad_arguments_are_refused_and_keep_the_lease(node1):
         token = take(client, "k")
         for line in [
             "GET k 0", "GET k x", "GET k 3600001", "GET k 1 WAIT", "GET k 1 WAIT -1", "GET k 1 BETA -1", "GET k 1 BETA inf", "GET k 1 A 1",
-            "SET k x v PX 1", "SET k T v PX 0", "SET k T v SOFT 1", "SET k T v PX 1 SOFT 2", "SET k T v PX 1 PX 1", "SET k T v PX 9 SOFT",
-            "SET k T v PX 9223372036854775807", "RELEASE k x",
+            "SET k x v PX 1", "SET k T v PX 0", "SET k T v SOFT 0", "SET k T v PX 1 SOFT 2", "SET k T v PX 1 PX 1", "SET k T v PX 9 SOFT",
+            "SET k T v PX 9223372036854775807", "RELEASE k x", "GET k 1 REFRESH WAIT 1",
         ]:
             assert client.line("LEASE." + line.replace(" T ", f" {token} ")).startswith(b"-ERR"), line
         assert [client.ask("LEASE.RELEASE", "k", number) for number in (0, token, token)] == [0, 1, 0]

@@ -148,7 +148,7 @@ def test_other_reads_neither_wait_nor_take_a_lease(cache):
         assert client.ask("GET", leased) is None
         misses = cache.count("stampede_misses")
         for key in (leased, free):
-            assert client.ask("MGET", key) == [None] and client.ask("MGET", key, "other") == [None, None]
+            assert tracker.ask("MGET", key, "other") == [None, None]
             assert parse(client.pipeline([("MULTI",), ("GET", key), ("EXEC",)])[2]) == [None]
             assert client.ask("EVAL", "return redis.call('get', KEYS[1])", 1, key) is None
             assert tracker.ask("GET", key) is None

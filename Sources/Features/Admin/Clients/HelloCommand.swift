@@ -73,10 +73,11 @@ package struct HelloCommand {
     }
 
     package static func greet(
-        client id: UInt64, isCluster: Bool, isReplica: Bool, zone: String = "", reply: inout ReplyWriter
+        client id: UInt64, isCluster: Bool, isReplica: Bool, zone: String = "",
+        stampedePrefixes: [String] = [], reply: inout ReplyWriter
     ) {
         let version = reply.version
-        reply.map(zone.isEmpty ? 7 : 8)
+        reply.map(7 + (zone.isEmpty ? 0 : 1) + (stampedePrefixes.isEmpty ? 0 : 1))
         reply.bulk("server" as StaticString)
         reply.bulk(Compatibility.server)
         reply.bulk("version" as StaticString)
@@ -91,6 +92,10 @@ package struct HelloCommand {
         reply.bulk(isReplica ? "replica" : "master" as StaticString)
         reply.bulk("modules" as StaticString)
         reply.emptyArray()
+        if !stampedePrefixes.isEmpty {
+            reply.bulk("stampede_prefixes" as StaticString)
+            reply.bulk(stampedePrefixes.joined(separator: " "))
+        }
         guard !zone.isEmpty else { return }
         reply.bulk("availability_zone" as StaticString)
         reply.bulk(zone)

@@ -26,6 +26,19 @@ package struct MissedRead {
         request = RequestCopy(call.arguments)
     }
 
+    /// The `GET` for one key of an `MGET`.
+    fileprivate init(
+        key: [UInt8], hash: KeyHash, database: Int, flags: CallFlags, version: RESPVersion, owner: CoreID
+    ) {
+        let ranges = [
+            ArgumentRange(offset: 0, length: 3), ArgumentRange(offset: 3, length: UInt32(key.count)),
+        ]
+        request = RequestCopy(bytes: Array("GET".utf8) + key, ranges: ranges)
+        (self.version, self.owner, identity) = (version, owner, key)
+        name = LeaseName(hash: hash.rawValue, database: database)
+        (command, self.hash, self.flags) = (.get, hash, flags.union(.mayBlock))
+    }
+
     /// Its repeat.
     @_lifetime(borrow self)
     package borrowing func call(at now: UnixMillis) -> Call {
@@ -49,8 +62,30 @@ struct ReadWaits {
 extension CoreCaching {
     /// Whether a command is a read that `stampede-prefix` applies to.
     package func protects(_ command: CommandID, _ arguments: Arguments) -> Bool {
-        (command == .get || command == .mcread) && stampedePrefixes.contains(arguments[1])
+        if command == .mget, arguments.count - 1 <= WaitingKeys<MissedRead>.countMax {
+            for index in 1..<arguments.count where stampedePrefixes.contains(arguments[index]) { return true }
+        }
+        return (command == .get || command == .mcread) && stampedePrefixes.contains(arguments[1])
             && Stampede.isSingleRead(command, arguments)
+    }
+
+    /// An `MGET` has been routed, and its reply begins at this offset of the output. Returns whether that is kept back.
+    /// - Parameter places: for each key, nil if it is not protected.
+    package mutating func noteMultiRead(
+        _ call: borrowing Call, places: [(hash: KeyHash, owner: CoreID)?], version: RESPVersion,
+        of client: ClientID, offset: Int, at instant: Instant
+    ) -> Bool {
+        let (request, database, flags) = (RequestCopy(call.arguments), call.database.number, call.flags)
+        let keys = WaitingKeys<MissedRead>(keyCount: places.count) { element in
+            guard let (hash, owner) = places[element] else { return nil }
+            let key = request.arguments[element + 1].copied()
+            return (
+                key,
+                MissedRead(
+                    key: key, hash: hash, database: database, flags: flags, version: version, owner: owner)
+            )
+        }
+        return readWaits[client, default: ReadWaits()].placed.add(keys, offset: offset, at: instant.millis)
     }
 
     /// The reply for a ticket is a report. `placeMiss` gives the reply for the client.
@@ -124,6 +159,9 @@ extension CoreCaching {
         guard readWaits[client]?.asked?.number == number else { return false }
         readWaits[client]?.asked = nil
         _ = readWaits[client]?.placed.receive(reply, at: instant.millis)
+        for (read, token) in readWaits[client]?.placed.takeUnwantedLeases() ?? [] {
+            actions.append(.send(.releaseLease(read.name, token: token), to: read.owner))
+        }
         return true
     }
 

@@ -45,6 +45,8 @@ extension CoreState {
         HelloCommand.greet(
             client: connections[index].id, isCluster: hasCluster, isReplica: replication.isReplica,
             zone: admin.currentSettings().parsed.cluster.zone,
+            stampedePrefixes: connections[index].flags.contains(.takesMissReports)
+                ? tuning.caching.stampedePrefixes : [],
             reply: &connections[index].reply)
     }
 }

@@ -232,8 +232,10 @@ extension CoreState {
         chooseExpiryView(for: plain.flags)
         // A waiting read would hold up a transaction, the replication stream, pushes or a proxy's other clients.
         guard flags.isDisjoint(with: [.silenced, .executing, .primaryLink, .subscribed, .dropsOutput]),
-            !flags.contains(.shared) || flags.contains(.takesMissReports),
-            !isHere || !ordering.locks.isIdle || !Stampede.isPlainHit(plain, on: &shard),
+            !flags.contains(.shared) || flags.contains(.takesMissReports)
+        else { return routeWithinLimit(index, plain, profile) }
+        if plain.command == .mget { return routeProtectedKeys(index, plain, profile) }
+        guard !isHere || !ordering.locks.isIdle || !Stampede.isPlainHit(plain, on: &shard),
             // Others would wait in vain for a reader that cannot write.
             !flags.contains(.restricted) || user(of: index).mayFill(plain.arguments[1])
         else { return routeWithinLimit(index, plain, profile) }
@@ -245,6 +247,32 @@ extension CoreState {
         serveAll(&batch.body, of: id)
         outbox.post(.replies(batch), to: id)
         return .goOn
+    }
+
+    /// MGET runs as usual, once the place of its reply in the output is known. A proxy protects it by itself.
+    private mutating func routeProtectedKeys(_ index: Int, _ call: borrowing Call, _ profile: CommandProfile)
+        -> Progress
+    {
+        let flags = connections[index].flags
+        guard !flags.contains(.takesMissReports) else { return routeWithinLimit(index, call, profile) }
+        guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
+        let offset = connections[index].reply.buffer.count
+        let progress = routeWithinLimit(index, call, profile)
+        guard progress != .stopBefore else { return progress }
+        var places: [(hash: KeyHash, owner: CoreID)?] = []
+        for position in 1..<call.arguments.count {
+            let key = call.arguments[position]
+            var isProtected = caching.stampedePrefixes.contains(key)
+            if isProtected, flags.contains(.restricted) { isProtected = user(of: index).mayFill(key) }
+            places.append(isProtected ? (shard.hash(key), owner(of: key)) : nil)
+        }
+        let (client, version) = (connections[index].socket, connections[index].reply.version)
+        if caching.noteMultiRead(
+            call, places: places, version: version, of: client, offset: offset, at: instant)
+        {
+            connections[index].flags.insert(.hasWaitingReads)
+        }
+        return progress
     }
 
     // MARK: Hot keys

@@ -27,6 +27,7 @@ extension Router {
     /// Ends a request, which the caller must not use again.
     func complete(_ request: Request, bytes: RawSpan) {
         let whole = request.detailsIfAny?.parent.take()
+        if request.detailsIfAny?.asksForPrefixes == true { return receivePrefixes(bytes) }
         guard let client = request.client, !client.isClosed else { return }
         if let waits = request.detailsIfAny?.readWaits {
             return receive(bytes, to: request, for: waits, of: client)

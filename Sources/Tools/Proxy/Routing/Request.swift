@@ -87,6 +87,10 @@ final class Request {
         var lateInvalidation: Invalidation?
         /// It repeats a waiting read, or releases a lease for one, and is not among its client's pending requests.
         var readWaits: ReadWaits?
+        /// It is the proxy's own `HELLO`, and is not among its client's pending requests.
+        var asksForPrefixes = false
+        /// Of an `MGET` that may be under `stampede-prefix`.
+        var multiReadKeys: [[UInt8]]?
         var parts: [Request] = []
         var partsLeft = 0
         var merge = ReplyMerge.first

@@ -185,6 +185,7 @@ extension Router {
         if isRead, misses != nil { request.state.fallback = fallback(for: id, of: client) }
         if id.runsScript { request.state.scriptForm = .bare }
         if id == .leaseGet { postponeLeaseWait(of: request, arguments) }
+        if id == .mget { prepareMultiRead(request, arguments, firstSlot: slot, of: client) }
         submit(request, accesses, bytes: request.command.count, of: client)
         return true
     }
@@ -218,7 +219,9 @@ extension Router {
             pieces.write(piece, of: arguments, into: &part.command)
             parts.append(part)
         }
-        start(parts, pieces.merge, touching: accesses, of: client)
+        let whole = makeWhole(of: parts, pieces.merge, for: client)
+        if spec.id == .mget { prepareMultiRead(whole, arguments, firstSlot: slots[0], of: client) }
+        submit(whole, accesses, bytes: Self.byteCount(of: parts), of: client)
         return true
     }
 
@@ -242,13 +245,6 @@ extension Router {
         let whole = makeWhole(of: parts, merge, for: client)
         client.enqueue(whole, access, bytes: Self.byteCount(of: parts))
         dispatchParts(of: whole)
-    }
-
-    private func start(
-        _ parts: [Request], _ merge: ReplyMerge, touching accesses: [Access], of client: Client
-    ) {
-        submit(
-            makeWhole(of: parts, merge, for: client), accesses, bytes: Self.byteCount(of: parts), of: client)
     }
 
     func makeWhole(of parts: [Request], _ merge: ReplyMerge, for client: Client) -> Request {

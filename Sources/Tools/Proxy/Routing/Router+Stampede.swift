@@ -7,6 +7,7 @@ import Wire
 final class ReadWaits {
     struct Read {
         let command: [UInt8]
+        let key: [UInt8]
         let slot: Slot
         let version: RESPVersion
         let fallback: Request.Fallback
@@ -57,6 +58,9 @@ extension Router {
 
     @inline(never)
     private func takeReport(_ reply: RawSpan, of request: Request, to client: Client) -> Bool {
+        if let keys = request.detailsIfAny?.multiReadKeys {
+            return takeMultiRead(reply, keys, of: request, to: client)
+        }
         guard var report = MissReport(reply), let key = Self.key(ofRead: request.command) else {
             return false
         }
@@ -64,7 +68,8 @@ extension Router {
         if request.state.prefersReplica { report.token = nil }
         let (miss, waits) = (reply.from(report.missStart), client.readWaits ?? ReadWaits())
         let read = ReadWaits.Read(
-            command: request.command.array, slot: request.state.slot, version: request.state.version,
+            command: request.command.array, key: key, slot: request.state.slot,
+            version: request.state.version,
             fallback: request.state.fallback)
         let start = waits.output.count
         let isWaiting = waits.reads.add(
@@ -76,12 +81,44 @@ extension Router {
             readRepeats.wake(at: now)
         }
         client.write(miss)
-        if isWaiting, let token = report.token {
-            let release = makeRequest(beside: waits, of: client, read)
-            release.command.append(words: [Array("LEASE.RELEASE".utf8), key, Array(String(token).utf8)])
-            dispatch(release)
-        }
+        if isWaiting, let token = report.token { release(token, of: read, beside: waits, of: client) }
         return true
+    }
+
+    private func takeMultiRead(_ reply: RawSpan, _ keys: [[UInt8]], of request: Request, to client: Client)
+        -> Bool
+    {
+        let (known, version) = (knownPrefixes, request.state.version)
+        guard keys.contains(where: known.contains) else { return false }
+        let onOutage = misses == nil ? Request.Fallback.wait : fallback(for: .get, of: client)
+        let waiting = WaitingKeys<ReadWaits.Read>(keyCount: keys.count) { element in
+            let key = keys[element]
+            guard known.contains(key) else { return nil }
+            var command = ByteBuffer()
+            command.append(words: [Array("GET".utf8), key])
+            let slot = Slot.of(key: key.span.raw)
+            return (
+                key,
+                ReadWaits.Read(
+                    command: command.array, key: key, slot: slot, version: version, fallback: onOutage)
+            )
+        }
+        waiting.open(reply)
+        let waits = client.readWaits ?? ReadWaits()
+        guard !waiting.isAnswered, waits.reads.add(waiting, offset: waits.output.count, at: now.millis) else {
+            return false
+        }
+        (client.readWaits, readRepeats.clients[client.id]) = (waits, client)
+        readRepeats.wake(at: now)
+        client.write(reply)
+        return true
+    }
+
+    private func release(_ token: Int64, of read: ReadWaits.Read, beside waits: ReadWaits, of client: Client)
+    {
+        let release = makeRequest(beside: waits, of: client, read)
+        release.command.append(words: [Array("LEASE.RELEASE".utf8), read.key, Array(String(token).utf8)])
+        dispatch(release)
     }
 
     private static func grantsLease(_ reply: borrowing ByteBuffer) -> Bool {
@@ -122,6 +159,9 @@ extension Router {
             if readRepeats.pauses.removeValue(forKey: command) != nil { readRepeats.wake(at: now) }
         } else if readRepeats.pauses[command] == nil {
             readRepeats.pauses[command] = (now.advanced(byMillis: 1), 1)
+        }
+        for (read, token) in waits.reads.takeUnwantedLeases() {
+            release(token, of: read, beside: waits, of: client)
         }
         advanceReads(of: client)
     }

@@ -1,0 +1,46 @@
+import CacheTables
+import Reactor
+import Wire
+
+/// The nodes' `stampede-prefix`, as far as one thread knows it. Only `MGET` needs it: a node marks the miss of a `GET` itself.
+struct KnownPrefixes {
+    fileprivate var prefixes = StampedePrefixes()
+    fileprivate var nextQuestion = Instant.past
+    fileprivate var isAwaited = false
+
+    func contains(_ key: [UInt8]) -> Bool { prefixes.contains(key.span.raw) }
+}
+
+extension Router {
+    /// Before an `MGET` is sent. Keeps its keys if they may be protected.
+    ///
+    /// Once a second, `HELLO` goes ahead of it, to which a node answers with its prefixes on a shared connection.
+    func prepareMultiRead(_ request: Request, _ arguments: Arguments, firstSlot: Slot, of client: Client) {
+        guard client.tracking == nil, arguments.count - 1 <= WaitingKeys<ReadWaits.Read>.countMax else {
+            return
+        }
+        if now >= knownPrefixes.nextQuestion {
+            (knownPrefixes.nextQuestion, knownPrefixes.isAwaited) = (now.advanced(byMillis: 1000), true)
+            let question = makeRequest(for: client)
+            question.command.append(texts: ["HELLO"])
+            (question.state.slot, question.state.isRepeatable) = (firstSlot, true)
+            question.details.asksForPrefixes = true
+            dispatch(question)
+        }
+        guard knownPrefixes.isAwaited || knownPrefixes.prefixes.isOn else { return }
+        request.details.multiReadKeys = Array(arguments.words.dropFirst())
+    }
+
+    func receivePrefixes(_ greeting: RawSpan) {
+        knownPrefixes.isAwaited = false
+        let fields = ReplyMerge.elements(greeting.copied()).map(ReplyMerge.value)
+        guard !fields.isEmpty else { return }
+        var names: [String] = []
+        if let index = fields.dropLast().firstIndex(of: .bulk(Array("stampede_prefixes".utf8))),
+            case .bulk(let text)? = fields[index + 1]
+        {
+            names = String(decoding: text, as: UTF8.self).split(separator: " ").map(String.init)
+        }
+        knownPrefixes.prefixes = StampedePrefixes(names)
+    }
+}
