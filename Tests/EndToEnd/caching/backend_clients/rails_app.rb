@@ -118,6 +118,14 @@ class Checks < Minitest::Test
     assert_equal(["old"], CACHE.fetch(@key) { together(1) { CACHE.fetch(@key) { flunk } } })
   end
 
+  def test_subscribers_hear_of_misses_and_hits
+    events = []
+    ActiveSupport::Notifications.subscribed(->(name, *, event) { events << [name[/\w+/], event[:hit]] }, /^cache_/) do
+      2.times { CACHE.fetch(@key) { "row" } }
+    end
+    assert_equal [["cache_read", false], ["cache_generate", nil], ["cache_write", nil], ["cache_read", true], ["cache_fetch_hit", nil]], events
+  end
+
   def test_the_block_runs_when_the_cache_is_down
     down = store("redis://127.0.0.1:#{ARGUMENTS[0]}")
     assert_equal ["row", { "a" => "A", "b" => "B" }], [down.fetch(@key) { "row" }, down.fetch_multi("a", "b", &:upcase)]

@@ -12,6 +12,7 @@ module ActiveSupport
       INVALIDATION_ATTEMPTS = 3
       TAGS_MAX = 128
       TAG_BYTES = (1..1024)
+      READ_EVENTS = { read: "cache_read.active_support", fetch_hit: "cache_fetch_hit.active_support" }.freeze
       # From Rails 7 on, the local cache keeps payloads, and the coder compresses.
       KEEPS_ENTRIES = ActiveSupport::VERSION::MAJOR < 7
 
@@ -23,14 +24,15 @@ module ActiveSupport
         def rolledback!(**) = nil
         def trigger_transactional_callbacks? = true
       end
-      private_constant :AfterCommit, :KEEPS_ENTRIES
+      private_constant :AfterCommit, :READ_EVENTS, :KEEPS_ENTRIES
 
       # A loader has `lease` seconds to store its value, and others wait `wait` seconds for it. The other options are the Redis store's.
       def initialize(lease: 30, wait: 10, **options)
         raise ArgumentError, "lease must be above 0 and at most 3600 seconds" unless lease.positive? && lease <= 3600
         raise ArgumentError, "wait must not be negative" if wait.negative?
 
-        @lease_millis = millis(lease)
+        @lease_millis = millis(lease).to_s
+        @sender = method(:send_command).to_proc
         @wait = wait.to_f
         super(**options)
       end
@@ -41,9 +43,12 @@ module ActiveSupport
 
         options = merged_options(options)
         lease = lease_for(name, options)
+        local = local_cache
         entry = instrument(:read, KEEPS_ENTRIES ? name : lease.key, options) do |event|
-          found = local_entry(lease.key, name, options) || await_entry(lease, name, options)
-          event&.merge!(super_operation: :fetch, hit: !found.nil?)
+          found = local_entry(local, lease.key, name, options) || await_entry(lease, name, options)
+          keep_locally(local, lease, found)
+          event[:super_operation] = :fetch
+          event[:hit] = !found.nil?
           found
         end
         entry ? get_entry_value(entry, name, options) : generate(lease, name, options, &block)
@@ -61,7 +66,7 @@ module ActiveSupport
         leases = names.to_h { |name| [name, lease_for(name, options)] }
         instrument(:read_multi, names, options) do |event|
           values = read_leased(leases, options)
-          event&.merge!(super_operation: :fetch_multi, hits: values.keys)
+          event.merge!(super_operation: :fetch_multi, hits: values.keys)
           own, others = leases.except(*values.keys).partition { |_, lease| lease.token }
           own.each { |name, lease| values[name] = generate(lease, name, options) { block.call(name) } }
           others.each do |name, lease|
@@ -97,10 +102,7 @@ module ActiveSupport
 
       private
 
-      def lease_for(name, options)
-        key = normalize_key(name, options)
-        Coronet::Lease.new(key, @lease_millis) { |words| send_command(words) }
-      end
+      def lease_for(name, options) = Coronet::Lease.new(normalize_key(name, options), @lease_millis, &@sender)
 
       def send_command(words)
         failsafe(words.first) { redis.with { |client| (client.respond_to?(:node_for) ? client.node_for(words[1]) : client).call(*words) } }
@@ -108,9 +110,13 @@ module ActiveSupport
 
       def usable?(entry, name, options) = entry && !entry.mismatched?(normalize_version(name, options))
 
-      def local_entry(key, name, options)
-        entry = read_entry(key, **options) if local_cache&.read_entry(key)
+      def local_entry(local, key, name, options)
+        entry = read_entry(key, **options) if local&.read_entry(key)
         entry if usable?(entry, name, options) && !entry.expired?
+      end
+
+      def keep_locally(local, lease, entry)
+        local&.write_entry(lease.key, KEEPS_ENTRIES ? entry.dup : lease.payload) if entry && lease.state == "hit"
       end
 
       # The entry in the last reply, if this caller is to use it.
@@ -120,19 +126,19 @@ module ActiveSupport
 
         entry = deserialize_entry(lease.payload, raw: options[:raw])
         return unless usable?(entry, name, options)
-        return (entry if lease.state == "stale" && Time.now.to_f - entry.expires_at <= options[:race_condition_ttl].to_f) if entry.expired?
 
-        local_cache&.write_entry(lease.key, KEEPS_ENTRIES ? entry.dup : lease.payload) if lease.state == "hit"
-        entry
+        entry if !entry.expired? || (lease.state == "stale" && Time.now.to_f - entry.expires_at <= options[:race_condition_ttl].to_f)
       end
 
       # Nil if this caller is to load the value.
       def await_entry(lease, name, options)
-        loop do
+        lease.ask
+        until (entry = leased_entry(lease, name, options) || replace_unusable(lease, name, options))
+          break if lease.token || lease.state.nil? || !lease.pause(@wait)
+
           lease.ask
-          entry = leased_entry(lease, name, options) || replace_unusable(lease, name, options)
-          return entry if entry || lease.token || lease.state.nil? || !lease.pause(@wait)
         end
+        entry
       end
 
       # The version and the expiry are inside the entry, so the server's hit can be a miss. Returns an entry that has come meanwhile.
@@ -150,10 +156,14 @@ module ActiveSupport
 
       # The values that are there. The leases of the others are taken if they are free.
       def read_leased(leases, options)
-        entries = leases.to_h { |name, lease| [name, local_entry(lease.key, name, options)] }.compact
+        local = local_cache
+        entries = leases.to_h { |name, lease| [name, local_entry(local, lease.key, name, options)] }.compact
         remote = leases.except(*entries.keys)
         remote.values.zip(send_all(remote.values.map(&:request))) { |lease, reply| lease.receive(reply) }
-        remote.each { |name, lease| entries[name] = leased_entry(lease, name, options) || replace_unusable(lease, name, options) }
+        remote.each do |name, lease|
+          entries[name] = leased_entry(lease, name, options) || replace_unusable(lease, name, options)
+          keep_locally(local, lease, entries[name])
+        end
         entries.compact.transform_values(&:value)
       end
 
@@ -249,6 +259,12 @@ module ActiveSupport
 
         sleep(0.1 * attempt)
         insist(client, words, attempt + 1)
+      end
+
+      # Building an event that nobody hears would cost more than the lease.
+      def instrument(operation, key, options = nil, &block)
+        event = READ_EVENTS[operation]
+        event.nil? || logger&.debug? || Notifications.notifier.listening?(event) ? super : block.call({})
       end
 
       def cluster? = client_kind == :cluster
