@@ -18,7 +18,7 @@ BACKENDS = Path(__file__).parents[3] / "Backends"
 CLIENTS = Path(__file__).parent / "backend_clients"
 
 
-@pytest.fixture(scope="module", params=["node", "proxy", "cluster"])
+@pytest.fixture(scope="module", params=["node", pytest.param("proxy", marks=pytest.mark.long), "cluster"])
 def cache(request):
     """The servers, and the arguments that tell an application about them."""
     with entrance("2cores" if request.param == "node" else "proxy") as servers:
