@@ -171,7 +171,8 @@ def test_changes_during_its_downtime_are_replayed_and_a_lost_slot_invalidates_al
             if "PUBLICATION" in sql:
                 # PostgreSQL 18 skips the changes from before a publication, where older ones fail.
                 slots = 2 if int(shop.run("SHOW server_version_num")[0][0]) >= 180000 else 3
-                wait_for(lambda n=slots: follower.log.read_text().count("creating the slot") == n and follower.metric("streaming"), seconds=60)
+                wait_for(lambda n=slots: follower.log.read_text().count("creating the slot") == n, seconds=60)
+                wait_for(lambda: follower.metric("streaming"), seconds=60)
             shop.settle(lambda *command: ask(cache, *command))
             assert {name for name in NAMES if not ask(cache, "EXISTS", name)} == expected, sql
 
