@@ -73,7 +73,7 @@ public enum ConfigCommand {
                     throw Complaint("can't be changed while the node runs")
                 }
                 let isNew = text != changed[id]
-                changed.take(id, text, from: "CONFIG SET")
+                changed.take(id, text, from: SettingsStore.runTimePlace)
                 if Directive[id].name == "requirepass", isNew || changed.hasStaleRequirepass {
                     changed.users.setDefaultPassword(text)
                 }
@@ -112,9 +112,23 @@ public enum ConfigCommand {
         // A file that has gone is written anew, as Redis does.
         case .failure: old = []
         }
-        switch files.replace(file, ConfigRewrite.rewritten(old, to: store)) {
-        case .success: return
-        case .failure(let refusal): throw SetError(text: "ERR Rewriting config file: \(refusal.text)")
+        let includes: ConfigRewrite.Includes
+        do {
+            includes = try ConfigLoad.includes(of: old, for: store, files: files)
+        } catch {
+            throw SetError(
+                text: "ERR Rewriting config file: cannot read what it includes; see \(error.place)")
+        }
+        if case .failure(let refusal) = files.replace(
+            file, ConfigRewrite.rewritten(old, to: store, includes: includes))
+        {
+            throw SetError(text: "ERR Rewriting config file: \(refusal.text)")
+        }
+        if includes.hasChangedUser(in: store) {
+            throw SetError(
+                text:
+                    "ERR Rewriting config file: a user of an included file has changed; edit that file. All else was saved."
+            )
         }
     }
 }

@@ -38,6 +38,20 @@ extension ConfigFiles.Refusal {
     }
 }
 
+extension ConfigFiles {
+    /// Nil if this process may create files in the folder.
+    package static func writeRefusal(ofFolder path: String) -> Refusal? {
+        unsafe access(path, W_OK | X_OK) == 0 ? nil : .last()
+    }
+
+    /// Whether it is a pipe or a device, which can be read only once.
+    static func isStream(_ path: String) -> Bool {
+        var status = stat()
+        if path == "-" || path.hasPrefix("/dev/fd/") || path == "/dev/stdin" { return true }
+        return unsafe stat(path, &status) == 0 && ![S_IFREG, S_IFDIR].contains(status.st_mode & S_IFMT)
+    }
+}
+
 private func systemRead(_ path: String) -> Result<[UInt8], ConfigFiles.Refusal> {
     let file = path == "-" ? dup(0) : unsafe open(path, O_RDONLY | O_CLOEXEC)
     guard file >= 0 else { return .failure(.last()) }

@@ -28,6 +28,12 @@ public struct ConfigLoad {
     private var folder: String?
     /// Why the latest `dir` cannot be used. A later one may still replace it.
     private var folderError: ConfigError?
+    /// The directives that an included file has set, and those of them that no later line has.
+    private var everIncluded: Set<DirectiveID> = []
+    private var lastIncluded: Set<DirectiveID> = []
+    /// Set to read files a second time, which pipes do not allow.
+    private var refusesStreams = false
+    private var hasMetStream = false
 
     private init(files: ConfigFiles) {
         self.files = files
@@ -40,26 +46,79 @@ public struct ConfigLoad {
         _ line: CommandLineOptions, files: ConfigFiles = .system
     ) throws(ConfigError) -> SettingsStore {
         var load = ConfigLoad(files: files)
+        return try load.run(line)
+    }
+
+    /// What a node that was loaded as `running` would load now. Nil if that cannot be known.
+    package static func runAgain(_ running: SettingsStore, files: ConfigFiles) throws(ConfigError)
+        -> SettingsStore?
+    {
+        guard let origin = running.origin, running.aclPath.map(ConfigFiles.isStream) != true else {
+            return nil
+        }
+        var load = ConfigLoad(files: files)
+        (load.folder, load.refusesStreams) = (origin.folder, true)
+        do {
+            return try load.run(origin.line)
+        } catch {
+            if load.hasMetStream { return nil }
+            throw error
+        }
+    }
+
+    /// What the lines of a node's file say up to its last `include`, about the things that included files set.
+    static func includes(of bytes: [UInt8], for running: SettingsStore, files: ConfigFiles)
+        throws(ConfigError)
+        -> ConfigRewrite.Includes
+    {
+        let lines = ConfigLine.lines(of: bytes).map(Array.init)
+        guard
+            let last = lines.lastIndex(where: { ConfigLine.words(of: $0)?.first?.lowercased() == "include" })
+        else { return .init() }
+        var load = ConfigLoad(files: files)
+        (load.folder, load.refusesStreams) = (running.origin?.folder, true)
+        try load.apply(lines[...last], of: running.file ?? "", depth: 0)
+        var includes = ConfigRewrite.Includes(lineCount: last + 1)
+        for id in load.everIncluded { includes.values[id] = load.store[id] }
+        guard running.aclPath == nil, !load.userLines.includedNames.isEmpty else { return includes }
+        var store = running
+        if store.hasStaleRequirepass { store.assume("requirepass", "") }
+        try load.userLines.apply(to: &store, files: files)
+        for words in store.users.all.map(\.words) where load.userLines.includedNames.contains(words[1]) {
+            includes.users[words[1]] = words
+        }
+        return includes
+    }
+
+    private mutating func run(_ line: CommandLineOptions) throws(ConfigError) -> SettingsStore {
         if let path = line.file {
-            try load.read(path, place: nil, depth: 0)
-            load.store.file = path == "-" ? nil : absolutePath(path)
+            try read(path, place: nil, depth: 0)
+            store.file = path == "-" ? nil : absolutePath(path)
         }
         for option in line.options {
-            try load.apply(
+            try apply(
                 [option.name] + option.values, place: "command line", shown: "--" + option.name, depth: 0)
         }
-        if let error = load.folderError { throw error }
-        let aclFile = load.store["aclfile"]
-        if !aclFile.isEmpty { load.store.aclPath = absolutePath(load.resolved(aclFile)) }
-        try load.userLines.apply(to: &load.store, files: files)
-        if let problem = load.store.problem { throw ConfigError(place: "configuration", text: problem) }
-        return load.store
+        if let folderError { throw folderError }
+        let aclFile = store["aclfile"]
+        if !aclFile.isEmpty { store.aclPath = absolutePath(resolved(aclFile)) }
+        try userLines.apply(to: &store, files: files)
+        if let problem = store.problem { throw ConfigError(place: "configuration", text: problem) }
+        var line = line
+        line.file = store.file ?? line.file
+        let texts = Directive.all.indices.map { store[DirectiveID(index: $0)] }
+        store.origin = ConfigOrigin(line: line, folder: workingFolder(), texts: texts, included: lastIncluded)
+        return store
     }
 
     private mutating func read(_ path: String, place: String?, depth: Int) throws(ConfigError) {
         guard depth < ConfigLoad.depthMax else {
             throw ConfigError(
                 place: place ?? path, text: "include: nested more than \(ConfigLoad.depthMax) deep")
+        }
+        if refusesStreams, ConfigFiles.isStream(path) {
+            hasMetStream = true
+            throw ConfigError(place: place ?? path, text: "'\(path)' cannot be read twice")
         }
         let bytes: [UInt8]
         switch files.read(path) {
@@ -71,8 +130,14 @@ public struct ConfigLoad {
         if bytes.starts(with: [0xFF, 0xFE]) || bytes.starts(with: [0xFE, 0xFF]) {
             throw ConfigError(place: shownPath, text: "the file is UTF-16; save it as UTF-8")
         }
+        try apply(ConfigLine.lines(of: bytes).map(Array.init)[...], of: shownPath, depth: depth)
+    }
+
+    private mutating func apply(_ lines: ArraySlice<[UInt8]>, of shownPath: String, depth: Int)
+        throws(ConfigError)
+    {
         var number = 0
-        for line in ConfigLine.lines(of: bytes) {
+        for line in lines {
             number += 1
             guard let first = line.first(where: { !ConfigLine.isSpace($0) }), first != UInt8(ascii: "#")
             else {
@@ -81,6 +146,7 @@ public struct ConfigLoad {
             let place = "\(shownPath):\(number)"
             if let words = UserLines.words(of: Array(line)) {
                 try userLines.add(words, place: place)
+                if depth > 0 { userLines.includedNames.insert(words[0]) }
                 continue
             }
             guard let words = ConfigLine.words(of: Array(line)) else {
@@ -128,6 +194,12 @@ public struct ConfigLoad {
             if case .folder = directive.kind { (folder, folderError) = (text, nil) }
             if case .savePoints = directive.kind { sawSave = true }
             store.take(id, text, from: place)
+            if depth > 0 {
+                everIncluded.insert(id)
+                lastIncluded.insert(id)
+            } else {
+                lastIncluded.remove(id)
+            }
         } catch {
             let failure = ConfigError(
                 place: place, text: "\(shown): \(error.text)" + ConfigLoad.given(values))

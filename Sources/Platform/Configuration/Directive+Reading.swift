@@ -116,6 +116,8 @@ extension Directive {
     private func readSeveral(_ words: [String], current: String, adding: Bool) throws(Complaint) -> String {
         switch kind {
         case .words:
+            // As `save ""` does, an empty line takes back the earlier ones.
+            if accumulates, words.allSatisfy(\.isEmpty) { return "" }
             return ((accumulates && adding && !current.isEmpty ? [current] : []) + words).joined(
                 separator: " ")
         case .someOf(let choices):

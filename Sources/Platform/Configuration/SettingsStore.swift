@@ -18,6 +18,9 @@ public struct SettingsStore: Sendable {
     /// The absolute path of `aclfile`, which a later `dir` does not change; nil without one.
     package var aclPath: String?
 
+    /// Nil unless it was loaded from a command line.
+    var origin: ConfigOrigin?
+
     /// Grows whenever a value changes.
     private(set) var revision: UInt64 = 0
 
@@ -90,6 +93,10 @@ public struct SettingsStore: Sendable {
 
     /// Whether the directive was set explicitly, even to its default.
     package func wasGiven(_ name: String) -> Bool { Directive.find(name).flatMap { places[$0.index] } != nil }
+
+    static let runTimePlace = "CONFIG SET"
+
+    func wasSetAtRunTime(_ id: DirectiveID) -> Bool { places[id.index] == Self.runTimePlace }
 
     package func flag(_ name: String) -> Bool { self[name] == "yes" }
 

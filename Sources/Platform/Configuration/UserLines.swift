@@ -7,6 +7,9 @@ struct UserLines {
     private var lines: [(name: [UInt8], rules: [[UInt8]], place: String)] = []
     private var names: Set<[UInt8]> = []
 
+    /// Those that included files define.
+    var includedNames: Set<[UInt8]> = []
+
     /// The words after `user`; nil for any other line.
     static func words(of line: [UInt8]) -> [[UInt8]]? {
         guard let words = InlineSplitter.split(line.span.raw), let first = words.first,
@@ -61,10 +64,13 @@ struct UserLines {
     }
 
     /// The lines that CONFIG REWRITE writes.
-    static func texts(of store: SettingsStore) -> [String] {
+    static func texts(of store: SettingsStore, besides included: [[UInt8]: [[UInt8]]]) -> [String] {
         guard store.aclPath == nil else { return [] }
         let implied = store.impliedUsers.defaultUser.words
-        return store.users.all.map(\.words).filter { $0 != implied }.map {
+        // Only the default user may have two lines.
+        return store.users.all.map(\.words).filter {
+            $0[1] == User.defaultName ? $0 != included[$0[1]] ?? implied : included[$0[1]] == nil
+        }.map {
             $0.map(quoted).joined(separator: " ")
         }
     }
