@@ -28,6 +28,65 @@ tests:
         exp_samples:
           - {labels: '{cluster="a"}', value: 1}
 
+  - name: CoronetRefusingRequests
+    interval: 30s
+    input_series:
+      - {series: 'coronet_health_condition{instance="a", condition="save_failed"}', values: 2x40}
+      - {series: 'coronet_health_condition{instance="b", condition="disk_low"}', values: 1x40}
+      - {series: 'coronet_health_condition{instance="c", condition="data_not_loaded"}', values: 2x40}
+    promql_expr_test:
+      - expr: count without (alertname, alertstate, severity) (ALERTS{alertname="CoronetRefusingRequests", alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{instance="a", condition="save_failed"}', value: 1}
+
+  - name: CoronetAtRisk
+    interval: 30s
+    input_series:
+      - {series: 'coronet_health_condition{instance="a", condition="save_failed"}', values: 2x40}
+      - {series: 'coronet_health_condition{instance="b", condition="disk_low"}', values: 1x40}
+    promql_expr_test:
+      - expr: count without (alertname, alertstate, severity) (ALERTS{alertname="CoronetAtRisk", alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{instance="b", condition="disk_low"}', value: 1}
+
+  - name: CoronetSettingsDiffer
+    interval: 30s
+    input_series:
+      - {series: 'coronet_cluster_up{instance="a", cluster="bad"}', values: 1x40}
+      - {series: 'coronet_cluster_up{instance="b", cluster="bad"}', values: 1x40}
+      - {series: 'coronet_cluster_up{instance="c", cluster="good"}', values: 1x40}
+      - {series: 'coronet_cluster_up{instance="d", cluster="good"}', values: 1x40}
+      - {series: 'coronet_shared_settings_digest{instance="a", cluster="bad"}', values: 1x40}
+      - {series: 'coronet_shared_settings_digest{instance="b", cluster="bad"}', values: 2x40}
+      - {series: 'coronet_shared_settings_digest{instance="c", cluster="good"}', values: 1x40}
+      - {series: 'coronet_shared_settings_digest{instance="d", cluster="good"}', values: 1x40}
+      - {series: 'coronet_shared_settings_digest{instance="e", cluster="good"}', values: 3x40}
+    promql_expr_test:
+      - expr: count without (alertname, alertstate, severity) (ALERTS{alertname="CoronetSettingsDiffer", alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{cluster="bad"}', value: 1}
+
+  - name: CoronetVersionsDiffer
+    interval: 2m
+    input_series:
+      - {series: 'coronet_cluster_up{instance="a", cluster="bad"}', values: 1x40}
+      - {series: 'coronet_cluster_up{instance="b", cluster="bad"}', values: 1x40}
+      - {series: 'coronet_cluster_up{instance="c", cluster="good"}', values: 1x40}
+      - {series: 'coronet_cluster_up{instance="d", cluster="good"}', values: 1x40}
+      - {series: 'coronet_version_info{instance="a", cluster="bad", version="1"}', values: 1x40}
+      - {series: 'coronet_version_info{instance="b", cluster="bad", version="2"}', values: 1x40}
+      - {series: 'coronet_version_info{instance="c", cluster="good", version="1"}', values: 1x40}
+      - {series: 'coronet_version_info{instance="d", cluster="good", version="1"}', values: 1x40}
+      - {series: 'coronet_version_info{instance="e", cluster="good", version="3"}', values: 1x40}
+    promql_expr_test:
+      - expr: count without (alertname, alertstate, severity) (ALERTS{alertname="CoronetVersionsDiffer", alertstate="firing"})
+        eval_time: 70m
+        exp_samples:
+          - {labels: '{cluster="bad"}', value: 1}
+
   - name: CoronetSaveFailed
     interval: 30s
     input_series:

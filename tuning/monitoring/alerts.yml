@@ -24,6 +24,44 @@ groups:
             Restart it, or run CLUSTER FAILOVER FORCE on its replica.
             If only some nodes report this, they are cut off from the others: check the cluster bus port.
 
+      # These two cover every condition of INFO health. Loading is left out, since a large node takes minutes at each start.
+      - alert: CoronetRefusingRequests
+        expr: coronet_health_condition{condition!="data_not_loaded"} == 2
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses requests: {{ $labels.condition }}"
+          runbook: |
+            INFO health on the node, its status page and `coronet cluster check` give the cause and the remedy.
+
+      - alert: CoronetAtRisk
+        expr: coronet_health_condition == 1 or coronet_health_condition{condition="data_not_loaded"}
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not ready for a failover or restart: {{ $labels.condition }}"
+          runbook: |
+            INFO health on the node, its status page and `coronet cluster check` give the cause and the remedy.
+
+      - alert: CoronetSettingsDiffer
+        expr: count by (cluster) (count_values by (cluster) ("digest", coronet_shared_settings_digest and coronet_cluster_up)) > 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The members of the cluster differ in settings"
+          runbook: |
+            A failover would change how the cluster behaves. `coronet cluster check` names the settings and the nodes.
+            Set them alike with `coronet cluster config set`.
+
+      - alert: CoronetVersionsDiffer
+        expr: count by (cluster) (count by (cluster, version) (coronet_version_info and ignoring (version) coronet_cluster_up)) > 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The members of the cluster run {{ $value }} versions"
+          runbook: |
+            Finish the upgrade with `coronet cluster restart`. `coronet cluster check` names the nodes.
+
       - alert: CoronetSaveFailed
         expr: coronet_rdb_last_save_ok * coronet_aof_last_write_ok * coronet_aof_last_rewrite_ok == 0
         for: 1m

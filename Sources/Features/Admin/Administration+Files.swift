@@ -23,10 +23,13 @@ package enum FileCommand: Equatable, Sendable {
 extension Administration {
     /// Starts the command. Its reply comes as an action.
     package mutating func begin(_ command: FileCommand, for pending: PendingReply, logger: Logger) {
-        let shared = shared
+        let (shared, hasFiles) = (shared, ringFeatures != nil)
         actions.append(
             .runBlocking(on: shared.fileThread) {
-                .fileDone(command, pending, error: shared.run(command, logger: logger))
+                let error = shared.run(command, logger: logger)
+                // So that INFO health shows the effect as soon as the client has its reply.
+                if hasFiles, error == nil { shared.probeFiles() }
+                return .fileDone(command, pending, error: error)
             })
     }
 

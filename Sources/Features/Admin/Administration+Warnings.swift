@@ -13,9 +13,12 @@ extension Administration {
     package mutating func excuseRejection() { warned.connectionsRejected += 1 }
 
     /// Log lines about what went wrong since the last call. Called once a second, so that a flood of clients is one line.
+    /// The files that `INFO health` reports on are probed by the same clock.
     package mutating func takeWarnings(
         _ statistics: borrowing CoreStatistics, maxClients: Int, isProtected: Bool
     ) -> [String] {
+        // A simulation has no files.
+        if core == .first, ringFeatures != nil { shared.probeFilesIfDue() }
         let counters = statistics.counters
         let rejected = Self.growth(of: counters.connectionsRejected, since: &warned.connectionsRejected)
         let failed = Self.growth(of: counters.acceptsFailed, since: &warned.acceptsFailed)

@@ -21,6 +21,8 @@ package final class SharedAdministration: Sendable {
     let largeLogIDs = PaddedCounter()
     /// The current or last HOTKEYS START. Only that command takes the lock.
     let profileSession = Mutex<ProfileSession?>(nil)
+    /// The last look at the files, and when the next is due; nil while one is under way.
+    let probe = Mutex<(found: FileProbe, due: Instant?)>((FileProbe(), .past))
 
     package init(_ store: SettingsStore, files: ConfigFiles = .system) {
         (settings, aclPath, self.files) = (SharedSettings(store), store.aclPath, files)

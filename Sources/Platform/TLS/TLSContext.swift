@@ -40,6 +40,22 @@ import Reactor
         return unsafe timegm(&time)
     }
 
+    /// When this side's certificate and those of its issuers are valid, in Unix seconds.
+    package var validities: [Range<Int>] {
+        guard let own = unsafe SSL_CTX_get0_certificate(handle) else { return [] }
+        var chain: OpaquePointer?
+        unsafe SSL_CTX_ctrl(handle, SSL_CTRL_GET_CHAIN_CERTS, 0, &chain)
+        return (-1..<max(0, unsafe OPENSSL_sk_num(chain))).compactMap { index in
+            let certificate = unsafe index < 0 ? own : OpaquePointer(OPENSSL_sk_value(chain, index))
+            var (start, end) = unsafe (tm(), tm())
+            guard unsafe ASN1_TIME_to_tm(X509_get0_notBefore(certificate), &start) == 1,
+                unsafe ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) == 1
+            else { return nil }
+            let (first, last) = unsafe (timegm(&start), timegm(&end))
+            return min(first, last)..<last
+        }
+    }
+
     private func require(_ result: Int32, _ subject: TLSError.Subject, _ failure: String) throws(TLSError) {
         if result != 1 { throw TLSError(subject, "\(failure): \(OpenSSL.takeError())") }
     }

@@ -163,10 +163,10 @@ struct ClusterReplaceCommand: ParsableCommand {
 
 struct ClusterCheckCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "check", abstract: "Check that all nodes agree and every key is at its slot's owner.",
+        commandName: "check", abstract: "Check that all nodes agree and serve, now and after a failure.",
         discussion: """
-            Changes nothing. Exits with 1 if it finds a problem. It warns of hosts and zones whose loss the cluster would not \
-            survive, and of members that differ in users, maxmemory, eviction policy, functions or version.
+            Changes nothing. Exits with 1 if it finds a problem, such as a node that refuses writes. It warns of hosts and zones \
+            whose loss the cluster would not survive, of members that differ, and of what would fail at a failover or restart.
             """)
 
     @Argument(help: "Any node of the cluster, as HOST:PORT.", transform: { try NodeAddress(parsing: $0) })

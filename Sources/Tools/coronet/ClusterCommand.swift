@@ -5,9 +5,11 @@ import Service
 /// `coronet cluster`: the administration commands.
 struct ClusterCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "cluster", abstract: "Create, inspect, resize, restart, back up or try out a cluster.",
+        commandName: "cluster",
+        abstract: "Create, inspect, configure, resize, restart, back up or try out a cluster.",
         subcommands: [
             ClusterCreateCommand.self, ClusterStatusCommand.self, ClusterCheckCommand.self,
+            ClusterConfigCommand.self,
             ClusterAddCommand.self, ClusterRemoveCommand.self, ClusterRebalanceCommand.self,
             ClusterReplaceCommand.self, ClusterRestartCommand.self, ClusterBackupCommand.self,
             ClusterRestoreCommand.self, ClusterLocalCommand.self, ClusterPublishCommand.self,

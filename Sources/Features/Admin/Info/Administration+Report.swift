@@ -37,6 +37,8 @@ extension Administration {
         facts.system = ProcessReport.system
         facts.executable = ProcessReport.executable
         facts.configFile = settings.store.file ?? ""
+        facts.store = shared.settings.withLock { $0 }
+        facts.probe = shared.probe.withLock { $0.found }
         facts.residentBytes = ProcessReport.residentBytes
         facts.machineBytes = Int(clamping: MachineMemory.bytes)
         facts.processTime = ProcessReport.processTime

@@ -3,7 +3,7 @@ import Wire
 /// The sections of INFO, in the order in which they appear: Redis's, then ours, because tools take the first match.
 package enum InfoSection: CaseIterable, Sendable {
     case server, clients, memory, persistence, stats, replication, cpu, modules, commandstats, errorstats,
-        latencystats, cluster, keyspace, coronet, cores, regions
+        latencystats, cluster, keyspace, coronet, cores, regions, health
 
     /// What its first line says.
     var title: String {
@@ -24,13 +24,14 @@ package enum InfoSection: CaseIterable, Sendable {
         case .coronet: "Coronet"
         case .cores: "Cores"
         case .regions: "Regions"
+        case .health: "Health"
         }
     }
 
     /// Shown by INFO without names.
     var isDefault: Bool {
         switch self {
-        case .commandstats, .latencystats, .cores: false
+        case .commandstats, .latencystats, .cores, .health: false
         default: true
         }
     }

@@ -38,6 +38,7 @@ package struct InfoText {
         case .coronet: writeCoronet()
         case .cores: writeCores()
         case .regions: append(report.features.regions)
+        case .health: writeHealth()
         }
     }
 

@@ -20,6 +20,9 @@ package struct NodeReport: Sendable {
         var configFile = ""
         package var corePorts: [UInt16] = []
         package var tls: TLSReport?
+        /// With the current users.
+        var store: SettingsStore?
+        var probe = FileProbe()
         var residentBytes = 0
         var machineBytes = 0
         package var usedBytesPeak = 0

@@ -71,7 +71,8 @@ package final class SharedTLS: Sendable {
         return TLSReport(
             handshakeCount: sources.reduce(0) { $0 + $1.sessionCount.load(ordering: .relaxed) },
             failureCount: sources.reduce(0) { $0 + $1.failureCount.load(ordering: .relaxed) },
-            expirySeconds: sources.compactMap(\.context.expirySeconds).min())
+            expirySeconds: sources.compactMap(\.context.expirySeconds).min(),
+            validities: sources.flatMap(\.context.validities))
     }
 
     /// Makes a ring encrypt the connections of a listener. Returns 0, or an errno value.
@@ -89,4 +90,6 @@ package struct TLSReport: Sendable {
     package var failureCount = 0
     /// When the first of the node's own certificates expires, in Unix seconds.
     package var expirySeconds: Int?
+    /// Of those certificates and their issuers.
+    package var validities: [Range<Int>] = []
 }

@@ -1,3 +1,5 @@
+import Service
+
 /// What one node reports about itself and its cluster.
 struct NodeState {
     var view: ClusterView
@@ -10,6 +12,8 @@ struct NodeState {
     var keyCount: Int { Self.count(Self.parts(of: info["db0"] ?? "")["keys"]) ?? 0 }
     var isClusterUp: Bool { info["cluster_state"] == "ok" }
     var isLinkUp: Bool { info["master_link_status"] == "up" }
+    /// Without those that its state shows.
+    var findings: [HealthFinding] { HealthFinding.all(in: info).filter { !$0.isState } }
 
     func number(_ field: String) -> Int? { Self.count(info[field]) }
 
@@ -47,13 +51,13 @@ extension AdminClient {
 
     /// Throws unless `node` is the main port of a node in cluster mode.
     func state(of node: NodeAddress) throws -> NodeState {
-        let sections = ["server", "memory", "replication", "cluster", "keyspace", "coronet"]
+        let sections = ["server", "memory", "replication", "cluster", "keyspace", "coronet", "health"]
         var info = NodeState.fields(of: try run(["INFO"] + sections, on: node))
         let settings = try settings(
             [
                 "cluster-enabled", "availability-zone", "cluster-weight", "cluster-stripe-width",
                 "cluster-announce-ip",
-            ],
+            ] + HealthCondition.sharedDirectives,
             of: node)
         guard info["cluster_enabled"] == "1", settings?["cluster-enabled"] != "no" else {
             throw AdminError("\(node): cluster mode is off; start the node with --cluster-enabled yes")

@@ -12,7 +12,7 @@ package struct ClusterCheck {
         let totalWeight = primaries.reduce(0) { $0 + $1.capacity.weight }
         var status = survey.status
         status.compareMembers(client: client)
-        (problems, warnings) = (status.problems, status.warnings)
+        (problems, warnings) = (status.allProblems, status.warnings)
         for node in primaries {
             let leaving = Set(survey.unfinished.filter { $0.source == node.id }.flatMap(\.slots))
             if !leaving.isEmpty {

@@ -1,10 +1,11 @@
+import Service
 import Wire
 
 extension ClusterStatus {
     /// A table of the nodes, the warnings, a summary, and one line per problem.
     package var lines: [String] {
         let heading = ["NODE", "ID", "ROLE", "STATE", "ZONE", "SLOTS", "KEYS", "MEMORY", "LAG"]
-        let problems = problems
+        let problems = allProblems
         let answering = entries.filter { $0.state != nil || $0.failure is NodeIsLoading }
         let primaries = answering.filter(\.isPrimary)
         let health = !servesAllSlots ? "down" : problems.isEmpty ? "ok" : "degraded"
@@ -79,6 +80,7 @@ extension ClusterStatus.Entry {
         if !isPrimary && !state.isLinkUp {
             return state.info["master_sync_in_progress"] == "1" ? "syncing" : "link-down"
         }
-        return state.isClusterUp ? "ok" : "cluster-down"
+        guard state.isClusterUp else { return "cluster-down" }
+        return state.findings.contains(where: \.isFailing) ? "refusing" : "ok"
     }
 }

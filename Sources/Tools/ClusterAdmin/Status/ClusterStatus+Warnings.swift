@@ -1,3 +1,5 @@
+import Service
+
 extension ClusterStatus {
     /// Reads what the members should have in common, for `warnings`.
     package mutating func compareMembers(client: AdminClient) {
@@ -12,7 +14,19 @@ extension ClusterStatus {
     }
 
     /// What works today, and would not after the loss of a host or zone, or after a failover.
-    var warnings: [String] { risks + differences }
+    var warnings: [String] { risks + differences + findings(failing: false) }
+
+    /// `problems`, and the nodes that refuse requests although the cluster is whole. Those hold no restart or slot move up, since that
+    /// may be the remedy.
+    var allProblems: [String] { problems + findings(failing: true) }
+
+    fileprivate func findings(failing: Bool) -> [String] {
+        entries.flatMap { entry in
+            (entry.state?.findings ?? []).filter { $0.isFailing == failing }.map {
+                "\(entry.member.address): \(TopTable.printable($0.message.utf8))"
+            }
+        }
+    }
 
     /// A replica that does not answer protects nothing.
     private var risks: [String] {
@@ -38,7 +52,7 @@ extension AdminClient {
         do {
             var status = try ClusterStatus(asking: member, client: self)
             status.compareMembers(client: self)
-            return status.warnings.map { "Warning: \($0)." }
+            return (status.warnings + status.findings(failing: true)).map { "Warning: \($0)." }
         } catch {
             return ["Warning: the cluster was not checked afterwards: \(error)."]
         }

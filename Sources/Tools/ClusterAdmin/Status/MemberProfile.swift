@@ -1,3 +1,4 @@
+import Service
 import Wire
 
 /// What should be the same on all members of a cluster, though nothing keeps it so.
@@ -46,18 +47,29 @@ struct MemberProfile {
 
     /// One sentence for each difference.
     static func differences(among profiles: [MemberProfile]) -> [String] {
-        var lines = [
-            difference("version", profiles) { $0.version }, maxmemoryDifference(profiles),
-            difference("maxmemory-policy", profiles) { $0.state.info["maxmemory_policy"] },
-        ].compactMap { $0 }
-        lines += userDifferences(among: profiles)
+        var lines =
+            difference("version", profiles) { $0.version }.map {
+                [HealthCondition.versionsDiffer.message($0)]
+            } ?? []
+        let settings = HealthCondition.sharedDirectives.map { name in
+            difference(name, profiles) {
+                let value =
+                    name == "maxmemory-policy" ? $0.state.info["maxmemory_policy"] : $0.state.settings?[name]
+                return value == "" ? "\"\"" : value
+            }
+        }
+        lines += ([maxmemoryDifference(profiles)] + settings).compactMap {
+            $0.map(HealthCondition.settingsDiffer.message)
+        }
+        lines += userDifferences(among: profiles).map(HealthCondition.usersDiffer.message)
         let known = profiles.filter { $0.libraries != nil }
         lines += limited(
             Set(known.flatMap { ($0.libraries ?? [:]).keys }).sorted().compactMap { name in
                 let title = "function library \(TopTable.printable(name.utf8))"
                 return absence(of: title, known) { $0.libraries?[name] != nil }
                     ?? variants("the code of \(title)", known) { $0.libraries?[name] }
-            }, "function libraries")
+            }, "function libraries"
+        ).map(HealthCondition.functionsDiffer.message)
         for (what, command, unread) in [
             ("users", "ACL LIST", profiles.filter { $0.users == nil }),
             ("functions", "FUNCTION LIST", profiles.filter { $0.libraries == nil }),

@@ -1,4 +1,5 @@
 import Reactor
+import Service
 import Wire
 
 /// The text of `coronet top`: a pure function of the readings.
@@ -19,6 +20,7 @@ struct TopTable {
         var isFailing: Bool { member?.flags.isDisjoint(with: ["fail", "fail?"]) == false }
     }
 
+    private static let findingsMax = 6
     private static let hotKeysMax = 5
     private static let keyBytesShown = 120
 
@@ -48,7 +50,7 @@ struct TopTable {
         let failures = rows.compactMap { $0.reading.failure }.map {
             Line(text: Self.printable($0.utf8), style: .problem)
         }
-        let sections = [summary(rows), nodes(rows) + failures, hotKeys(rows), cores(rows)]
+        let sections = [summary(rows), nodes(rows) + failures, health(rows), hotKeys(rows), cores(rows)]
         return Array(sections.filter { !$0.isEmpty }.joined(separator: [Line(text: "")]))
     }
 
@@ -117,7 +119,34 @@ struct TopTable {
         if info["loading"] == "1" { return "loading" }
         if info["master_sync_in_progress"] == "1" { return "syncing" }
         if info["master_link_status"] == "down" { return "link-down" }
-        return info["cluster_up"] == "0" ? "cluster-down" : "ok"
+        if info["cluster_up"] == "0" { return "cluster-down" }
+        return HealthFinding.all(in: info).first.map { $0.isFailing ? "refusing" : "warning" } ?? "ok"
+    }
+
+    /// Each condition with its remedy, broken into lines that fit.
+    private func health(_ rows: [Row]) -> [Line] {
+        let findings = rows.flatMap { row in
+            HealthFinding.all(in: row.reading.now?.info ?? [:]).filter { !$0.isState }.map {
+                (row.address, $0)
+            }
+        }
+        var texts = findings.filter(\.1.isFailing).map { "Problem: \($0): \($1.message)" }
+        for (condition, field, cause) in HealthCondition.comparisons
+        where !members.isEmpty && Set(rows.compactMap { $0.reading.now?.info[field] }).count > 1 {
+            texts.append("Warning: \(condition.message(cause))")
+        }
+        texts += findings.filter { !$0.1.isFailing }.map { "Warning: \($0): \($1.message)" }
+        let rest = texts.count - Self.findingsMax
+        return (texts.prefix(Self.findingsMax) + (rest > 0 ? ["and \(rest) more; see INFO health"] : []))
+            .flatMap { text in
+                Self.printable(text.utf8).split(separator: " ").reduce(into: [String]()) { lines, word in
+                    if let last = lines.last, last.count + 1 + word.count <= width {
+                        lines[lines.count - 1] += " \(word)"
+                    } else {
+                        lines.append((lines.isEmpty ? "" : "  ") + word)
+                    }
+                }.map { Line(text: $0, style: .problem) }
+            }
     }
 
     private func hotKeys(_ rows: [Row]) -> [Line] {

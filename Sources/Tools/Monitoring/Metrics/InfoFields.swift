@@ -1,3 +1,5 @@
+import Service
+
 /// The text of INFO, read back as fields. Metrics are computed from it, so the two cannot disagree.
 struct InfoFields {
     private var values: [String: String] = [:]
@@ -22,6 +24,8 @@ struct InfoFields {
     }
 
     subscript(name: String) -> String? { values[name] }
+
+    var findings: [HealthFinding] { HealthFinding.all(in: values) }
 
     /// Empty if INFO lacks the field now, as it lacks `master_link_status` on a primary.
     func series(of metric: Metric) -> Series {

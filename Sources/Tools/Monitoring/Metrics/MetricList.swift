@@ -1,3 +1,5 @@
+import Service
+
 /// Which INFO fields are exported. To add a metric, add a line: its name without `coronet_`, the field, and its help.
 /// Prometheus wants seconds and bytes, and `_total` at the end of a counter's name.
 enum MetricList {
@@ -9,6 +11,7 @@ enum MetricList {
         RowFamily(prefix: "region_link", label: "region", limit: 16) { _, parts in
             parts["name"].map { String($0) }
         },
+        RowFamily(prefix: HealthFinding.fieldPrefix, label: "condition", limit: 64) { name, _ in name },
         RowFamily(prefix: "db", label: "db", limit: 64),
         RowFamily(prefix: "cmdstat_", label: "command", limit: 1024) { name, _ in name },
         // A script can make an error code of any text, a key's name included.
@@ -23,6 +26,12 @@ enum MetricList {
 
     private static let server: [Metric] = [
         .text("version_info", "coronet_version", label: "version", "The version of Coronet."),
+        .gauge(
+            "health_level", "health_level",
+            "0: healthy; 1: a failover or restart would fail; 2: requests are refused."),
+        .gauge("health_condition", "condition_*.level", "The level of each condition that holds."),
+        .gauge(
+            "shared_settings_digest", "shared_settings_digest", "Equal on nodes whose shared settings agree."),
         .gauge("uptime_seconds", "uptime_in_seconds", "Time since the start."),
         .counter("cpu_user_seconds_total", "used_cpu_user", "CPU time of the process in user mode."),
         .counter("cpu_system_seconds_total", "used_cpu_sys", "CPU time of the process in the kernel."),

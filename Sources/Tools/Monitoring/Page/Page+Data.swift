@@ -110,6 +110,18 @@ extension Page {
           });
         }
 
+        const findings = node => node.status?.findings ?? [];
+
+        // What the nodes report, and the values that should be the same on all. Returns them, the failing ones first.
+        function drawHealth(nodes, status) {
+          const own = nodes.flatMap(node => findings(node).map(each => ({...each, message: `${node.name}: ${each.message}`})));
+          const differing = status.comparisons.filter(mine => mine.value !== null && nodes.some(node =>
+            (node.status?.comparisons?.find(each => each.message === mine.message)?.value ?? mine.value) !== mine.value));
+          const all = [...own.filter(each => each.failing), ...differing, ...own.filter(each => !each.failing)];
+          $("health").replaceChildren(...all.map(each => html("p", {}, span(each.failing ? "bad" : "warn", each.message))));
+          return all;
+        }
+
         function drawNodes(nodes, isProxy) {
           const heading = ["Node", "Role", "State", "Slots", "Keys", "Ops/s", "Hit rate", "p99", "Memory", "Lag"];
           const columns = isProxy ? 4 : heading.length;
@@ -123,7 +135,9 @@ extension Page {
               : node.metricsPort ? html("a", {href: pageOf(node)}, node.name) : node.name;
             return shown([
               [dot(node.color, role), name], role,
-              node.failing ? span("bad", "failing") : problem ? span("warn", problem) : span("good", "ok"),
+              node.failing ? span("bad", "failing") : problem ? span("warn", problem)
+                : findings(node).some(each => each.failing) ? span("bad", "refusing")
+                : findings(node).length ? span("warn", "warning") : span("good", "ok"),
               node.primary ? "–" : whole(slotCount(node.slots)), count(node.value("keys")),
               count(node.rate("commands_total")), percent(hitRate([node])), micros(p99([node])),
               limit > 0 ? [bytes(used), bar(used / limit)] : bytes(used),
@@ -205,9 +219,12 @@ extension Page {
           $("about").textContent = `${status.proxy ? "proxy" : "node"} ${name} · version ${version}`;
           document.title = `Coronet ${name}`;
           const failing = nodes.filter(node => node.failing).length;
+          const conditions = drawHealth(nodes, status);
           if (served < SLOTS) showState("bad", `${whole(SLOTS - served)} slots uncovered`);
           else if (status.notReady) showState("warn", `Not ready: ${status.notReady}`);
           else if (failing) showState("warn", `${failing} of ${nodes.length} nodes failing`);
+          else if (conditions[0]?.failing) showState("bad", "Refusing requests");
+          else if (conditions.length) showState("warn", `${conditions.length} warning${conditions.length > 1 ? "s" : ""}`);
           else showState("good", "Healthy");
         }
 

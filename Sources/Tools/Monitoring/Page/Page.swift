@@ -38,6 +38,7 @@ enum Page {
           <section id="members">
             <h2>Nodes <small id="coverage"></small></h2>
             <div class="scroll"><table id="nodes"></table></div>
+            <div id="health"></div>
           </section>
           <div id="charts"></div>
           <div id="details">

@@ -1,3 +1,4 @@
+import Service
 import Wire
 
 // What the page reads. The format is private to it.
@@ -27,7 +28,16 @@ extension Snapshot {
                 "state": .text(move.state), "keys": .integer(move.keysSent),
             ])
         }
+        let findings = fields.findings.filter { !$0.isState }.map {
+            JSON.object(["failing": .flag($0.isFailing), "message": .text($0.message)])
+        }
+        let comparisons = HealthCondition.comparisons.map { condition, field, cause in
+            JSON.object([
+                "value": fields[field].map(JSON.text) ?? .null, "message": .text(condition.message(cause)),
+            ])
+        }
         return .object([
+            "findings": .array(findings), "comparisons": .array(comparisons),
             "id": members.first { $0.isMyself }.map { .text($0.id) } ?? .null,
             "proxy": .flag(isProxy), "port": .text(fields["tcp_port"] ?? ""),
             "micros": Double(fields["server_time_usec"] ?? "").map(JSON.number) ?? .null,
