@@ -139,7 +139,8 @@ def test_cluster_state_migrations_and_failovers(cluster):
 def test_every_listed_metric_is_exported(cluster, start):
     """A misspelt or renamed INFO field would otherwise drop its metric in silence."""
     ports = [Port() for _ in range(4)]
-    start({"metrics-port": ports[3].number, "region": "east", "region-peer": ["west", *start().address]})
+    # More memory than any machine has is a health condition.
+    start({"metrics-port": ports[3].number, "region": "east", "region-peer": ["west", *start().address], "maxmemory": 1 << 50})
     wait_for(lambda: 'region_link_up{region="west"}' in ports[3].metrics())
     shared = {"appendonly": "yes", **identity().directives}
     primary, _ = [cluster.add({"metrics-port": port.number, "tls-port": free_port(), **shared}) for port in ports[:2]]

@@ -92,3 +92,18 @@ def test_a_proxy(cluster, browser):
         shows(browser, "#ring .owned", f"^{node.endpoint}: 16,384 slots$")
         shows(browser, "#charts output", r"^[1-9][\d.]*k?\n1\n")
         assert browser.errors() == []
+
+
+def test_health_conditions_of_a_peer(cluster, browser):
+    ports = [Port(), Port()]
+    _, ill = [cluster.add({"metrics-port": port.number}) for port in ports]
+    cluster.form(primaries=2)
+    browser.open(ports[0].url)
+    shows(browser, "#state", "^Healthy$")
+    ill.run("CONFIG", "SET", "min-replicas-to-write", 1)
+    shows(browser, "#state", "^Refusing requests$")
+    shows(browser, "#health p", f"{ill.endpoint}: .*NOREPLICAS; start or add replicas.*\nmembers differ in settings")
+    shows(browser, "#nodes tr", f"{ill.endpoint}\tprimary\trefusing")
+    ill.run("CONFIG", "SET", "min-replicas-to-write", 0)
+    shows(browser, "#state", "^Healthy$")
+    assert browser.errors() == []
