@@ -131,7 +131,7 @@ def chart(result: Result) -> str:
         axis.spines["bottom"].set_visible(False)
         axis.grid(False)
         axis.invert_yaxis()
-    subtitle = "Kernel time included; shorter is better. Each panel has its own scale."
+    subtitle = "95 % GET and 5 % SET of 64 bytes, kernel time included. Shorter is better; each panel has its own scale."
     return str(style.svg(style.finish(figure, "Server CPU time per request", subtitle), "headline"))
 
 

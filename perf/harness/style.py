@@ -1,7 +1,7 @@
 """How every chart looks: a colour for each server, in light and in dark, and room for the data.
 
 Charts are drawn in placeholder colours. An SVG gets style sheet variables in their place, so that it follows the reader's
-light or dark; a PNG gets the light colours."""
+light or dark; a PNG, and a renderer without variables, get the light colours."""
 
 import io
 import re
@@ -19,7 +19,8 @@ COLOURS = {
 }
 # Stand for the colours above while matplotlib draws; found again in what it writes.
 PLACEHOLDERS = {name: f"#0102{index:02x}" for index, name in enumerate(COLOURS, 3)}
-FONT = "system-ui, 'Segoe UI', 'Helvetica Neue', 'DejaVu Sans', sans-serif"
+# Charts are laid out for the first. The others are narrower, so text fits with them too.
+FONT = "'DejaVu Sans', system-ui, 'Segoe UI', 'Helvetica Neue', sans-serif"
 
 
 LIGHT = {name: pair[0] for name, pair in COLOURS.items()}
@@ -91,11 +92,17 @@ def svg(drawn, name: str, page: bool = False) -> str:
     for meaning, placeholder in PLACEHOLDERS.items():
         text = text.replace(placeholder, f"var(--{meaning})")
     text = re.sub(r"<metadata>.*?</metadata>", "", text, flags=re.DOTALL)
-    text = re.sub(r"(font: [^;\"]*?)'?DejaVu Sans'?(, [^;\"]*)?", rf"\1{FONT}", text)
+    text = portable(text)
     text = re.sub(r'<svg ([^>]*?)width="[\d.]+pt" height="[\d.]+pt"|<svg ', lambda match: "<svg " + (match.group(1) or ""), text, count=1)
     text = re.sub(r'\b(width|height)="[\d.]+pt" ?', "", text, count=2)
     text = re.sub(r'(\bid="|href="#|url\(#)', rf"\1{name}-", text)
     return text if page else text.replace(">", f">\n<style>{variables('svg')}</style>", 1)
+
+
+def portable(text: str) -> str:
+    """SVG text for any renderer. One that lacks variables, as librsvg does, skips them and keeps the light colour before each."""
+    text = re.sub(r"(fill|stroke): var\(--([\w-]+)\)", lambda match: f"{match[1]}: {LIGHT[match[2]]}; {match[0]}", text)
+    return re.sub(r"(font(?:-family)?: [^;\"]*?)'?DejaVu Sans'?(, [^;\"]*)?", rf"\1{FONT}", text)
 
 
 def png(drawn) -> bytes:

@@ -126,11 +126,12 @@ def test_a_saved_result_is_published(tmp_path):
     saved = results.read(tmp_path / "result.json")
     assert report.cells_of(saved) == cells()
     for path in (report.PAGE, report.CHART):
-        (tmp_path / path).parent.mkdir(parents=True)
+        (tmp_path / path).parent.mkdir(parents=True, exist_ok=True)
     shutil.copy(servers.ROOT / report.PAGE, tmp_path / report.PAGE)
     report.publish(saved, tmp_path)
     assert "`LOAD0`" in (tmp_path / report.PAGE).read_text()
-    assert "Two cores: geometric mean 0.75" in (tmp_path / report.CHART).read_text()
+    chart = (tmp_path / report.CHART).read_text()
+    assert ">LOAD0, n=" in chart and ">All<" in chart and ">0.75<" in chart
 
 
 @pytest.mark.long

@@ -46,6 +46,15 @@ def test_every_chart_is_there_as_svg_and_png(drawn):
         assert "#0102" not in text, "a placeholder colour was left in"
 
 
+def test_a_renderer_without_variables_finds_every_colour_and_a_font(drawn):
+    charts = [*drawn.glob("*.svg"), *(PLOTS.parent / "charts").glob("*.svg")]
+    assert len(charts) > 4
+    for chart in charts:
+        text = chart.read_text()
+        assert text.count("var(--") == len(re.findall(r"(fill|stroke): #\w{6}; \1: var\(--", text)) > 0, chart
+        assert text.count("DejaVu Sans") == text.count("sans-serif") > 0, chart
+
+
 def test_the_page_stands_alone(drawn):
     text = (drawn / "report.html").read_text()
     assert text.count("<svg") == 4

@@ -1,4 +1,4 @@
-"""The cells of perf/commands as a result file, as text, and as the manual's section and chart."""
+"""The cells of perf/commands as a result file, as text, and as the published section and chart."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -6,7 +6,7 @@ from pathlib import Path
 from .. import machine, servers, table
 from ..marks import with_part
 from ..results import Measurement, Result
-from . import atomic, loads
+from . import atomic, loads, ratio_chart
 from .requests import CONNECTIONS, SIZES
 from .session import CORES, CPU, PEERS, SAMPLES, Cell, Seat, geometric_mean, growth
 from .workloads import FAMILY as WORKLOADS
@@ -15,7 +15,7 @@ BAR = 2.0
 # How much worse perf/compare lets one cell get, and a geometric mean. A cell's samples are short, so they scatter.
 CELL_BUDGET, MEAN_BUDGET = 0.75, 0.15
 CORE_NAMES = {1: "one core", 2: "two cores"}
-PAGE, CHART = "docs/performance.md", "perf/charts/commands.svg"
+PAGE, CHART = "perf/measurements.md", "perf/charts/commands.svg"
 
 
 def result(cells: list[Cell], programs: dict[str, str], seconds: float) -> Result:
@@ -118,21 +118,23 @@ def text(cells: list[Cell], above: float) -> str:
     return "\n\n".join(filter(None, parts))
 
 
+def _dearest(cells: list[Cell]) -> list[Cell]:
+    """The eight loads with the highest ratios, each at its worst size."""
+    worst = {cell.name: cell for cell in sorted(_commands(cells), key=_worst)}
+    return sorted(worst.values(), key=_worst, reverse=True)[:8]
+
+
 def section(saved: Result) -> str:
     cells, host = cells_of(saved), saved.environment
-    dearest = {cell.name: cell for cell in sorted(_commands(cells), key=_worst)}
     parts = [
-        f"![CPU time of every command, relative to the best peer](../{CHART})",
         _summary(cells),
         _listing("Workload, per job or request", [cell for cell in cells if cell.family == WORKLOADS]),
-        _listing(
-            "The highest ratios", sorted(dearest.values(), key=_worst, reverse=True)[:8], lambda cell: f"`{cell.name}`, n={cell.size}"
-        ),
+        _listing("The highest ratios", _dearest(cells), lambda cell: f"`{cell.name}`, n={cell.size}"),
         f"Measured by `perf/commands` with {saved.options.get('connections', CONNECTIONS)} connections "
         f"on {host['cores']} CPUs ({host['cpu']}), beside Redis {saved.programs['redis']['version']} and "
-        f"Valkey {saved.programs['valkey']['version']}.\nFor {len({name for name, _, _ in growth(cells)})} of {len(dearest)} loads, the "
-        "ratio at least doubles with the size and ends above 1; "
-        f"for {len({name for name, _, _ in _growing(cells)})} of them, not only because their keys lie on two cores.",
+        f"Valkey {saved.programs['valkey']['version']}.\n"
+        f"Loads whose cost grows faster with `n` than the peer's: {len({name for name, _, _ in growth(cells)})}. "
+        f"Those of them that copying between cores does not explain: {len({name for name, _, _ in _growing(cells)})}.",
     ]
     if missing := set(SIZES) - {cell.size for cell in cells}:
         parts[-1] += f" This run left out n = {', '.join(map(str, sorted(missing)))}."
@@ -144,20 +146,15 @@ def section(saved: Result) -> str:
 
 
 def chart(cells: list[Cell]) -> str:
-    from .. import style
+    def means(members: list[Cell]) -> list[float]:
+        return [geometric_mean([cell.ratio(cores) for cell in members]) for cores in CORES]
 
-    figure, (axis,) = style.figure(height=4.2)
-    for cores, colour in zip(CORES, ("coronet", "memcached"), strict=True):
-        ratios = sorted(cell.ratio(cores) for cell in _commands(cells))
-        label = f"{CORE_NAMES[cores].capitalize()}: geometric mean {geometric_mean(ratios):.2f}"
-        axis.plot(range(1, len(ratios) + 1), ratios, color=style.colour(colour), linewidth=2, label=label)
-    axis.axhline(1, color=style.colour("quiet"), linewidth=1)
-    axis.set_yscale("log", base=2)
-    axis.yaxis.set_major_formatter(lambda value, _: f"{value:g}" if value >= 0.25 else f"1/{1 / value:g}")
-    axis.set(xlabel="Commands at each size, sorted by their ratio", xlim=(0, len(ratios) * 1.01))
-    axis.legend(frameon=False, loc="upper left")
-    subtitle = "Relative to the better of Redis and Valkey, at pipeline 16. Below 1, Coronet needs less."
-    return style.svg(style.finish(figure, "CPU time of every command", subtitle), "commands")
+    families = {family: [cell for cell in cells if cell.family == family] for family in loads.FAMILIES} | {"All": _commands(cells)}
+    return ratio_chart.draw({
+        "Commands by family, geometric mean": {name: means(members) for name, members in families.items() if members},
+        "Applications, per job or request": {cell.name: means([cell]) for cell in cells if cell.family == WORKLOADS},
+        "The most expensive commands": {f"{cell.name}, n={cell.size}": means([cell]) for cell in _dearest(cells)},
+    })
 
 
 def publish(saved: Result, root: Path) -> None:
