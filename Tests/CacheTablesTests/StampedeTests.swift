@@ -102,6 +102,52 @@ private struct Output: ~Copyable {
         #expect(table.stampede.earlyWindow(of: name, expiry: expiry) == nil)
     }
 
+    @Test func aColdPrefixLetsFewReadersOfAHerdLoad() throws {
+        var table = LeaseTable()
+        table.setStampedePrefixes(StampedePrefixes(["page:"]))
+        _ = table.grant(name, kind: .miss, slot: 0, millis: 5000, at: 0, random: 0)
+        var misses: [Int64] = []
+        for _ in 0..<16 {
+            let (lease, millis) = (
+                table.lease(on: name, at: 0), table.stampede.waitMillis(for: name, prefix: 0)
+            )
+            misses.append(table.stampede.nextMiss(under: try #require(lease), prefix: 0, waitMillis: millis))
+            table.addLoader(of: name, isOverdue: true, at: 1000)
+        }
+        #expect(
+            [1000, 2000, 3000, 4000, 5000].map { time in misses.count { $0 == time } } == [1, 2, 4, 8, 1])
+    }
+
+    /// The events are a `l`ease, an `o`verdue miss, a `s`tore, a `d`eletion, a `f`lush and a change of `r`ole.
+    @Test(arguments: [
+        ("ls", false, false), ("lsd", false, false), ("ld", true, true), ("lf", true, true),
+        ("lds", false, true),
+        ("ldls", true, true), ("ldlss", false, true), ("ldsdls", false, false), ("los", false, false),
+        ("losd", true, true), ("losf", true, true), ("lossd", false, false), ("lr", false, false),
+        ("lrd", true, true),
+    ])
+    func aLoaderThatAnInvalidationHasOvertakenIsRemembered(
+        events: String, mayWrite: Bool, mayHaveWritten: Bool
+    ) {
+        var table = LeaseTable()
+        table.setStampedePrefixes(StampedePrefixes(["page:"]))
+        for event in events {
+            switch event {
+            case "l": _ = table.grant(name, kind: .miss, slot: 0, millis: 5000, at: 0, random: 0)
+            case "o": table.addLoader(of: name, isOverdue: true, at: 0)
+            case "f": table.voidAll(in: 0)
+            case "r": table.voidAll { _, _ in true }
+            default: table.noteWrite(of: name, prefix: 0, event == "s" ? .replacement : .other, at: 0)
+            }
+        }
+        #expect(
+            [table.hasStrayLoader(name, at: 1), table.hasStrayValue(name, at: 1)] == [
+                mayWrite, mayHaveWritten,
+            ])
+        table.sweep(at: 10_000)
+        #expect(!table.watchesWrites)
+    }
+
     @Test func anUnfilledKeyIsForgottenWhenNobodyReadsIt() {
         var table = LeaseTable()
         _ = table.grant(name, kind: .miss, slot: 0, millis: 10, at: 0, random: 0)

@@ -121,17 +121,25 @@ package struct LeaseTable {
     package mutating func release(_ name: LeaseName) { if remove(name) { counts.released += 1 } }
 
     package mutating func void(_ name: LeaseName) {
-        if let lease = leases[name], lease.kind != .explicit {
-            strays.add(
-                1 + Int(lease.extraLoaders), of: name, until: lease.deadline, countMax: stampede.countMax)
-        }
-        end(name)
+        if let lease = end(name) { strays.void(name, ending: lease) }
     }
 
-    private mutating func end(_ name: LeaseName) { if remove(name) { counts.voided += 1 } }
+    /// Returns the lease if it belonged to plain reads.
+    @discardableResult
+    private mutating func end(_ name: LeaseName) -> Lease? {
+        let plain = leases[name].flatMap { $0.kind == .explicit ? nil : $0 }
+        if let plain { strays.add(plain, of: name, countMax: stampede.countMax) }
+        if remove(name) { counts.voided += 1 }
+        return plain
+    }
 
     /// Whether a loader whose lease was voided may still write the key.
     package func hasStrayLoader(_ name: LeaseName, at now: Int64) -> Bool { strays.mayWrite(name, at: now) }
+
+    /// Whether the key's value may be from such a loader, and older than a read that is still waiting.
+    package func hasStrayValue(_ name: LeaseName, at now: Int64) -> Bool {
+        strays.mayHaveWritten(name, waitMillis: stampede.leaseMillis, at: now)
+    }
 
     /// A plain read of a leased key has been given the miss.
     package mutating func addLoader(of name: LeaseName, isOverdue: Bool, at now: Int64) {
@@ -158,7 +166,7 @@ package struct LeaseTable {
         if lease != nil { stampede.counts.fills += 1 }
         guard write != .other, let prefix else {
             stampede.noteWrite(of: name)
-            return void(name)
+            return strays.void(name, ending: end(name))
         }
         if strays.mayWrite(name, at: now) {
             // It is unknown whose load this was.
@@ -167,8 +175,8 @@ package struct LeaseTable {
             stampede.noteFill(
                 of: name, prefix: prefix, under: lease, replacesValue: write == .replacement, at: now)
         }
-        strays.noteStore(of: name, others: lease.map { 1 + Int($0.extraLoaders) } ?? 0)
         end(name)
+        strays.noteStore(of: name)
     }
 
     /// Other prefixes end the leases of plain reads.
@@ -193,10 +201,15 @@ package struct LeaseTable {
         stampede.markUnfilled(name, since: lease.loadBegan, at: now)
     }
 
+    /// The keys are served in another role or place. That says nothing against the rows that plain readers are loading.
     package mutating func voidAll(where isLost: (_ database: Int, _ slot: Int) -> Bool) {
-        for name in leases.compactMap({ isLost($0.key.database, $0.value.slot) ? $0.key : nil }) {
-            void(name)
-        }
+        for name in leases.compactMap({ isLost($0.key.database, $0.value.slot) ? $0.key : nil }) { end(name) }
+    }
+
+    /// All keys of a database, or with nil of all databases, are invalidated.
+    package mutating func voidAll(in database: Int?) {
+        for name in Array(leases.keys) where name.database == database ?? name.database { void(name) }
+        strays.voidAll(in: database)
     }
 
     /// Removes expired leases, and shrinks the table once it is nearly empty.
@@ -214,7 +227,7 @@ package struct LeaseTable {
             for name in expired { removeIfExpired(name, at: now) }
         }
         stampede.sweep(at: now)
-        strays.sweep(at: now)
+        strays.sweep(waitMillis: stampede.leaseMillis, at: now)
         if leases.count <= leases.capacity / 8 {
             leases = Dictionary(uniqueKeysWithValues: leases.lazy.map { $0 })
         }

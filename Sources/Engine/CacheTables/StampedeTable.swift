@@ -71,6 +71,8 @@ package struct StampedeTable {
     private static var windowLoads: Int64 { 5 }
     /// A faster load counts as this long: scheduling delays would otherwise outlast the whole window.
     private static var loadMillisMin: Int64 { 10 }
+    /// Before a prefix has a load time, a lease lasts so many waits. They let at most 16 readers of a herd load; see `nextMiss`.
+    private static var coldWaits: Int64 { 5 }
 
     package private(set) var prefixes = StampedePrefixes()
     package var leaseMillis: Int64 = 5000
@@ -101,7 +103,8 @@ package struct StampedeTable {
 
     /// How long a read of the key waits for a load that is not overdue. A key that is known to load slowly gets more time.
     package mutating func waitMillis(for name: LeaseName, prefix: Int) -> Int64 {
-        guard waitFactor > 0, var millis = loadTimes[prefix].typical else { return leaseMillis }
+        guard waitFactor > 0 else { return leaseMillis }
+        guard var millis = loadTimes[prefix].typical else { return max(1, leaseMillis / Self.coldWaits) }
         if case .filled(_, let own, _) = history(of: name) { millis = max(millis, Int64(own)) }
         return min(leaseMillis, waitFactor * max(millis, Self.loadMillisMin))
     }

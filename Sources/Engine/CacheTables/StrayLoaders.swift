@@ -1,30 +1,66 @@
-/// The keys that were deleted while plain readers loaded them. Such a reader's write may bring the old row, and looks like any other
-/// write. So no read begins to wait for the key until every loader has written, or the voided lease would have ended.
+/// Plain readers that were given a miss and have not written the key, though its lease has ended.
 ///
-/// Bound: `countMax` keys. Beyond it, all keys are treated that way for as long.
+/// Once the key has been invalidated, such a loader's write may bring the old row, and looks like any other write. So no read waits
+/// for the key until every loader has written or the lease would have ended, and what they write answers no read that has waited.
+///
+/// Bound: `countMax` keys. If one more is invalidated, all keys are treated that way for as long.
 struct StrayLoaders {
-    private var keys: [LeaseName: (count: Int, until: Int64)] = [:]
+    private struct Loaders {
+        var count = 0
+        var until = Int64.min
+        var areVoided = false
+    }
+
+    private var keys: [LeaseName: Loaders] = [:]
     private var allUntil = Int64.min
 
     var isEmpty: Bool { keys.isEmpty }
-    var byteCount: Int { keys.capacity * MemoryLayout<(LeaseName, Int, Int64)>.stride * 4 / 3 }
+    var byteCount: Int { keys.capacity * MemoryLayout<(LeaseName, Loaders)>.stride * 4 / 3 }
 
+    /// Whether the next write may be older than an invalidation.
     func mayWrite(_ name: LeaseName, at now: Int64) -> Bool {
-        now < max(allUntil, keys[name]?.until ?? .min)
+        now < allUntil || keys[name].map { $0.areVoided && $0.count > 0 && now < $0.until } == true
     }
 
-    mutating func add(_ count: Int, of name: LeaseName, until: Int64, countMax: Int) {
-        guard keys.count < countMax || keys[name] != nil else { return allUntil = max(allUntil, until) }
-        keys[name] = ((keys[name]?.count ?? 0) + count, until)
+    /// Whether the last write may have been, as far as it concerns reads that have waited for up to `waitMillis`.
+    func mayHaveWritten(_ name: LeaseName, waitMillis: Int64, at now: Int64) -> Bool {
+        now < allUntil + waitMillis || keys[name].map { $0.areVoided && now < $0.until + waitMillis } == true
     }
 
-    /// A value has been stored, by a stray loader or by one of `others`, whose lease it ends.
-    mutating func noteStore(of name: LeaseName, others: Int) {
-        guard let (count, until) = keys[name] else { return }
-        keys[name] = count + others > 1 ? (count + others - 1, until) : nil
+    /// A lease of plain reads ends while they load.
+    mutating func add(_ lease: Lease, of name: LeaseName, countMax: Int) {
+        guard keys.count < countMax || keys[name] != nil else { return }
+        var loaders =
+            keys[name].flatMap { $0.count > 0 && lease.grantedAt < $0.until ? $0 : nil } ?? Loaders()
+        loaders.count += 1 + Int(lease.extraLoaders)
+        if !loaders.areVoided { loaders.until = lease.deadline }
+        keys[name] = loaders
     }
 
-    mutating func sweep(at now: Int64) {
-        if !keys.isEmpty { keys = keys.filter { now < $0.value.until } }
+    /// The key has been invalidated.
+    /// - Parameter lease: the one that this has ended, which has been added.
+    mutating func void(_ name: LeaseName, ending lease: Lease?) {
+        guard var loaders = keys[name] else { return allUntil = max(allUntil, lease?.deadline ?? .min) }
+        (loaders.areVoided, loaders.until) = (true, lease?.deadline ?? loaders.until)
+        keys[name] = loaders
+    }
+
+    mutating func voidAll(in database: Int?) {
+        for name in Array(keys.keys) where name.database == database ?? name.database {
+            void(name, ending: nil)
+        }
+    }
+
+    /// One of the key's loaders has stored a value.
+    mutating func noteStore(of name: LeaseName) {
+        guard var loaders = keys[name] else { return }
+        loaders.count = max(0, loaders.count - 1)
+        keys[name] = loaders.count > 0 || loaders.areVoided ? loaders : nil
+    }
+
+    mutating func sweep(waitMillis: Int64, at now: Int64) {
+        if keys.capacity > 0 {
+            keys = keys.filter { now < $0.value.until + ($0.value.areVoided ? waitMillis : 0) }
+        }
     }
 }

@@ -1,6 +1,6 @@
 import Wire
 
-/// An `MGET` among a connection's `WaitingReads`. It has run as usual, and its reply is kept back.
+/// An `MGET`, or a Memcached `get` of several keys, among a connection's `WaitingReads`. It runs as usual, and its reply is kept back.
 ///
 /// Its missing keys are then read one by one, as protected `GET`s, in the order of their names. If one is leased to another client,
 /// the leases taken so far are given back, and the round begins again after the wait. So the client gets the leases of all keys that
@@ -8,6 +8,13 @@ import Wire
 package final class WaitingKeys<Request> {
     /// The `GET` for an element of the reply; nil if its key is not protected.
     package typealias Lookup = (_ element: Int) -> (key: [UInt8], request: Request)?
+
+    package enum Form {
+        /// One array, with a null for each miss.
+        case array
+        /// Memcached: one reply for each key, which is empty for a miss.
+        case replies
+    }
 
     private struct Missing {
         let request: Request
@@ -25,6 +32,7 @@ package final class WaitingKeys<Request> {
     var hasWaited = false
     /// Of the reply; nil until that is in the output.
     private(set) var length: Int?
+    private let form: Form
     private let lookup: Lookup
     private var missing: [Missing] = []
     /// The nulls in the reply, each with its index in `missing`.
@@ -34,8 +42,8 @@ package final class WaitingKeys<Request> {
     /// other needs would otherwise both give way, again and again. It is taken from the token, whose low bits are random.
     private var retriesLeft: Int64 = 0
 
-    package init(keyCount: Int, lookup: @escaping Lookup) {
-        (self.keyCount, self.lookup) = (keyCount, lookup)
+    package init(keyCount: Int, form: Form, lookup: @escaping Lookup) {
+        (self.keyCount, self.form, self.lookup) = (keyCount, form, lookup)
     }
 
     private var nextIndex: Int? { awaited?.index ?? missing.firstIndex { !$0.isSettled && $0.token == nil } }
@@ -46,15 +54,26 @@ package final class WaitingKeys<Request> {
 
     /// Looks for the reply at the front of these bytes.
     package func open(_ output: RawSpan) {
-        guard length == nil, case .element(let header) = ReplyElement.read(output, at: 0) else { return }
-        var end = header.end
-        var found: [[UInt8]: (request: Request, ranges: [Range<Int>])] = [:]
-        for index in 0..<min(header.parts, keyCount) {
-            guard case .element(let element) = ReplyElement.read(output, at: end) else { return }
-            if element.isNull, let (key, request) = lookup(index) {
-                found[key, default: (request, [])].ranges.append(end..<element.end)
+        guard length == nil, case .element(let first) = ReplyElement.read(output, at: 0) else { return }
+        var end = form == .array ? first.end : 0
+        var misses: [(element: Int, range: Range<Int>)] = []
+        for index in 0..<(form == .array ? min(first.parts, keyCount) : keyCount) {
+            guard end < output.byteCount, case .element(let element) = ReplyElement.read(output, at: end)
+            else {
+                return
+            }
+            // An error fails the whole `get`, whose client then loads nothing.
+            if output.byte(at: end) == UInt8(ascii: "-") { return length = end }
+            if form == .array ? element.isNull : element.payload.isEmpty {
+                misses.append((index, end..<element.end))
             }
             end = element.end
+        }
+        var found: [[UInt8]: (request: Request, ranges: [Range<Int>])] = [:]
+        for (element, range) in misses {
+            if let (key, request) = lookup(element) {
+                found[key, default: (request, [])].ranges.append(range)
+            }
         }
         for (_, entry) in found.sorted(by: { $0.key.lexicographicallyPrecedes($1.key) }) {
             for range in entry.ranges { nulls.append((range, missing.count)) }
@@ -84,7 +103,7 @@ package final class WaitingKeys<Request> {
             if wasWaiting { retriesLeft = token % 8 }
             return true
         }
-        guard report.admitsWaiters || wasWaiting, now < arrival + report.waitMillis else {
+        guard report.waitMillis > 0, now < arrival + report.waitMillis else {
             missing[index].isSettled = true
             return true
         }

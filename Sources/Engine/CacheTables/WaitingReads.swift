@@ -3,16 +3,15 @@ import Wire
 /// A shard's answer to a read of a missing key under `stampede-prefix`. It is meant for the client's core or for a proxy, never for
 /// the client.
 ///
-///     *3  :token  :milliseconds  <the reply that says "missing">
+///     *3  :token  :milliseconds  <the reply for the client>
 ///
-/// The token is 0 if another client has the lease, and -1 if in addition a loader whose lease was voided may still write.
+/// The token is 0 if the reader has no lease. A value that must not answer a read that has waited comes in a report too, with neither
+/// a token nor time to wait: a first read passes it on, and a repeated one keeps its miss.
 package struct MissReport: Equatable {
     /// The lease that the reader has been given; nil if another client has it.
     package var token: Int64?
     /// How long the reader may wait, from its arrival. With 0 it loads the key beside the holder of the lease.
     package let waitMillis: Int64
-    /// False if the next write may be older than this read. Reads that wait already are older still, and go on.
-    let admitsWaiters: Bool
     /// Where the reply for the client begins.
     package let missStart: Int
 
@@ -25,17 +24,14 @@ package struct MissReport: Equatable {
             let token = Decimal.parse(reply.extracting(first.payload)),
             let millis = Decimal.parse(reply.extracting(second.payload)), 0...LeaseTable.millisMax ~= millis
         else { return nil }
-        (self.token, waitMillis, missStart) = (token > 0 ? token : nil, millis, second.end)
-        admitsWaiters = token >= 0 && millis > 0
+        (self.token, waitMillis, missStart) = (token > 0 ? token : nil, token < 0 ? 0 : millis, second.end)
     }
 
     /// The reply for the client follows.
-    package static func writeHeader(
-        token: Int64?, waitMillis: Int64, hasStrayLoader: Bool, to reply: inout ReplyWriter
-    ) {
+    package static func writeHeader(token: Int64?, waitMillis: Int64, to reply: inout ReplyWriter) {
         reply.array(3)
-        reply.integer(token ?? (hasStrayLoader ? -1 : 0))
-        reply.integer(token != nil && hasStrayLoader ? 0 : waitMillis)
+        reply.integer(token ?? 0)
+        reply.integer(waitMillis)
     }
 }
 
@@ -113,7 +109,7 @@ package struct WaitingReads<Request> {
     package mutating func add(
         _ report: MissReport, miss: Range<Int>, identity: [UInt8], at now: Int64, request: () -> Request
     ) -> Bool {
-        guard report.admitsWaiters, report.token == nil || isHeldUp, reads.count < Self.countMax,
+        guard report.waitMillis > 0, report.token == nil || isHeldUp, reads.count < Self.countMax,
             questions.count < Self.distinctMax || questions[identity] != nil
         else { return false }
         let question = questions[identity] ?? Question(identity, request())
@@ -139,6 +135,11 @@ package struct WaitingReads<Request> {
                 deadline: now))
         nextNumber += 1
         return true
+    }
+
+    /// The first read is one of several keys, whose replies are not all in the output yet.
+    package var awaitsOutput: Bool {
+        if case .many(let keys) = reads.first?.subject { keys.length == nil } else { false }
     }
 
     private var isHeldUp: Bool {

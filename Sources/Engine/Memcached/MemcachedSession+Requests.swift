@@ -73,6 +73,17 @@ extension MemcachedSession {
         return end + 1
     }
 
+    /// Holds 1,024 keys of any length, and is below every `proto-max-bulk-len`.
+    private static var laterKeysBytesMax: Int { 256 << 10 }
+
+    /// The keys after the `q` in the options of a `get`. Their commands follow this one.
+    package static func laterKeys(options: RawSpan) -> [[UInt8]] {
+        var (tokens, keys) = (Tokens(), [[UInt8]]())
+        _ = tokens.next(in: options)
+        while let key = tokens.next(in: options) { keys.append(options.extracting(key).copied()) }
+        return keys
+    }
+
     /// One command per key, since the keys may belong to different cores or nodes.
     private mutating func translateRetrieval(
         _ name: RawSpan, _ rest: RawSpan, touches: Bool, _ out: inout ReplyWriter
@@ -89,7 +100,16 @@ extension MemcachedSession {
             out.bulk((touches ? ItemRequest.Access.alter : .read).command)
             out.bulk(rest.extracting(key))
             out.bulk(name)
-            if touches { out.bulk(integer: exptime) } else if isBatch { out.bulk("q" as StaticString) }
+            if touches {
+                out.bulk(integer: exptime)
+            } else if isBatch, namesLaterKeys, !needsLogin, expected.count == count,
+                rest.byteCount <= Self.laterKeysBytesMax
+            {
+                let options = [UInt8(ascii: "q")] + rest.from(key.upperBound).copied()
+                out.bulk(options.span.raw)
+            } else if isBatch {
+                out.bulk("q" as StaticString)
+            }
             guard let next = tokens.next(in: rest) else { return expected.append(.lastValue) }
             expected.append(.value)
             key = next

@@ -18,6 +18,8 @@ package struct MemcachedSession: ~Copyable {
         case binary(BinaryResponse)
     }
 
+    /// For `stampede-prefix`: the first command of a `get` of several keys names the others; see `laterKeys`.
+    package var namesLaterKeys = false
     var needsLogin: Bool
     /// QUIT has been emitted; further input is ignored.
     var hasEnded = false

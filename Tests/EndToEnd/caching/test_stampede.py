@@ -76,6 +76,9 @@ WRITES = {
     "set": ["SET {key} row EX 600"],
     "setnx": ["SETNX {key} row"],
     "mset": ["MSET {key} row other:{{a}} 1 other:{{b}} 2"],
+    "mset and expire": ["MSET {key} row other:{{a}} 1 other:{{b}} 2", "EXPIRE {key} 600"],
+    "msets": ["MSET other:{{a}} 1 other:{{b}} 2", "MSET {key} row other:{{a}} 1 other:{{b}} 2"],
+    "tags": ["TAG.SET {key} row TAGS product"],
     "transaction": ["MULTI", "SET {key} row", "EXEC"],
     "script": ["EVAL return(redis.call('set',KEYS[1],'row')) 1 {key}"],
     "behind other commands": ["MGET other:{{a}} other:{{b}}", "DEL other:{{a}} other:{{b}}", "DBSIZE", "SET {key} row"],
@@ -92,6 +95,18 @@ def test_a_write_behind_waiting_reads_of_its_connection_ends_their_wait(cache, w
             send(client, *(line.format(key=key).split() for line in WRITES[write]))
             assert replies(client, 298) == [reply for number in range(1, 150) for reply in (b"row", b"%d" % number)]
             assert not any(isinstance(reply, ErrorReply) for reply in replies(client, len(WRITES[write])))
+
+
+@pytest.mark.parametrize("is_transaction", [False, True])
+@pytest.mark.parametrize("write", ["MSET {pairs}", "MSETNX {pairs}", "MSETEX {count} {pairs} EX 600"])
+def test_a_write_of_keys_on_several_cores_ends_the_wait(cache, write, is_transaction):
+    keys = fresh_keys(1 if cache.is_proxy else 2)
+    key, write = keys[0], write.format(count=len(keys), pairs=" ".join(f"{key} row" for key in keys)).split()
+    with cache.connect() as loader:
+        assert loader.ask("GET", key) is None
+        with cache.readers(key, 2) as readers:
+            loader.pipeline([("MULTI",), write, ("EXEC",)] if is_transaction else [write])
+            assert [parse(reader.read()) for reader in readers] == [b"row"] * 2
 
 
 def test_a_pipeline_that_nobody_is_ahead_of_keeps_its_order(cache):
@@ -111,14 +126,14 @@ def test_a_read_behind_a_waiting_one_keeps_no_lease(cache):
         assert replies(stuck, 2) == [b"1", b"2"]
 
 
-def test_an_invalidation_makes_one_waiting_reader_the_loader(cache):
+def test_a_released_lease_makes_one_waiting_reader_the_loader(cache):
     with cache.connect() as loader:
         for key in fresh_keys():
-            assert loader.ask("GET", key) is None
+            token = loader.ask("LEASE.GET", key, LONG)[2]
             with cache.readers(key, 3) as readers:
                 readers.pop().close()
                 cache.wait_for_waiting(2)
-                assert loader.ask("DEL", key) == 0
+                assert loader.ask("LEASE.RELEASE", key, token) == 1
                 cache.wait_for_waiting(1)
                 loader.ask("SET", key, "row")
                 assert {parse(reader.read()) for reader in readers} == {None, b"row"}
@@ -152,7 +167,7 @@ def test_other_reads_neither_wait_nor_take_a_lease(cache):
             assert parse(client.pipeline([("MULTI",), ("GET", key), ("EXEC",)])[2]) == [None]
             assert client.ask("EVAL", "return redis.call('get', KEYS[1])", 1, key) is None
             assert tracker.ask("GET", key) is None
-            assert memcached.exchange(text, f"get {key} other", f"mg {key} v q") == ["END"]
+            assert memcached.exchange(text, f"gat 0 {key} other", f"mg {key} v q") == ["END"]
             with Connection(cache.memcached, timeout=60) as packed:
                 packed.send(binary(0x0D, key) + binary(0x0A, ""))
                 assert binary_response(packed)[0] == 0x0A
@@ -327,6 +342,20 @@ def test_copies_do_not_spread_the_miss_of_a_hot_key(hot):
     send(client, ("SET", key, "new"))
     assert replies(client, 100) == [b"new"] * 99 + [b"OK"]
     assert set(heat(cache, [client], ("GET", key))) == {b"new"}
+
+
+def test_no_copy_answers_a_waiting_read_with_the_write_of_a_voided_loader(hot):
+    (cache, client), (key, ahead) = hot, fresh_keys()
+    assert [client.ask("GET", ahead), client.ask("GET", key)] == [None, None]
+    with cache.connect() as reader:
+        send(reader, ("GET", ahead), ("GET", key))
+        cache.wait_for_waiting(2)
+        client.pipeline([("DEL", key), ("SET", key, "old")])
+        with cache.nodes[0].connect() as first, cache.nodes[-1].connect() as last:
+            wait_for(lambda: set(client.pipeline([("GET", key)] * 500)) == {b"$3\r\nold\r\n"}
+                     and key in repr([first.ask("HOTKEYS"), last.ask("HOTKEYS")]), "the key is not hot", seconds=60)
+        client.ask("SET", ahead, "row")
+        assert replies(reader, 2) == [b"row", None]
 
 
 @pytest.mark.long

@@ -28,6 +28,7 @@ def cache(shared_cache):
     """It knows no load time, and the lease outlasts any test."""
     shared_cache.configure("stampede-prefix", f"page: other{next(_prefixes)}:")
     shared_cache.configure("stampede-wait-factor", 0)
+    shared_cache.configure("stampede-lease-ms", LONG)
     shared_cache.wait_for_waiting(0)
     return shared_cache
 
@@ -57,6 +58,17 @@ def test_a_reader_that_asks_again_does_not_wait_for_the_whole_lease(cache):
             assert [client.ask("GET", key), client.ask("GET", key), pooled.ask("GET", key)] == [None] * 3
             assert memcached.exchange(text, f"get {key}") == ["END"]
             assert client.ask("MGET", key, "other") == [None, None]
+
+
+def test_a_reader_that_asks_again_does_not_wait_for_the_whole_lease_before_any_load_was_measured(cache):
+    cache.configure("stampede-wait-factor", 3)
+    cache.configure("stampede-lease-ms", 2500)
+    with cache.connect() as client, cache.connect() as pooled:
+        def is_let_go_under_the_lease():
+            [key], overdue = fresh_keys(1), cache.count("stampede_overdue_misses")
+            assert [client.ask("GET", key), pooled.ask("GET", key)] == [None, None]
+            return cache.count("stampede_overdue_misses") > overdue
+        wait_for(is_let_go_under_the_lease)
 
 
 @pytest.mark.long
@@ -120,6 +132,70 @@ def test_no_read_waits_for_a_loader_whose_lease_was_voided(cache, invalidation):
                 assert parse(reader.read()) == b"new"
 
 
+# What a reader sends to have `key` read after `ahead`, and what it is to get.
+QUEUED = {
+    "pipeline": (lambda ahead, key: encode("GET", ahead) + encode("GET", key), b"$3\r\nrow\r\n$-1\r\n"),
+    "mget": (lambda ahead, key: encode("MGET", ahead, key), b"*2\r\n$3\r\nrow\r\n$-1\r\n"),
+    "mget behind get": (lambda ahead, key: encode("GET", ahead) + encode("MGET", key), b"$3\r\nrow\r\n*1\r\n$-1\r\n"),
+    "memcached pipeline": (lambda ahead, key: f"mg {ahead} v\r\nmg {key} v\r\n".encode(), b"VA 3\r\nrow\r\nEN\r\n"),
+    "memcached get": (lambda ahead, key: f"get {ahead} {key}\r\n".encode(), b"VALUE %s 0 3\r\nrow\r\nEND\r\n"),
+}
+
+
+def receive(connection, count):
+    data = b""
+    while len(data) < count:
+        data += connection.socket.recv(count - len(data)) or pytest.fail("the connection is closed")
+    return data
+
+
+@pytest.mark.parametrize("is_deleted_first", [True, False])
+@pytest.mark.parametrize("reads", QUEUED)
+def test_the_write_of_a_voided_loader_answers_no_queued_read(cache, reads, is_deleted_first):
+    request, expected = QUEUED[reads]
+    ahead, key = sorted(fresh_keys())
+    expected = expected.replace(b"%s", ahead.encode())
+    with cache.connect() as loader, Connection(cache.memcached, timeout=60) if "memcached" in reads else cache.connect() as reader:
+        assert [loader.ask("GET", ahead), loader.ask("GET", key)] == [None, None]
+        if is_deleted_first:
+            loader.ask("DEL", key)
+        reader.send(request(ahead, key))
+        wait_for(cache.waiting)
+        assert select.select([reader.socket], [], [], 0.1)[0] == []
+        loader.pipeline([("DEL", key), ("SET", key, "old")][is_deleted_first:])
+        loader.ask("SET", ahead, "row")
+        assert receive(reader, len(expected)) == expected
+        assert loader.ask("GET", key) == b"old"
+
+
+@pytest.mark.parametrize("is_invalidated, answer", [(False, b"row"), (True, None)])
+def test_expire_after_a_store_is_no_invalidation_while_another_client_loads(cache, is_invalidated, answer):
+    ahead, key = fresh_keys()
+    with cache.connect() as loader, cache.connect() as reader:
+        assert loader.ask("GET", key) is None
+        cache.configure("stampede-lease-ms", 2500)
+        cache.configure("stampede-wait-factor", 3)
+        overdue = cache.count("stampede_overdue_misses")
+        assert loader.ask("GET", key) is None and cache.count("stampede_overdue_misses") > overdue
+        cache.configure("stampede-wait-factor", 0)
+        cache.configure("stampede-lease-ms", LONG)
+        assert loader.ask("GET", ahead) is None
+        reader.send(encode("GET", ahead) + encode("GET", key))
+        cache.wait_for_waiting(2)
+        loader.pipeline([("SET", key, "row"), *[("EXPIRE", key, 0), ("SET", key, "row")] * is_invalidated, ("EXPIRE", key, 600)])
+        loader.ask("SET", ahead, "row")
+        assert [parse(reader.read()) for _ in range(2)] == [b"row", answer]
+
+
+def test_an_invalidation_gives_waiting_reads_the_miss(cache):
+    with cache.connect() as loader:
+        for key in fresh_keys():
+            assert loader.ask("GET", key) is None
+            with cache.readers(key, 3) as readers:
+                loader.pipeline([("DEL", key), ("SET", key, "old")])
+                assert [parse(reader.read()) for reader in readers] == [None] * 3
+
+
 def is_leased(client, key):
     state, _, token = client.ask("LEASE.GET", key, LONG)
     if token:
@@ -142,6 +218,63 @@ def test_mget_takes_all_leases_and_the_next_one_waits(cache, protocol):
         loader.pipeline([("SET", first, 1), ("SET", second, 2)])
         assert list(map(parse, reader.read_many(2))) == [[b"2", b"old", None, b"1", None, b"2"], b"after"]
         assert cache.count("stampede_misses") == waits
+
+
+@pytest.mark.parametrize("verb", ["get", "gets"])
+def test_a_memcached_get_takes_all_leases_and_the_next_one_waits(cache, verb):
+    first, second, present = fresh_keys(3)
+    request = f"{verb} other {second} {present} {first} {second}"
+    with cache.connect() as client, Connection(cache.memcached, timeout=60) as loader, Connection(cache.memcached, timeout=60) as reader:
+        client.ask("SET", present, "old")
+        assert memcached.exchange(loader, request)[1:] == ["old", "END"]
+        assert is_leased(client, first) and is_leased(client, second)
+        reader.send(f"{request}\r\n".encode())
+        cache.wait_for_waiting(1)
+        assert select.select([reader.socket], [], [], 0.1)[0] == []
+        memcached.exchange(loader, f"set {first} 7 0 1", "1", f"set {second} 0 0 0", "")
+        lines = memcached.exchange(reader)
+        assert lines[1::2] == ["", "old", "1", ""]
+        assert lines == memcached.exchange(reader, request)
+
+
+def test_a_memcached_get_holds_no_lease_while_it_waits(cache):
+    free, leased = sorted(fresh_keys())
+    with cache.connect() as loader, Connection(cache.memcached, timeout=60) as reader:
+        assert loader.ask("GET", leased) is None
+        misses, leases = cache.count("stampede_misses"), cache.count("stampede_leases")
+        reader.send(f"get {leased} {free}\r\n".encode())
+        wait_for(lambda: cache.count("stampede_misses") > misses and cache.count("stampede_leases") == leases)
+        loader.ask("SET", leased, "row")
+        assert memcached.exchange(reader) == [f"VALUE {leased} 0 3", "row", "END"]
+        assert is_leased(loader, free)
+
+
+@pytest.mark.parametrize("count, leases", [(1024, 1024), (1025, 0)])
+def test_a_memcached_get_of_too_many_keys_is_not_protected(cache, count, leases):
+    with Connection(cache.memcached, timeout=60) as reader:
+        misses = cache.count("stampede_misses")
+        assert memcached.exchange(reader, "get " + " ".join(fresh_keys(count))) == ["END"]
+        assert cache.count("stampede_misses") == misses + leases
+
+
+@pytest.mark.parametrize("count, size", [(1000, 10), (40, 50_000), (100, 100_000), (8, 1_000_000)])
+def test_a_memcached_get_is_answered_however_much_it_holds_back(cache, count, size):
+    missing, *present = fresh_keys(1 + count)
+    value = "v" * size
+    with cache.connect() as client, Connection(cache.memcached, timeout=60) as reader:
+        client.pipeline([("SET", key, value) for key in present])
+        reader.send(f"get {missing} {' '.join(present)}\r\n".encode())
+        expected = "".join(f"VALUE {key} 0 {size}\r\n{value}\r\n" for key in present).encode() + b"END\r\n"
+        assert receive(reader, len(expected)) == expected
+        client.pipeline([("DEL", key) for key in present])
+
+
+def test_a_memcached_get_that_fails_takes_no_lease(cache):
+    missing, other_type = fresh_keys()
+    with cache.connect() as client, Connection(cache.memcached, timeout=60) as reader:
+        client.ask("LPUSH", other_type, "item")
+        [line] = memcached.exchange(reader, f"get {missing} {other_type}")
+        assert line.startswith("SERVER_ERROR WRONGTYPE") and not is_leased(client, missing)
 
 
 def test_mget_holds_no_lease_while_it_waits(cache):

@@ -191,8 +191,7 @@ package enum Leases {
     static func voidAll(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter)
         throws(CommandError)
     {
-        let number = call.database.number
-        shard.observation.leases.voidAll { database, _ in database == number }
+        shard.observation.leases.voidAll(in: call.database.number)
         reply.ok()
     }
 

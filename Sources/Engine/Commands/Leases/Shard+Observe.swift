@@ -55,10 +55,37 @@ extension Shard {
         default: break
         }
         for index in call.keyIndices where observation.leases.mayConcern(call.arguments[index]) {
-            let name = LeaseName(hash: hash(call.arguments[index]).rawValue, database: call.database.number)
-            let prefix = observation.leases.stampede.prefixes.index(of: call.arguments[index])
-            observation.leases.noteWrite(
-                of: name, prefix: prefix, Stampede.write(call), at: call.now.rawValue)
+            let key = call.arguments[index]
+            let name = LeaseName(hash: hash(key).rawValue, database: call.database.number)
+            // Clients follow an MSET with EXPIRE, which says nothing against the rows of other loaders.
+            if call.command == .expire || call.command == .pexpire, (try? call.integer(at: 2)) ?? 0 > 0 {
+                observation.leases.void(name)
+            } else {
+                noteWrite(of: key, name, by: call)
+            }
         }
+    }
+
+    private mutating func noteWrite(of key: RawSpan, _ name: LeaseName, by call: borrowing Call) {
+        let prefix = observation.leases.stampede.prefixes.index(of: key)
+        observation.leases.noteWrite(of: name, prefix: prefix, Stampede.write(call), at: call.now.rawValue)
+    }
+
+    // The parts of a command on several cores do not pass `observe`, and their keyspace events would count as invalidations.
+
+    /// Before this shard's pairs of an MSET are stored.
+    mutating func observePairs(_ call: borrowing Call) {
+        if observation.leases.watchesWrites { voidLeases(call) }
+    }
+
+    /// One key has been stored. If the command has passed `observe`, its lease is gone already.
+    mutating func observeStore(
+        of key: RawSpan, _ hash: KeyHash, in database: DatabaseIndex, by call: borrowing Call
+    ) {
+        let name = LeaseName(hash: hash.rawValue, database: database.number)
+        guard observation.isActive, observation.leases.lease(on: name, at: call.now.rawValue) != nil else {
+            return
+        }
+        noteWrite(of: key, name, by: call)
     }
 }

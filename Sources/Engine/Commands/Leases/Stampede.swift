@@ -9,11 +9,30 @@ import Wire
 /// `MissReport`, and the waiting is done by `WaitingReads`.
 package enum Stampede {
     /// Whether a command is a read of one key whose client can be made to wait. A Memcached client that fetches many keys at once
-    /// marks them with `q`. It loads nothing before it has all replies, so two such clients could wait for each other.
+    /// marks them with `q`. It loads nothing before it has all replies, so they cannot wait one by one.
     package static func isSingleRead(_ command: CommandID, _ arguments: Arguments) -> Bool {
         guard command == .mcread else { return command == .get }
         guard let verb = ItemVerb(arguments[2]), verb != .me else { return false }
         return arguments.count == 3 || !ItemRequest.isQuiet(options: arguments[3])
+    }
+
+    /// The keys of an `MGET`, or of a Memcached `get` whose first command this is. Nil for other commands, and for too many keys.
+    package static func keys(ofMultiRead command: CommandID, _ arguments: Arguments) -> [[UInt8]]? {
+        if command == .mget, arguments.count - 1 <= WaitingKeys<Never>.countMax {
+            return (1..<arguments.count).map { arguments[$0].copied() }
+        }
+        guard command == .mcread, arguments.count == 4, arguments[3].byteCount > 1,
+            let verb = ItemVerb(arguments[2]), verb == .get || verb == .gets
+        else { return nil }
+        let keys = [arguments[1].copied()] + MemcachedSession.laterKeys(options: arguments[3])
+        return ItemRequest.isQuiet(options: arguments[3]) && keys.count <= WaitingKeys<Never>.countMax
+            ? keys : nil
+    }
+
+    /// The command that reads one of several keys by itself.
+    /// - Parameter verb: of a Memcached read; nil for `MGET`.
+    package static func singleRead(of key: [UInt8], verb: [UInt8]?) -> [[UInt8]] {
+        verb.map { [Array("MCREAD".utf8), key, $0] } ?? [Array("GET".utf8), key]
     }
 
     /// The same read, taking part.
@@ -30,12 +49,14 @@ package enum Stampede {
             return false
         }
         return call.now.rawValue < shard.earlyWindow(of: id, call.leaseName)?.start ?? .max
+            && !shard.observation.leases.hasStrayValue(call.leaseName, at: call.now.rawValue)
     }
 
     /// Until when a protected read would be told to wait; nil if it would not. The end of that lease will be reported.
     package static func waitEnd(of call: borrowing Call, on shard: inout Shard) -> UnixMillis? {
         guard let prefix = shard.protectingPrefix(of: call.key), let lease = shard.lease(for: call),
-            shard.find(call.key, call.hash, in: call.database, at: call.now, .peek) == nil
+            shard.find(call.key, call.hash, in: call.database, at: call.now, .peek) == nil,
+            !shard.observation.leases.hasStrayLoader(call.leaseName, at: call.now.rawValue)
         else { return nil }
         let millis = shard.observation.leases.stampede.waitMillis(for: call.leaseName, prefix: prefix)
         let end = shard.observation.leases.stampede.nextMiss(under: lease, prefix: prefix, waitMillis: millis)
@@ -45,23 +66,30 @@ package enum Stampede {
         return UnixMillis(rawValue: end)
     }
 
-    /// Before a protected read runs. Returns true if the caller is to answer with a miss instead, which may follow the header of a
-    /// `MissReport` that has been written here.
+    /// Before a protected read runs. Returns true if the caller is to answer with a miss instead. Either answer may follow the
+    /// header of a `MissReport` that has been written here.
     @inline(never)
     static func intercepts(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter) -> Bool {
         guard let prefix = shard.protectingPrefix(of: call.key) else { return false }
-        if let id = shard.find(call.key, call.hash, in: call.database, at: call.now, .peek) {
-            return missesEarly(id, call, &shard)
-        }
         let (name, now) = (call.leaseName, call.now.rawValue)
+        if let id = shard.find(call.key, call.hash, in: call.database, at: call.now, .peek) {
+            if missesEarly(id, call, &shard) { return true }
+            // Only the reader's side knows whether it has waited. If so, it keeps its miss.
+            if shard.observation.leases.hasStrayValue(name, at: now), shard.kind(of: id) == .string {
+                MissReport.writeHeader(token: nil, waitMillis: 0, to: &reply)
+            }
+            return false
+        }
         var token: Int64?
         let hasStrayLoader = shard.observation.leases.hasStrayLoader(name, at: now)
         let usualMillis = shard.observation.leases.stampede.waitMillis(for: name, prefix: prefix)
         let millisMax = shard.observation.leases.stampede.leaseMillis
         // The reader's clock is another one, and its wait must not end before the load is overdue.
-        var waitMillis = min(usualMillis + 2, millisMax)
+        var waitMillis = hasStrayLoader ? 0 : min(usualMillis + 2, millisMax)
         if let lease = shard.lease(for: call) {
-            if now
+            if hasStrayLoader {
+                shard.observation.leases.addLoader(of: name, isOverdue: false, at: now)
+            } else if now
                 >= shard.observation.leases.stampede.nextMiss(
                     under: lease, prefix: prefix, waitMillis: usualMillis)
             {
@@ -71,11 +99,7 @@ package enum Stampede {
                 waitMillis = 0
             } else {
                 if now >= lease.grantedAt + usualMillis { waitMillis = millisMax }
-                if !call.isRetry, hasStrayLoader {
-                    shard.observation.leases.addLoader(of: name, isOverdue: false, at: now)
-                } else if !call.isRetry {
-                    shard.observation.leases.stampede.counts.waits += 1
-                }
+                if !call.isRetry { shard.observation.leases.stampede.counts.waits += 1 }
             }
         } else {
             shard.observation.leases.removeIfExpired(name, at: now)
@@ -89,8 +113,7 @@ package enum Stampede {
             // Counts the miss, and notifies it.
             _ = shard.read(call)
         }
-        MissReport.writeHeader(
-            token: token, waitMillis: waitMillis, hasStrayLoader: hasStrayLoader, to: &reply)
+        MissReport.writeHeader(token: token, waitMillis: waitMillis, to: &reply)
         return true
     }
 

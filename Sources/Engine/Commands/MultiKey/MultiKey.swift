@@ -103,6 +103,7 @@ public enum MultiKey {
             guard let stored else { return false }
             if let frequency = write.frequency { shard.setFrequency(of: stored, frequency, at: call.now) }
             if write.makesOwn { shard.makeOwn(stored) }
+            shard.observeStore(of: key, hash, in: write.database, by: call)
             shard.notify(write, of: call)
             return true
         case .remove:

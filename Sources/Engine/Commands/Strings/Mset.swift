@@ -33,6 +33,7 @@ extension MultiKey {
     /// Stores the call's pairs so that it can be taken back.
     /// - Returns: what the keys held before, in their order; nil where there is no room, and then nothing has changed.
     public static func storePairsForNow(_ call: borrowing Call, on shard: inout Shard) -> [Replaced]? {
+        shard.observePairs(call)
         var replaced: [Replaced] = []
         replaced.reserveCapacity(call.arguments.count / 2)
         let isDone = call.forEachPair(in: &shard) { shard, key, hash, value in

@@ -122,12 +122,14 @@ struct Msetex: SpanningCommand {
 
     private func store(_ call: borrowing Call, key index: Int, on shard: inout Shard) throws(CommandError) {
         let (key, value) = (call.arguments[index], call.arguments[index + 1])
+        let hash = shard.hash(key)
         let isStored = shard.usingReserve { shard in
             shard.store(
-                key, shard.hash(key), in: call.database, value: value, encoding: .natural(for: value),
+                key, hash, in: call.database, value: value, encoding: .natural(for: value),
                 expiry: expiry, at: call.now, touching: call.touches) != nil
         }
         guard isStored else { throw .outOfMemory }
+        shard.observeStore(of: key, hash, in: call.database, by: call)
         shard.notify("set", .string, call, key: index)
         if expires { shard.notify("expire", .generic, call, key: index) }
     }

@@ -89,8 +89,8 @@ extension Shard {
     /// All keys of a database, or with nil of all databases, are gone or replaced.
     mutating func observeFlush(of flushed: Int?) {
         observation.copied.revokeAll()
+        observation.leases.voidAll(in: flushed)
         guard observation.isActive else { return }
-        observation.leases.voidAll { database, _ in database == flushed ?? database }
         observation.tracking.forgetKeys()
         observation.wasFlushed = true
     }

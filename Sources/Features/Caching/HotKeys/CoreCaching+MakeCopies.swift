@@ -62,6 +62,8 @@ extension CoreCaching {
             shard.observation.copied.hasRoom(for: shard.value(of: entry).byteCount, limits: copyLimits)
         else { return false }
         let (key, name) = (item.key, LeaseName(hash: item.hash, database: item.database))
+        // A copy would also answer the reads that a proxy repeats.
+        guard !shard.observation.leases.hasStrayValue(name, at: now.rawValue) else { return false }
         let terms = shard.copyTerms(of: entry, key: key.span.raw, name, at: now)
         let copy = ReadCopy(
             key: item.key, hash: item.hash, database: item.database, value: shard.value(of: entry).copied(),

@@ -26,17 +26,21 @@ package struct MissedRead {
         request = RequestCopy(call.arguments)
     }
 
-    /// The `GET` for one key of an `MGET`.
+    /// The read of one key among several.
+    /// - Parameter verb: of a Memcached read; nil for `MGET`.
     fileprivate init(
-        key: [UInt8], hash: KeyHash, database: Int, flags: CallFlags, version: RESPVersion, owner: CoreID
+        key: [UInt8], verb: [UInt8]?, hash: KeyHash, database: Int, flags: CallFlags, version: RESPVersion,
+        owner: CoreID
     ) {
-        let ranges = [
-            ArgumentRange(offset: 0, length: 3), ArgumentRange(offset: 3, length: UInt32(key.count)),
-        ]
-        request = RequestCopy(bytes: Array("GET".utf8) + key, ranges: ranges)
+        var (bytes, ranges) = ([UInt8](), [ArgumentRange]())
+        for word in Stampede.singleRead(of: key, verb: verb) {
+            ranges.append(ArgumentRange(offset: UInt32(bytes.count), length: UInt32(word.count)))
+            bytes += word
+        }
+        request = RequestCopy(bytes: bytes, ranges: ranges)
         (self.version, self.owner, identity) = (version, owner, key)
         name = LeaseName(hash: hash.rawValue, database: database)
-        (command, self.hash, self.flags) = (.get, hash, flags.union(.mayBlock))
+        (command, self.hash, self.flags) = (verb == nil ? .get : .mcread, hash, flags.union(.mayBlock))
     }
 
     /// Its repeat.
@@ -65,24 +69,29 @@ extension CoreCaching {
         if command == .mget, arguments.count - 1 <= WaitingKeys<MissedRead>.countMax {
             for index in 1..<arguments.count where stampedePrefixes.contains(arguments[index]) { return true }
         }
+        if command == .mcread, let keys = Stampede.keys(ofMultiRead: command, arguments) {
+            return keys.contains { stampedePrefixes.contains($0.span.raw) }
+        }
         return (command == .get || command == .mcread) && stampedePrefixes.contains(arguments[1])
             && Stampede.isSingleRead(command, arguments)
     }
 
-    /// An `MGET` has been routed, and its reply begins at this offset of the output. Returns whether that is kept back.
+    /// An `MGET`, or the first key of a Memcached `get`, has been routed, and its reply begins at this offset of the output.
+    /// Returns whether that is kept back.
     /// - Parameter places: for each key, nil if it is not protected.
     package mutating func noteMultiRead(
-        _ call: borrowing Call, places: [(hash: KeyHash, owner: CoreID)?], version: RESPVersion,
+        _ call: borrowing Call, places: [(key: [UInt8], hash: KeyHash, owner: CoreID)?], version: RESPVersion,
         of client: ClientID, offset: Int, at instant: Instant
     ) -> Bool {
-        let (request, database, flags) = (RequestCopy(call.arguments), call.database.number, call.flags)
-        let keys = WaitingKeys<MissedRead>(keyCount: places.count) { element in
-            guard let (hash, owner) = places[element] else { return nil }
-            let key = request.arguments[element + 1].copied()
+        let (database, flags) = (call.database.number, call.flags)
+        let verb = call.command == .mget ? nil : call.arguments[2].copied()
+        let keys = WaitingKeys<MissedRead>(keyCount: places.count, form: verb == nil ? .array : .replies) {
+            guard let (key, hash, owner) = places[$0] else { return nil }
             return (
                 key,
                 MissedRead(
-                    key: key, hash: hash, database: database, flags: flags, version: version, owner: owner)
+                    key: key, verb: verb, hash: hash, database: database, flags: flags, version: version,
+                    owner: owner)
             )
         }
         return readWaits[client, default: ReadWaits()].placed.add(keys, offset: offset, at: instant.millis)

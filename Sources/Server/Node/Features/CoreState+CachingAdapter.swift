@@ -234,7 +234,9 @@ extension CoreState {
         guard flags.isDisjoint(with: [.silenced, .executing, .primaryLink, .subscribed, .dropsOutput]),
             !flags.contains(.shared) || flags.contains(.takesMissReports)
         else { return routeWithinLimit(index, plain, profile) }
-        if plain.command == .mget { return routeProtectedKeys(index, plain, profile) }
+        guard Stampede.isSingleRead(plain.command, plain.arguments) else {
+            return routeProtectedKeys(index, plain, profile)
+        }
         guard !isHere || !ordering.locks.isIdle || !Stampede.isPlainHit(plain, on: &shard),
             // Others would wait in vain for a reader that cannot write.
             !flags.contains(.restricted) || user(of: index).mayFill(plain.arguments[1])
@@ -249,22 +251,24 @@ extension CoreState {
         return .goOn
     }
 
-    /// MGET runs as usual, once the place of its reply in the output is known. A proxy protects it by itself.
+    /// A read of several keys runs as usual, once the place of its reply in the output is known. A proxy protects it by itself.
     private mutating func routeProtectedKeys(_ index: Int, _ call: borrowing Call, _ profile: CommandProfile)
         -> Progress
     {
         let flags = connections[index].flags
-        guard !flags.contains(.takesMissReports) else { return routeWithinLimit(index, call, profile) }
+        guard !flags.contains(.takesMissReports), call.command == .mget || flags.contains(.memcached) else {
+            return routeWithinLimit(index, call, profile)
+        }
         guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
         let offset = connections[index].reply.buffer.count
         let progress = routeWithinLimit(index, call, profile)
         guard progress != .stopBefore else { return progress }
-        var places: [(hash: KeyHash, owner: CoreID)?] = []
-        for position in 1..<call.arguments.count {
-            let key = call.arguments[position]
+        var places: [(key: [UInt8], hash: KeyHash, owner: CoreID)?] = []
+        for name in Stampede.keys(ofMultiRead: call.command, call.arguments) ?? [] {
+            let key = name.span.raw
             var isProtected = caching.stampedePrefixes.contains(key)
             if isProtected, flags.contains(.restricted) { isProtected = user(of: index).mayFill(key) }
-            places.append(isProtected ? (shard.hash(key), owner(of: key)) : nil)
+            places.append(isProtected ? (name, shard.hash(key), owner(of: key)) : nil)
         }
         let (client, version) = (connections[index].socket, connections[index].reply.version)
         if caching.noteMultiRead(

@@ -1,5 +1,7 @@
 import BasicContainers
 import Buffers
+import CacheTables
+import Caching
 import Commands
 import Hooks
 import Memcached
@@ -59,6 +61,7 @@ extension CoreState {
     fileprivate mutating func queueMemcachedRequests(_ bytes: RawSpan, _ index: Int) {
         guard !connections[index].isLeaving, let client = connections[index].memcached else { return }
         var commands = bufferPool.lend() ?? ByteBuffer()
+        client.session.namesLaterKeys = caching.stampedePrefixes.isOn
         client.session.translateRequests(
             bytes, valueBytesMax: tuning.parserLimits.maxBulkLength, into: &commands)
         shard.itemCounts.tooLarge &+= client.session.takeTooLargeCount()

@@ -60,6 +60,7 @@ extension Router {
         guard !client.isQuitting, !client.hasEndedInput else { return }
         if let memcached = client.memcached {
             let limit = client.isAuthenticated ? options.clientBytesMax - 4096 : 512 << 10
+            memcached.session.namesLaterKeys = knownPrefixes.mayBeOn(at: now)
             memcached.session.translateRequests(bytes, valueBytesMax: limit, into: &client.input)
         } else if client.input.isEmpty {
             let used = parse(bytes, of: client)

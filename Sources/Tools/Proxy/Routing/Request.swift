@@ -89,8 +89,8 @@ final class Request {
         var readWaits: ReadWaits?
         /// It is the proxy's own `HELLO`, and is not among its client's pending requests.
         var asksForPrefixes = false
-        /// Of an `MGET` that may be under `stampede-prefix`.
-        var multiReadKeys: [[UInt8]]?
+        /// Of an `MGET`, or with a verb of a Memcached `get` that this request begins, that may be under `stampede-prefix`.
+        var multiRead: (keys: [[UInt8]], verb: [UInt8]?)?
         var parts: [Request] = []
         var partsLeft = 0
         var merge = ReplyMerge.first

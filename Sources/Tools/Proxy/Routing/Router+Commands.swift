@@ -185,7 +185,9 @@ extension Router {
         if isRead, misses != nil { request.state.fallback = fallback(for: id, of: client) }
         if id.runsScript { request.state.scriptForm = .bare }
         if id == .leaseGet { postponeLeaseWait(of: request, arguments) }
-        if id == .mget { prepareMultiRead(request, arguments, firstSlot: slot, of: client) }
+        if id == .mget || id == .mcread && client.memcached != nil && arguments.count == 4 {
+            prepareMultiRead(request, id, arguments, firstSlot: slot, of: client)
+        }
         submit(request, accesses, bytes: request.command.count, of: client)
         return true
     }
@@ -220,7 +222,7 @@ extension Router {
             parts.append(part)
         }
         let whole = makeWhole(of: parts, pieces.merge, for: client)
-        if spec.id == .mget { prepareMultiRead(whole, arguments, firstSlot: slots[0], of: client) }
+        if spec.id == .mget { prepareMultiRead(whole, .mget, arguments, firstSlot: slots[0], of: client) }
         submit(whole, accesses, bytes: Self.byteCount(of: parts), of: client)
         return true
     }

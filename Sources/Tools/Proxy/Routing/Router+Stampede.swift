@@ -1,4 +1,5 @@
 import CacheTables
+import Commands
 import Reactor
 import Synchronization
 import Wire
@@ -40,10 +41,12 @@ extension Router {
     /// Writes the reply to a client's oldest request, and takes it over if it is a report.
     @inline(__always)
     func write(_ reply: RawSpan, of request: Request, to client: Client) {
-        if !reply.isEmpty, reply.byte(at: 0) == UInt8(ascii: "*"), takeReport(reply, of: request, to: client)
+        if !reply.isEmpty, reply.byte(at: 0) == UInt8(ascii: "*") || request.detailsIfAny != nil,
+            takeReport(reply, of: request, to: client)
         {
             return
         }
+        if client.readWaits?.reads.awaitsOutput == true { readRepeats.wake(at: now) }
         client.write(reply)
     }
 
@@ -58,8 +61,8 @@ extension Router {
 
     @inline(never)
     private func takeReport(_ reply: RawSpan, of request: Request, to client: Client) -> Bool {
-        if let keys = request.detailsIfAny?.multiReadKeys {
-            return takeMultiRead(reply, keys, of: request, to: client)
+        if let (keys, verb) = request.detailsIfAny?.multiRead {
+            return takeMultiRead(reply, keys, verb: verb, of: request, to: client)
         }
         guard var report = MissReport(reply), let key = Self.key(ofRead: request.command) else {
             return false
@@ -85,17 +88,18 @@ extension Router {
         return true
     }
 
-    private func takeMultiRead(_ reply: RawSpan, _ keys: [[UInt8]], of request: Request, to client: Client)
-        -> Bool
-    {
+    private func takeMultiRead(
+        _ reply: RawSpan, _ keys: [[UInt8]], verb: [UInt8]?, of request: Request, to client: Client
+    ) -> Bool {
         let (known, version) = (knownPrefixes, request.state.version)
         guard keys.contains(where: known.contains) else { return false }
         let onOutage = misses == nil ? Request.Fallback.wait : fallback(for: .get, of: client)
-        let waiting = WaitingKeys<ReadWaits.Read>(keyCount: keys.count) { element in
-            let key = keys[element]
+        let waiting = WaitingKeys<ReadWaits.Read>(keyCount: keys.count, form: verb == nil ? .array : .replies)
+        {
+            let key = keys[$0]
             guard known.contains(key) else { return nil }
             var command = ByteBuffer()
-            command.append(words: [Array("GET".utf8), key])
+            command.append(words: Stampede.singleRead(of: key, verb: verb))
             let slot = Slot.of(key: key.span.raw)
             return (
                 key,

@@ -1,24 +1,28 @@
 import CacheTables
+import Commands
 import Reactor
 import Wire
 
-/// The nodes' `stampede-prefix`, as far as one thread knows it. Only `MGET` needs it: a node marks the miss of a `GET` itself.
+/// The nodes' `stampede-prefix`, as far as one thread knows it. Only reads of several keys need it: a node marks the miss of a `GET` itself.
 struct KnownPrefixes {
     fileprivate var prefixes = StampedePrefixes()
     fileprivate var nextQuestion = Instant.past
     fileprivate var isAwaited = false
 
     func contains(_ key: [UInt8]) -> Bool { prefixes.contains(key.span.raw) }
+    func mayBeOn(at now: Instant) -> Bool { prefixes.isOn || isAwaited || now >= nextQuestion }
 }
 
 extension Router {
-    /// Before an `MGET` is sent. Keeps its keys if they may be protected.
+    /// Before a read that may have several keys is sent. Keeps them if they may be protected.
     ///
     /// Once a second, `HELLO` goes ahead of it, to which a node answers with its prefixes on a shared connection.
-    func prepareMultiRead(_ request: Request, _ arguments: Arguments, firstSlot: Slot, of client: Client) {
-        guard client.tracking == nil, arguments.count - 1 <= WaitingKeys<ReadWaits.Read>.countMax else {
-            return
-        }
+    func prepareMultiRead(
+        _ request: Request, _ id: CommandID, _ arguments: Arguments, firstSlot: Slot, of client: Client
+    ) {
+        guard client.tracking == nil, knownPrefixes.mayBeOn(at: now),
+            let keys = Stampede.keys(ofMultiRead: id, arguments)
+        else { return }
         if now >= knownPrefixes.nextQuestion {
             (knownPrefixes.nextQuestion, knownPrefixes.isAwaited) = (now.advanced(byMillis: 1000), true)
             let question = makeRequest(for: client)
@@ -27,8 +31,7 @@ extension Router {
             question.details.asksForPrefixes = true
             dispatch(question)
         }
-        guard knownPrefixes.isAwaited || knownPrefixes.prefixes.isOn else { return }
-        request.details.multiReadKeys = Array(arguments.words.dropFirst())
+        request.details.multiRead = (keys, id == .mget ? nil : arguments[2].copied())
     }
 
     func receivePrefixes(_ greeting: RawSpan) {
