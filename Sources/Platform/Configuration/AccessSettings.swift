@@ -34,7 +34,9 @@ extension SettingsStore {
         switch files.read(path) {
         case .success(let read): bytes = read
         case .failure(let refusal):
-            throw ConfigError(place: path, text: "can't open the ACL file: \(refusal.text)")
+            throw ConfigError(
+                place: path, text: "can't open the ACL file: \(refusal.text)",
+                isAboutStream: refusal == .stream)
         }
         let loaded: UserTable
         do throws(ACLFile.Failure) {

@@ -8,6 +8,8 @@ public struct ConfigFiles: Sendable {
         public let text: String
 
         package init(text: String) { self.text = text }
+
+        static let stream = Refusal(text: "a pipe or a device cannot be read twice")
     }
 
     /// A file's bytes. The path `-` is standard input.
@@ -18,10 +20,20 @@ public struct ConfigFiles: Sendable {
     var folderRefusal: @Sendable (_ path: String) -> Refusal?
     /// Puts bytes in the place of a file, all or nothing, lasting.
     package var replace: @Sendable (_ path: String, _ bytes: [UInt8]) -> Result<Void, Refusal>
+    /// Like `read`, but answers `Refusal.stream` for a pipe or a device. Nil where there are none.
+    var readAgain: (@Sendable (_ path: String) -> Result<[UInt8], Refusal>)?
 
     /// The real file system.
     public static let system = ConfigFiles(
-        read: systemRead, match: systemMatch, folderRefusal: systemFolderRefusal, replace: systemReplace)
+        read: systemRead, match: systemMatch, folderRefusal: systemFolderRefusal, replace: systemReplace,
+        readAgain: systemReadAgain)
+
+    /// The same files for a second reading, which neither waits for a pipe nor takes the bytes meant for another reader.
+    var withoutStreams: ConfigFiles {
+        var files = self
+        files.read = readAgain ?? read
+        return files
+    }
 }
 
 // Every `unsafe` in this file hands a Swift string or array to one system call that neither keeps the pointer nor
@@ -45,17 +57,37 @@ extension ConfigFiles {
     }
 
     /// Whether it is a pipe or a device, which can be read only once.
-    static func isStream(_ path: String) -> Bool {
+    package static func isStream(_ path: String) -> Bool {
         var status = stat()
         if path == "-" || path.hasPrefix("/dev/fd/") || path == "/dev/stdin" { return true }
-        return unsafe stat(path, &status) == 0 && ![S_IFREG, S_IFDIR].contains(status.st_mode & S_IFMT)
+        return unsafe stat(path, &status) == 0 && status.isStream
     }
+}
+
+extension stat {
+    fileprivate var isStream: Bool { ![S_IFREG, S_IFDIR].contains(st_mode & S_IFMT) }
 }
 
 private func systemRead(_ path: String) -> Result<[UInt8], ConfigFiles.Refusal> {
     let file = path == "-" ? dup(0) : unsafe open(path, O_RDONLY | O_CLOEXEC)
     guard file >= 0 else { return .failure(.last()) }
     defer { close(file) }
+    return readToEnd(file)
+}
+
+private func systemReadAgain(_ path: String) -> Result<[UInt8], ConfigFiles.Refusal> {
+    // Even opening a pipe would wake its writer.
+    if ConfigFiles.isStream(path) { return .failure(.stream) }
+    // The path may have become one since, so the open file has the last word.
+    let file = unsafe open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
+    guard file >= 0 else { return .failure(.last()) }
+    defer { close(file) }
+    var status = stat()
+    guard unsafe fstat(file, &status) == 0 else { return .failure(.last()) }
+    return status.isStream ? .failure(.stream) : readToEnd(file)
+}
+
+private func readToEnd(_ file: Int32) -> Result<[UInt8], ConfigFiles.Refusal> {
     var bytes: [UInt8] = []
     var chunk = [UInt8](repeating: 0, count: 65536)
     while true {

@@ -9,6 +9,8 @@ public struct ConfigError: Error, Equatable, Sendable, CustomStringConvertible {
     public let place: String
     /// What is wrong there.
     public let text: String
+    /// The file may be fine, but it is a pipe that has been read before.
+    var isAboutStream = false
 
     /// `redis.conf:12: port: argument must be between 0 and 65535 inclusive`.
     public var description: String { "\(place): \(text)" }
@@ -31,9 +33,6 @@ public struct ConfigLoad {
     /// The directives that an included file has set, and those of them that no later line has.
     private var everIncluded: Set<DirectiveID> = []
     private var lastIncluded: Set<DirectiveID> = []
-    /// Set to read files a second time, which pipes do not allow.
-    private var refusesStreams = false
-    private var hasMetStream = false
 
     private init(files: ConfigFiles) {
         self.files = files
@@ -53,15 +52,13 @@ public struct ConfigLoad {
     package static func runAgain(_ running: SettingsStore, files: ConfigFiles) throws(ConfigError)
         -> SettingsStore?
     {
-        guard let origin = running.origin, running.aclPath.map(ConfigFiles.isStream) != true else {
-            return nil
-        }
-        var load = ConfigLoad(files: files)
-        (load.folder, load.refusesStreams) = (origin.folder, true)
+        guard let origin = running.origin else { return nil }
+        var load = ConfigLoad(files: files.withoutStreams)
+        load.folder = origin.folder
         do {
             return try load.run(origin.line)
         } catch {
-            if load.hasMetStream { return nil }
+            if error.isAboutStream { return nil }
             throw error
         }
     }
@@ -75,8 +72,8 @@ public struct ConfigLoad {
         guard
             let last = lines.lastIndex(where: { ConfigLine.words(of: $0)?.first?.lowercased() == "include" })
         else { return .init() }
-        var load = ConfigLoad(files: files)
-        (load.folder, load.refusesStreams) = (running.origin?.folder, true)
+        var load = ConfigLoad(files: files.withoutStreams)
+        load.folder = running.origin?.folder
         try load.apply(lines[...last], of: running.file ?? "", depth: 0)
         var includes = ConfigRewrite.Includes(lineCount: last + 1)
         for id in load.everIncluded { includes.values[id] = load.store[id] }
@@ -116,15 +113,13 @@ public struct ConfigLoad {
             throw ConfigError(
                 place: place ?? path, text: "include: nested more than \(ConfigLoad.depthMax) deep")
         }
-        if refusesStreams, ConfigFiles.isStream(path) {
-            hasMetStream = true
-            throw ConfigError(place: place ?? path, text: "'\(path)' cannot be read twice")
-        }
         let bytes: [UInt8]
         switch files.read(path) {
         case .success(let read): bytes = read
         case .failure(let refusal):
-            throw ConfigError(place: place ?? path, text: "can't open config file '\(path)': \(refusal.text)")
+            throw ConfigError(
+                place: place ?? path, text: "can't open config file '\(path)': \(refusal.text)",
+                isAboutStream: refusal == .stream)
         }
         let shownPath = path == "-" ? "standard input" : path
         if bytes.starts(with: [0xFF, 0xFE]) || bytes.starts(with: [0xFE, 0xFF]) {

@@ -28,7 +28,11 @@ extension FileProbe {
             brokenFile = "its configuration or ACL file has an error or cannot be read"
         }
         guard let next else { return }
-        if (try? TLSContexts(next)) == nil { brokenFile = "its certificate, key or CA files cannot be used" }
+        // OpenSSL opens these itself, and would wait for a pipe.
+        let tlsFiles = Directive.all.map(\.name).filter { $0.hasPrefix("tls-") && $0.hasSuffix("-file") }
+        if !tlsFiles.contains(where: { ConfigFiles.isStream(next[$0]) }), (try? TLSContexts(next)) == nil {
+            brokenFile = "its certificate, key or CA files cannot be used"
+        }
         if store.file != nil || store.aclPath != nil {
             haveUsersChanged = Set(store.users.all.map(\.line)) != Set(next.users.all.map(\.line))
         }
