@@ -21,6 +21,8 @@ package struct CoreMemory {
         /// Milliseconds above the limit: in all, and without interruption until now.
         package let exceededMillis: UInt64
         package let exceededMillisNow: UInt64
+        /// Milliseconds since a write found no room under the present limit and policy.
+        package let lackedRoomMillisAgo: UInt64?
         /// Percent of the core's time that compaction takes; 0 between passes.
         package let compactionEffort: Int
         /// Milliseconds of compaction passes: of all, and of the one under way.
@@ -93,6 +95,7 @@ package struct CoreMemory {
 
     package mutating func apply(_ new: MemorySettings, on shard: inout Shard, at instant: Instant) {
         if new.limit != settings.limit { eviction.forgetWaits() }
+        if new.limit != settings.limit || new.policy != settings.policy { eviction.lackedRoomAt = nil }
         if settings.limit == 0 { eviction.usedBytesBefore = shard.usedBytes }
         settings = new
         eviction.surveyed = SurveyStamp()
@@ -190,7 +193,9 @@ package struct CoreMemory {
             compaction.effort > 0 ? (instant.nanoseconds &- compaction.beganAt.nanoseconds) / 1_000_000 : 0
         return Report(
             exceededMillis: eviction.exceededMillis(at: instant),
-            exceededMillisNow: eviction.exceededMillisNow(at: instant), compactionEffort: compaction.effort,
+            exceededMillisNow: eviction.exceededMillisNow(at: instant),
+            lackedRoomMillisAgo: eviction.lackedRoomAt.map { instant.nanoseconds(since: $0) / 1_000_000 },
+            compactionEffort: compaction.effort,
             compactionMillis: compaction.nanos / 1_000_000 + passMillis, compactionMillisNow: passMillis)
     }
 

@@ -8,6 +8,8 @@ import Service
 struct NodeHealth {
     /// A limit is near from this share of it on.
     private static let nearPercent = 90
+    /// A full node dips below `maxmemory` whenever clients give up buffers, so a refused write counts for this long.
+    private static let refusalMillis: UInt64 = 60_000
     private static let lagMillisMax = 1000
     /// Room for `nodes.conf` or an AOF manifest.
     private static let smallFileBytes = 64 << 10
@@ -103,10 +105,11 @@ struct NodeHealth {
         let canEvict =
             policy.hasPrefix("allkeys")
             || policy.hasPrefix("volatile") && report.databases.contains { $0.expiring > 0 }
-        guard !canEvict, Self.isNear(used, limit) else { return nil }
+        let hasRefused = report.cores.contains { $0.lackedRoomMillisAgo ?? .max < Self.refusalMillis }
+        guard !canEvict || hasRefused, Self.isNear(used, limit) else { return nil }
         let cause =
             "it uses \(FixedText.human(used)) of maxmemory \(FixedText.human(limit)) and can evict nothing"
-        let refuses = isPrimary && used >= limit
+        let refuses = isPrimary && (used >= limit || hasRefused)
         return (refuses, cause + (refuses ? ", so it refuses writes with OOM" : ""))
     }
 

@@ -71,6 +71,8 @@ package struct CoreReport: Sendable {
     /// Milliseconds above `maxmemory`: in all, and without end so far.
     package var exceededMillis: UInt64 = 0
     package var exceededMillisNow: UInt64 = 0
+    /// Nil if no write has lacked room under the present `maxmemory` and policy.
+    package var lackedRoomMillisAgo: UInt64?
     var items = ItemCounts()
 
     /// From the first core of a cluster node.

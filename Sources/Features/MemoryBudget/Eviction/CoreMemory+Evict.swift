@@ -25,6 +25,14 @@ extension CoreMemory {
         _ bytes: Int, on shard: inout Shard, locks: some KeyLocks, at moment: Moment
     ) -> Room {
         if !pressure(of: shard).isOver { return .made }
+        let room = evictForWrite(of: bytes, on: &shard, locks: locks, at: moment)
+        if room == .none { eviction.lackedRoomAt = moment.instant }
+        return room
+    }
+
+    private mutating func evictForWrite(
+        of bytes: Int, on shard: inout Shard, locks: some KeyLocks, at moment: Moment
+    ) -> Room {
         guard settings.policy != .noEviction else { return .none }
         if eviction.cyclesThisTurn > Cycles.ticks(micros: EvictionWork.microsPerTurn) { return .later }
         surveyIfDue(&shard, isEvicting: true, at: moment)

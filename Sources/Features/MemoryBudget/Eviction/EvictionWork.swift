@@ -23,6 +23,8 @@ struct EvictionWork {
     var nextWakeUp = Instant.past
     /// Since when a write has waited for other cores to evict.
     var waitingSince: Instant?
+    /// When a write last found no room under the present limit and policy.
+    var lackedRoomAt: Instant?
 
     /// While the node is above the limit: how near to it the node has come, and when.
     private var leastExcess = Int.max

@@ -106,6 +106,7 @@ extension CoreState {
         report.compactionMillis = budget.compactionMillis
         report.compactionMillisNow = budget.compactionMillisNow
         (report.exceededMillis, report.exceededMillisNow) = (budget.exceededMillis, budget.exceededMillisNow)
+        report.lackedRoomMillisAgo = budget.lackedRoomMillisAgo
         report.idleMigrationLinks = migration.idleLinkCount
         report.cluster = cluster.report()
         return CoreAnswer(
