@@ -26,6 +26,11 @@ let clientDependencies: [Target.Dependency] = [
         condition: .when(traits: ["ClientLifecycle"])),
 ]
 
+/// A library that only the program needs.
+func serverOnly(_ name: String, package: String) -> Target.Dependency {
+    .product(name: name, package: package, condition: .when(traits: ["Server"]))
+}
+
 let containers = Target.Dependency.product(name: "BasicContainers", package: "swift-collections")
 let hashTrees = Target.Dependency.product(name: "HashTreeCollections", package: "swift-collections")
 let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
@@ -105,6 +110,11 @@ let package = Package(
         .library(name: "CoronetCache", targets: ["CoronetCache"]),
     ],
     traits: [
+        .default(enabledTraits: ["Server"]),
+        .trait(
+            name: "Server",
+            description: "The coronet program. Without it, an application fetches only what the client needs."
+        ),
         .trait(
             name: "ClientTLS", description: "TLS in CoronetClient. Compiling BoringSSL takes some minutes."),
         .trait(
@@ -216,7 +226,7 @@ let package = Package(
             "Tools/Bench",
             [
                 "TLS", "Wire", "Reactor", containers,
-                .product(name: "Histogram", package: "hdrhistogram-swift"),
+                serverOnly("Histogram", package: "hdrhistogram-swift"),
             ], for: .speed),
 
         // The client libraries. They share no code with the server.
@@ -243,7 +253,7 @@ let package = Package(
                 "NodeProgram", "Doctor", "Bench", "ClusterAdmin", "Configuration", "Persistence",
                 "Service",
                 "Etcd", "FollowPostgres", "Proxy", "Monitoring", "TLS",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
+                serverOnly("ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "Logging", package: "swift-log"),
             ],
             path: "Sources/Tools/coronet", exclude: ["functions.order"],

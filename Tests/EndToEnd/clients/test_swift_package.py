@@ -54,8 +54,14 @@ def build(tmp_path_factory):
     return build_with
 
 
-def test_it_needs_none_of_the_servers_libraries(build, node1):
-    program = build("")
+@pytest.mark.parametrize("traits", [", traits: []", ""])
+def test_it_needs_none_of_the_servers_libraries(build, node1, traits):
+    program = build(traits)
+    fetched = {path.name for path in (program.parents[1] / "checkouts").iterdir()}
+    assert "swift-nio" in fetched
+    if traits:
+        assert not fetched & {"swift-argument-parser", "hdrhistogram-swift", "swift-numerics"}
+    assert not any(program.parent.glob("ArgumentParser.build/*.o")) and not any(program.parent.glob("Wire.build/*.o"))
     assert run(program, node1.port) == "[2,3,5]\n"
     libraries = run("ldd", program)
     assert "libswiftCore" in libraries
