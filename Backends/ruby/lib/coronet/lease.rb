@@ -8,6 +8,8 @@ module Coronet
     UNCACHED_SUFFIX = ":coronet-uncached"
     UNCACHED_MILLIS = 2000
     PAUSE_SECONDS = (0.005..0.1)
+    # The client copies every word that is not binary.
+    GET = "LEASE.GET".b.freeze
 
     attr_reader :key, :state, :payload, :token
 
@@ -18,7 +20,7 @@ module Coronet
       @sender = sender
     end
 
-    def request = ["LEASE.GET", key, @millis]
+    def request = [GET, key, @millis]
 
     def receive(reply)
       @state, @payload, @token = reply

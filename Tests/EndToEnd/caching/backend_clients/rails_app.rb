@@ -28,9 +28,21 @@ if MODE == "herd"
   exit
 end
 
+require "action_controller"
+require "action_view"
 require "active_record"
 require "minitest/autorun"
 ActiveRecord::Base.establish_connection(adapter: "sqlite3", database: ":memory:")
+
+# Renders a template with the `cache` helper.
+class Pages < ActionController::Base
+  self.cache_store = CACHE
+  self.perform_caching = true
+
+  def self.fragment(key, **options, &body)
+    render(inline: "<p><% cache(key, skip_digest: true, **options) do %><b><%= body.call %></b><% end %>", locals: { key:, options:, body: })
+  end
+end
 
 # What the store promises.
 class Checks < Minitest::Test
@@ -116,6 +128,19 @@ class Checks < Minitest::Test
     CACHE.fetch(@key, tags: @key) { "old" }
     CACHE.invalidate_tags(@key, soft: true)
     assert_equal(["old"], CACHE.fetch(@key) { together(1) { CACHE.fetch(@key) { flunk } } })
+  end
+
+  def test_a_fragment_is_rendered_once_and_takes_tags
+    assert_equal(["<p><b>a&amp;b</b>"] * 10, together { Pages.fragment(@key, tags: [@key]) { query("a&b") } })
+    assert_equal 1, @queries.size
+    CACHE.invalidate_tags(@key)
+    assert_equal("<p><b>new</b>", Pages.fragment(@key) { "new" })
+  end
+
+  def test_a_fragment_that_fails_or_is_invalidated_is_not_stored
+    assert_raises(ActionView::Template::Error) { Pages.fragment(@key) { raise KeyError } }
+    assert_equal(["<p><b>old</b>"], together(1) { Pages.fragment(@key, tags: [@key]) { CACHE.invalidate_tags(@key) || "old" } })
+    assert_equal("<p><b>new</b>", Pages.fragment(@key) { "new" })
   end
 
   def test_subscribers_hear_of_misses_and_hits

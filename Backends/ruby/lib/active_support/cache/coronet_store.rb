@@ -3,6 +3,7 @@
 require "active_support"
 require "active_support/cache"
 require "active_support/cache/redis_cache_store"
+require "coronet/fragments"
 require "coronet/lease"
 
 module ActiveSupport
@@ -12,7 +13,6 @@ module ActiveSupport
       INVALIDATION_ATTEMPTS = 3
       TAGS_MAX = 128
       TAG_BYTES = (1..1024)
-      READ_EVENTS = { read: "cache_read.active_support", fetch_hit: "cache_fetch_hit.active_support" }.freeze
       # From Rails 7 on, the local cache keeps payloads, and the coder compresses.
       KEEPS_ENTRIES = ActiveSupport::VERSION::MAJOR < 7
 
@@ -24,14 +24,14 @@ module ActiveSupport
         def rolledback!(**) = nil
         def trigger_transactional_callbacks? = true
       end
-      private_constant :AfterCommit, :READ_EVENTS, :KEEPS_ENTRIES
+      private_constant :AfterCommit, :KEEPS_ENTRIES
 
       # A loader has `lease` seconds to store its value, and others wait `wait` seconds for it. The other options are the Redis store's.
       def initialize(lease: 30, wait: 10, **options)
         raise ArgumentError, "lease must be above 0 and at most 3600 seconds" unless lease.positive? && lease <= 3600
         raise ArgumentError, "wait must not be negative" if wait.negative?
 
-        @lease_millis = millis(lease).to_s
+        @lease_millis = millis(lease).to_s.b.freeze
         @sender = method(:send_command).to_proc
         @wait = wait.to_f
         super(**options)
@@ -43,17 +43,25 @@ module ActiveSupport
 
         options = merged_options(options)
         lease = lease_for(name, options)
-        local = local_cache
-        entry = instrument(:read, KEEPS_ENTRIES ? name : lease.key, options) do |event|
-          found = local_entry(local, lease.key, name, options) || await_entry(lease, name, options)
-          keep_locally(local, lease, found)
-          event[:super_operation] = :fetch
-          event[:hit] = !found.nil?
-          found
-        end
-        entry ? get_entry_value(entry, name, options) : generate(lease, name, options, &block)
+        entry = read_or_lease(lease, name, options, :fetch)
+        return generate(lease, name, options, &block) unless entry
+
+        observed?("cache_fetch_hit.active_support") ? get_entry_value(entry, name, options) : entry.value
       ensure
         lease&.release(uncached: lease.waited?)
+      end
+
+      # For code that reads and writes in separate calls. Yields the options with which `read` and `write` act as the halves of `fetch`.
+      def with_lease(name, options)
+        lease = lease_for(name, merged_options(options))
+        yield (options || {}).merge(coronet_lease: lease)
+      ensure
+        lease&.release(uncached: lease.waited?)
+      end
+
+      def read(name, options = nil)
+        lease = options&.[](:coronet_lease)
+        lease ? read_or_lease(lease, name, merged_options(options), nil)&.value : super
       end
 
       # Loads the keys whose leases it gets, and only then waits for the others. So two callers never wait for each other.
@@ -109,6 +117,26 @@ module ActiveSupport
       end
 
       def usable?(entry, name, options) = entry && !entry.mismatched?(normalize_version(name, options))
+
+      # Nil if this caller is to load the value.
+      def read_or_lease(lease, name, options, operation)
+        return find_entry(lease, name, options) unless observed?("cache_read.active_support")
+
+        instrument(:read, KEEPS_ENTRIES ? name : lease.key, options) do |event|
+          found = find_entry(lease, name, options)
+          event[:super_operation] = operation if operation
+          event[:hit] = !found.nil?
+          found
+        end
+      end
+
+      def find_entry(lease, name, options)
+        return await_entry(lease, name, options) unless (local = local_cache)
+
+        found = local_entry(local, lease.key, name, options) || await_entry(lease, name, options)
+        keep_locally(local, lease, found)
+        found
+      end
 
       def local_entry(local, key, name, options)
         entry = read_entry(key, **options) if local&.read_entry(key)
@@ -262,10 +290,7 @@ module ActiveSupport
       end
 
       # Building an event that nobody hears would cost more than the lease.
-      def instrument(operation, key, options = nil, &block)
-        event = READ_EVENTS[operation]
-        event.nil? || logger&.debug? || Notifications.notifier.listening?(event) ? super : block.call({})
-      end
+      def observed?(event) = logger&.debug? || Notifications.notifier.listening?(event)
 
       def cluster? = client_kind == :cluster
       def distributed? = client_kind == :distributed
