@@ -5,7 +5,8 @@ Gem::Specification.new do |spec|
   spec.version = "1.0.0"
   spec.summary = "A Rails cache store that uses Coronet's leases and tags"
   spec.authors = ["The Coronet authors"]
-  spec.files = Dir.glob("lib/**/*.rb", base: __dir__)
+  spec.license = "Apache-2.0"
+  spec.files = Dir.glob(["lib/**/*.rb", "LICENSE"], base: __dir__)
   spec.required_ruby_version = ">= 3.1"
   spec.add_dependency "activesupport", ">= 6.1"
   spec.add_dependency "redis", ">= 4.8"

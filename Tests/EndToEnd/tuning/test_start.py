@@ -31,3 +31,19 @@ def test_working_directory(tmp_path, files, arguments, directory):
         ["../checkout/tuning/start", *arguments], cwd=tmp_path / "caller", text=True, timeout=60,
         env={**os.environ, "PATH": f"{tmp_path / 'bin'}:{os.environ['PATH']}"})
     assert printed.splitlines() == [str(tmp_path / directory), "node", *arguments]
+
+
+@pytest.mark.parametrize(("script", "command"), [("start", "node"), ("start-cluster", "cluster local")])
+def test_an_installed_program_is_used_when_asked(tmp_path, script, command):
+    def run():
+        return subprocess.run([ROOT / "tuning" / script, "--installed", "--port", "1"], capture_output=True, text=True, timeout=60,
+                              env={"PATH": str(tmp_path)})
+
+    # Neither Swift nor apt is on this path.
+    for tool in ("bash", "dirname", "readlink"):
+        (tmp_path / tool).symlink_to(shutil.which(tool))
+    missing = run()
+    assert missing.returncode == 1 and "no coronet on the path" in missing.stderr
+    (tmp_path / "coronet").write_text('#!/bin/sh\necho "$@"\n')
+    (tmp_path / "coronet").chmod(0o755)
+    assert run().stdout == f"{command} --port 1\n"
