@@ -116,7 +116,7 @@ module ActiveSupport
         failsafe(words.first) { redis.with { |client| (client.respond_to?(:node_for) ? client.node_for(words[1]) : client).call(*words) } }
       end
 
-      def usable?(entry, name, options) = entry && !entry.mismatched?(normalize_version(name, options))
+      def usable?(entry, name, options) = entry && !(entry.version && entry.mismatched?(normalize_version(name, options)))
 
       # Nil if this caller is to load the value.
       def read_or_lease(lease, name, options, operation)
