@@ -102,16 +102,6 @@ extension Call {
     var mayBlock: Bool { flags.contains(.mayBlock) }
     var isRetry: Bool { flags.contains(.retries) }
 
-    /// Of a blocking pop that names several keys, the argument index of the first. If that key exists, the others do not matter.
-    package var firstOfSeveralPoppedKeys: Int? {
-        switch command {
-        case .blpop, .brpop, .blmpop, .bzpopmin, .bzpopmax, .bzmpop:
-            let keys = keyIndices
-            return keys.count > 1 ? keys[0] : nil
-        default: return nil
-        }
-    }
-
     /// An argument that must be a time-out in seconds, as milliseconds; 0 is for ever.
     func timeoutMillis(at index: Int) throws(CommandError) -> Int64 {
         guard let seconds = FloatText.parse(arguments[index]) else {

@@ -289,12 +289,6 @@ import Glibc
         advance(by: length)
     }
 
-    /// Replaces the bytes from `offset` on with as many others.
-    package mutating func overwrite(with bytes: RawSpan, at offset: Int) {
-        precondition(offset >= 0 && offset + bytes.byteCount <= count, "overwriting outside the buffer")
-        if bytes.byteCount > 0 { copy(bytes, to: offset) }
-    }
-
     /// Forgets all bytes; keeps the memory if told so.
     public mutating func removeAll(keepingCapacity: Bool = true) {
         used = 0

@@ -12,8 +12,6 @@ import Reactor
 ///
 /// **Why nobody waits for long.** The runner asks only when it holds all its locks, so no earlier call still needs an owner. It keeps the
 /// shards for one turn, or until an owner needs its own (`ExclusiveState`). And an owner withdraws a shard that is not taken within `patienceMillis`, because a third core is slow.
-/// Where a call locks just one shard beside the runner's, and that is granted last, its owner hands it over unasked with `arrived`:
-/// the runner then holds all its locks too. An owner that is not the last must not, as an earlier call may still need it.
 /// Where the runner lacks a shard, it sends the command to the owner as usual.
 @usableFromInline
 package struct HandOverState {
@@ -28,8 +26,6 @@ package struct HandOverState {
     @usableFromInline package enum Owner {
         case home
         case asked(by: CoreID)
-        /// It has granted the last lock of a call, and not said so yet.
-        case completing
         /// Its shard is away, and it has nothing to do before this time.
         case asleep(until: Instant, runner: CoreID)
         /// It has looked so many times whether the shard is back.

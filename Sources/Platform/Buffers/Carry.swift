@@ -46,13 +46,6 @@ package struct Carry: ~Copyable {
 
     package mutating func append(_ bytes: RawSpan) { buffer.append(bytes) }
 
-    /// Puts requests back in front. That moves nothing if they fit where executed ones were.
-    package mutating func prepend(_ bytes: RawSpan) {
-        guard start >= bytes.byteCount else { return buffer.insert(bytes, at: start) }
-        start -= bytes.byteCount
-        buffer.overwrite(with: bytes, at: start)
-    }
-
     /// Goes on in another buffer, which holds nothing yet.
     package mutating func move(into other: consuming ByteBuffer) {
         other.append(buffer.bytes.from(start))

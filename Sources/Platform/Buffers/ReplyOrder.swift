@@ -75,9 +75,6 @@ package struct ReplyOrder: ~Copyable {
     /// Places in the queue, awaited or ready.
     @inlinable package var count: Int { places.count - head }
 
-    /// The ticket of the next place.
-    package var nextTicket: UInt32 { headTicket &+ UInt32(count) }
-
     /// No further request may be asked for until replies have come.
     /// - Parameters:
     ///   - bytes: what replies of other cores have taken lately. A connection's own window knows its first ones only

@@ -23,10 +23,6 @@ package struct HopRequest: Sendable {
     @usableFromInline package var usesOtherPort = false
     /// Set by the owner on a part of a read that may show half of a multi-shard write. It has no reply.
     @usableFromInline package var isTorn = false
-    /// A blocking command that may run only if the request before it has its reply.
-    @usableFromInline package var isChained = false
-    /// Set by the owner on such a command that it has not run.
-    @usableFromInline package var isSkipped = false
     /// A command of the transaction whose EXEC stands before it. Its reply is a part of that one's.
     @usableFromInline package var isQueued = false
     /// A tracked read: the owner enters its keys into the tracking table.

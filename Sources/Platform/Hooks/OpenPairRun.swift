@@ -54,11 +54,6 @@ package struct OpenPairRun: ~Copyable {
         isEmpty = false
     }
 
-    /// See `PairRun.firstKey`.
-    package func firstKey(of core: CoreID, where isWanted: (KeyHash) -> Bool) -> KeyHash? {
-        next.run.firstKey(ofCore: core.index, where: isWanted)
-    }
-
     /// Ends the run; nil if there is none.
     package mutating func take() -> PairCall? {
         guard !isEmpty else { return nil }

@@ -16,7 +16,7 @@ import Testing
     }
 
     /// A simulated turn is atomic, so no seed shows one core overtaking another's notifications. The messages that prevent it do show.
-    @Test(arguments: ["RENAME", "DEL"], ["CONFIG SET notify-keyspace-events Kg", "CLIENT TRACKING ON"])
+    @Test(arguments: ["RENAME"], ["CONFIG SET notify-keyspace-events Kg", "CLIENT TRACKING ON"])
     func observedShardsTakeNoShortCut(command: String, observe: String) throws {
         let harness = try node(3)
         let (peer, keys) = (harness.connect(core: 0), [harness.tag(of: 1), harness.tag(of: 2)])

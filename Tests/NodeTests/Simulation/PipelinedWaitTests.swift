@@ -3,7 +3,7 @@ import Testing
 
 @testable import Node
 
-/// Blocking pops and WATCH in pipelines, which do not wait for a round trip each.
+/// Blocking pops and WATCH in pipelines.
 @Suite struct PipelinedWaitTests {
     private func node(_ cores: Int, seed: UInt64) throws -> NodeHarness {
         try NodeHarness(seed: seed, cores: cores, bufferSize: 4096, cutsStreams: seed % 2 == 0)
@@ -50,20 +50,15 @@ import Testing
         #expect(harness.leftOvers == [])
     }
 
-    @Test func popsAndWatchesForOneCoreShareATrip() throws {
+    @Test func aWatchAndItsTransactionForOneCoreShareATrip() throws {
         let harness = try node(2, seed: 1)
         let (peer, key) = (harness.connect(core: 0), harness.tag(of: 1))
-        _ = harness.ask(peer, ["RPUSH", key] + Array(repeating: "x", count: 8))
-        let pops = Array(repeating: ["BLPOP", key, "0"], count: 8)
-        let update = [["WATCH", key], ["GET", key], ["MULTI"], ["SET", key, "1"], ["EXEC"]]
-        for (requests, lineCount) in [(pops, 40), (update, 6)] {
-            peer.send(requests.flatMap(RequestText.bytes))
-            for _ in 0..<5 { harness.turn(core: 0) }
-            harness.turn(core: 1)
-            for _ in 0..<5 { harness.turn(core: 0) }
-            let replies = String(decoding: peer.read(), as: UTF8.self)
-            #expect(replies.split(separator: "\r\n").count == lineCount)
-        }
+        let update = [["WATCH", key], ["INCR", key + "2"], ["MULTI"], ["SET", key, "1"], ["EXEC"]]
+        peer.send(update.flatMap(RequestText.bytes))
+        for _ in 0..<5 { harness.turn(core: 0) }
+        harness.turn(core: 1)
+        for _ in 0..<5 { harness.turn(core: 0) }
+        #expect(peer.lines == ["+OK", ":1", "+OK", "+QUEUED", "*1", "+OK"])
     }
 
     @Test func aTransactionAgreesOnItsTimeAndIsReleasedWithItsCommands() throws {
@@ -78,16 +73,13 @@ import Testing
         #expect(harness.leftOvers == [])
     }
 
-    @Test func aPopFromItsFirstKeyAsksNoOtherCore() throws {
+    @Test func aPopTakesItsKeysInOrder() throws {
         let harness = try node(2, seed: 1)
         let peer = harness.connect(core: 0)
         let (first, second, third) = (harness.tag(of: 0), harness.tag(of: 1), harness.tag(of: 0) + "3")
         _ = harness.ask(peer, ["RPUSH", first, "1"], ["RPUSH", second, "2"], ["RPUSH", third, "3"])
         for element in 1...3 {
-            let before = harness.sum { $0.statistics.counters.messagesSent }
             #expect(harness.ask(peer, ["BRPOP", first, second, third, "0"]).hasSuffix("\r\n\(element)\r\n"))
-            let after = harness.sum { $0.statistics.counters.messagesSent }
-            #expect((after == before) == (element == 1))
         }
     }
 

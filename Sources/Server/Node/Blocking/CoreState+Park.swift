@@ -25,23 +25,11 @@ extension CoreState {
             flags: plain.flags.union(.mayBlock), stringLengthMax: tuning.parserLimits.maxBulkLength,
             databaseCount: tuning.databases, random: plain.random)
         let wantsReply = connections[index].flags.isDisjoint(with: .silenced)
-        if coreCount > 1, wantsReply, checkedOwner == nil, let owner = executor(of: call, profile),
-            owner != id
-        {
-            notePlace(index, owner, isWrite: profile.flags.contains(.write))
-            connections[index].flags.formUnion([.chaining, .awaitsAnswers])
-            block(slot: index)
-            return hop(index, call, to: owner)
-        }
         // The outcome must be seen even if the client wants no reply.
         let silence = connections[index].flags.intersection(.silenced)
         connections[index].flags.subtract(silence)
         let start = beginReply(slot: index)
-        if checkedOwner == nil, popsFirstKeyHere(call) {
-            executeHere(index, call)
-        } else {
-            _ = checkedOwner.map { hop(index, call, to: $0) } ?? routeMany(index, call, profile)
-        }
+        _ = checkedOwner.map { hop(index, call, to: $0) } ?? routeMany(index, call, profile)
         connections[index].flags.formUnion(silence)
         if !wantsReply { connections[index].passSilence() }
         let isAnswered = connections[index].order.isEmpty
@@ -57,17 +45,6 @@ extension CoreState {
             block(slot: index)
         }
         return .stopAfter
-    }
-
-    /// Whether a pop from several keys will look no further than the first, which is here. Then their cores need not hear of it.
-    private mutating func popsFirstKeyHere(_ call: borrowing Call) -> Bool {
-        guard coreCount > 1, ordering.locks.isIdle, conditions.isEmpty,
-            let first = call.firstOfSeveralPoppedKeys,
-            owner(of: call.arguments[first]) == id
-        else { return false }
-        chooseExpiryView(for: call.flags)
-        let key = call.arguments[first]
-        return shard.find(key, shard.hash(key), in: call.database, at: call.now, .peek) != nil
     }
 
     /// The bytes of a `Wait` that stands in the reply buffer; none if an ordinary reply does.
@@ -88,61 +65,6 @@ extension CoreState {
         guard let wait else { return unblock(socket) }
         park(Int(socket.slot), attempt, wait)
         enforceLimits(Int(socket.slot))
-    }
-
-    /// Sends a blocking command behind those that the connection has just sent to the same core. Any other request waits, and so does
-    /// one that admission would have to look at: this one may come back unexecuted, and must have left no trace then.
-    @inline(never)
-    mutating func extendChain(_ request: PendingRequest, _ arguments: Arguments) -> Progress {
-        let index = Int(request.slot)
-        let flags = connections[index].flags.intersection(.diverting)
-        guard admitsFreely, flags.subtracting([.tracking, .restricted]) == [.authenticated, .blocked],
-            connections[index].order.count < Self.chainLengthMax, mayAwaitMore(index),
-            let command = request.command,
-            case let profile = commands.profile(of: command), profile.flags.contains(.blocking),
-            profile.accepts(argumentCount: arguments.count), !isOverMemory(with: command, arguments),
-            command.blocks(arguments), !flags.contains(.tracking) || profile.flags.contains(.write),
-            !flags.contains(.restricted)
-                || user(of: index).check(command, arguments, database: connections[index].database.number)
-                    == nil
-        else { return .stopBefore }
-        let call = Call(
-            command, arguments, hash: request.hash, database: connections[index].database, now: now,
-            flags: tuning.callFlags.union(.mayBlock))
-        guard let owner = executor(of: call, profile), !cluster.isOn || isServed(call, index, profile),
-            outbox.followsRequest(of: connections[index].socket, to: owner)
-        else { return .stopBefore }
-        defer { outbox.changeLast(from: owner) { $0.isChained = true } }
-        return hop(index, call, to: owner)
-    }
-
-    /// Bounds what is sent in vain when a command blocks.
-    private static var chainLengthMax: Int { 16 }
-
-    /// Takes over the outcome of a request if it belongs to a chain. Skipped requests go back to the front of the query buffer.
-    @inline(never)
-    mutating func takeChained(
-        _ position: Int, of body: borrowing HopBatch.Body, for socket: SocketID, ticket: UInt32
-    ) -> Bool {
-        let (request, index) = (body.requests[position], Int(socket.slot))
-        guard isCurrent(socket), connections[index].flags.contains(.chaining) else { return false }
-        if request.isSkipped, !body.requests[position - 1].isSkipped, !connections[index].isLeaving {
-            let last = body.requests[position...].prefix { $0.isSkipped }.last ?? request
-            connections[index].carry.prepend(
-                body.bytes.bytes.extracting(Int(request.base)..<Int(last.base + last.length)))
-            connections[index].parser = RequestParser()
-        }
-        let wait = Wait(reply: body.reply(position))
-        fulfil(socket, ticket: ticket, with: wait == nil ? body.reply(position) : RawSpan())
-        if let wait {
-            park(
-                index, Waiter.Attempt(body.call(of: request, at: now, tuning), wantsReply: true), wait)
-            enforceLimits(index)
-        }
-        guard connections[index].order.isEmpty else { return true }
-        connections[index].flags.remove(.chaining)
-        if !connections[index].flags.contains(.awaitsKeys) { unblock(socket) }
-        return true
     }
 
     private mutating func park(_ index: Int, _ attempt: Waiter.Attempt, _ wait: Wait) {
@@ -292,8 +214,6 @@ extension CoreState {
 extension Connection.Flags {
     /// The next reply that arrives for it is that of a blocking command's first attempt.
     static var attempting: Self { Self(rawValue: 1 << 48) }
-    /// It has sent one or more blocking commands to one other core, which runs them until one would block.
-    static var chaining: Self { Self(rawValue: 1 << 47) }
     /// Has a `Waiter`.
     static var awaitsKeys: Self { Self(rawValue: 1 << 49) }
 }

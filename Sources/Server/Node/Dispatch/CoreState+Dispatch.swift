@@ -37,7 +37,6 @@ extension CoreState {
     /// Executes one request of a connection, or sends it where it belongs.
     mutating func execute(_ request: PendingRequest, _ arguments: Arguments) -> Progress {
         let slot = Int(request.slot)
-        if connections[slot].flags.contains(.chaining) { return extendChain(request, arguments) }
         if request.command == nil, let progress = executeRenamed(request, arguments) { return progress }
         if request.command == .command, isPrimaryLink(slot), TagRequest.isRecord(arguments) {
             var record = request

@@ -30,19 +30,12 @@ extension CoreState {
         }
         if connections[slot].flags.isDisjoint(with: .spread), let owner = soleOwner(of: call, profile) {
             notePlace(slot, owner, isWrite: profile.flags.contains(.write))
-            let mayLead =
-                call.flags.isDisjoint(with: [.holdsKeys, .mayBlock, .replays]) && mayBeginCall(slot)
-            let progress = owner == id ? executeInTurn(slot, call) : hop(slot, call, to: owner)
-            if mayLead { ordering.lastHop = (connections[slot].socket, connections[slot].order.nextTicket) }
-            return progress
+            return owner == id ? executeInTurn(slot, call) : hop(slot, call, to: owner)
         }
         if call.command.readsUndeclaredKeys(call.arguments), let progress = sortInStep(slot, call, profile) {
             return progress
         }
         let isOnLoan = hasShards(slot, for: call, profile)
-        if call.flags.contains(.holdsKeys), !isOnLoan, maySplit(slot, call, profile) {
-            return split(slot, call, profile)
-        }
         guard mayGoNow(slot, profile) else { return stopUntilAnswered(slot) }
         switch profile.route {
         case .everyShard(.cursor): return scan(slot, call)
@@ -67,15 +60,8 @@ extension CoreState {
         let isGathering = !profile.isMultiShardCall && !profile.isShardByShard
         guard isGathering || connections[slot].flags.contains(.ordering) && !profile.isShardByShard else {
             return connections[slot].order.isEmpty
-                || !profile.isForEveryShard && mayBeginCall(slot) && mayAwaitMore(slot)
         }
         return mayAwaitMore(slot)
-    }
-
-    /// Whether the connection awaits nothing but multi-key commands for one core each. Those reach their keys before a later call's locks.
-    private func mayBeginCall(_ slot: Int) -> Bool {
-        connections[slot].order.isEmpty
-            || ordering.lastHop == (connections[slot].socket, connections[slot].order.nextTicket)
     }
 
     /// The core that can execute a command by itself, as one of a transaction; nil if there is none.

@@ -43,12 +43,6 @@ extension CoreState {
             && !profile.flags.contains(.write)
     }
 
-    /// Whether a call's keys share a slot that is served without further checks.
-    func isServed(_ call: borrowing Call, _ connection: Int, _ profile: CommandProfile) -> Bool {
-        let slots = call.keyIndices.map { Slot.of(key: call.arguments[$0]) }
-        return !slots.isEmpty && slots.allSatisfy { $0 == slots[0] && isServed($0, connection, profile) }
-    }
-
     /// Other refusals come first, and what has been admitted as a whole, or comes from the primary, is not checked again.
     private func isExempt(_ connection: Int) -> Bool {
         connections[connection].flags.intersection([.authenticated, .executing]) != .authenticated

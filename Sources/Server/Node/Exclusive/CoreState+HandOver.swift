@@ -36,14 +36,6 @@ extension CoreState {
         if handOver.loans.count > 0 { statistics.counters.handOvers += 1 }
     }
 
-    /// All locks of a call are held: takes the shard that has come with the last of them.
-    mutating func takeShard(offeredTo holder: Transaction) {
-        guard let (loan, owner) = holder.offer.take(), loan.take() else { return }
-        handOver.loans.add(loan, from: owner)
-        (handOver.borrower, handOver.messagesAtTake) = (.holding, statistics.counters.messagesSent)
-        statistics.counters.handOvers += 1
-    }
-
     /// Runs a command of a script on another core's shard. False if that shard is not here.
     @inline(never)
     mutating func executeOnLoan(_ index: Int, _ call: borrowing Call, of core: CoreID) -> Bool {
@@ -168,17 +160,6 @@ extension CoreState {
             && !(tuning.maxMemory > 0 && pressure.isEvicting) && !node.isStopping.load(ordering: .relaxed)
     }
 
-    /// A call has arrived here. True if it is for scripts, and the shard goes with the `arrived` message after this turn.
-    mutating func offersShard(to call: MultiCall, _ part: MultiPart) -> Bool {
-        guard let holder = call.transaction, holder.runsScripts, call.parts.count == 2,
-            part.keyIndices == nil,
-            holder.grants.add(1, ordering: .acquiringAndReleasing).newValue == 2, call.origin != id,
-            mayLendShard
-        else { return false }
-        (handOver.owner, scripting.completing) = (.completing, call)
-        return true
-    }
-
     /// Nil if the shard stays. Otherwise nothing but mail may be touched afterwards, until it is restored.
     private mutating func lendShard(to runner: CoreID) -> ShardLoan? {
         // Also revokes the read copies of the locked keys.
@@ -198,18 +179,9 @@ extension CoreState {
 
     /// Answers the core that waits for the shard. False if none does.
     fileprivate mutating func answerRunner() -> Bool {
-        switch handOver.owner {
-        case .home, .asleep, .waiting: return false
-        case .asked(let runner):
-            let loan = lendShard(to: runner)
-            outbox.post(.handedOver(loan, by: id), to: runner)
-        case .completing:
-            guard let call = scripting.completing.take() else {
-                preconditionFailure("a lock was granted to a call")
-            }
-            if let loan = lendShard(to: call.origin) { call.transaction?.offer = (loan, id) }
-            outbox.post(.ordering(.arrived, call), to: call.origin)
-        }
+        guard case .asked(let runner) = handOver.owner else { return false }
+        let loan = lendShard(to: runner)
+        outbox.post(.handedOver(loan, by: id), to: runner)
         return true
     }
 }

@@ -10,7 +10,7 @@ extension CoreState {
     /// What has to be done about a turn's writes before anybody hears of them.
     @inline(__always)
     mutating func prepareMail() {
-        if !ordering.run.isEmpty || !ordering.pairs.isEmpty && !pairRunStaysOpen() { launchRun() }
+        if !ordering.run.isEmpty || !ordering.pairs.isEmpty { launchRun() }
         advanceCaching()
         publishEffects()
         if pubsub.hasWork || !shard.events.isEmpty { flushMessages() }
@@ -129,8 +129,6 @@ extension CoreState {
             let request = body.requests[index]
             if request.command == .exec || request.isQueued {
                 if !request.isQueued { serveExec(at: index, &body, of: origin, mayWait: true) }
-            } else if request.isChained, body.endsChain(index - 1) {
-                body.requests[index].isSkipped = true
             } else if !ordering.locks.isIdle,
                 mustWait(
                     body.call(of: request, at: now, tuning, random: statistics.chance), from: request.asker,
@@ -228,8 +226,7 @@ extension CoreState {
                     noteWrite(of: socket)
                 }
                 if body.requests[index].flags.contains(.mayBlock),
-                    takeChained(index, of: body, for: socket, ticket: ticket)
-                        || takeMissReport(index, of: body, for: socket, ticket: ticket)
+                    takeMissReport(index, of: body, for: socket, ticket: ticket)
                 {
                     continue
                 }

@@ -187,12 +187,6 @@ extension HopBatch.Body {
         return replies.buffer.bytes.extracting(start..<replyEnds[index])
     }
 
-    /// Whether a request that has had its turn would block, waits for a lock, or was skipped.
-    borrowing func endsChain(_ index: Int) -> Bool {
-        if case .nobody = requests[index].asker { return true }
-        return requests[index].isSkipped || Wait(reply: reply(index)) != nil
-    }
-
     /// Copies the reply to request `index`.
     borrowing func writeReply(_ index: Int, to writer: inout ReplyWriter) { writer.raw(reply(index)) }
 

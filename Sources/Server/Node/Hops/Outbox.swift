@@ -124,12 +124,6 @@ struct Outbox: ~Copyable {
         change(&open[owner.index].body.requests[last])
     }
 
-    /// Whether the next request for `owner` would directly follow one of this client, in the same batch.
-    func followsRequest(of client: SocketID, to owner: CoreID) -> Bool {
-        guard case .connection(client, _) = open[owner.index].body.requests.last?.asker else { return false }
-        return open[owner.index].hasRoom
-    }
-
     /// A batch to fill.
     mutating func emptyBatch() -> HopBatch { pool.popLast() ?? HopBatch(origin: id) }
 

@@ -75,20 +75,7 @@ extension CoreState {
         return true
     }
 
-    /// Whether the open run would only wait here for a run that has started, and so may collect commands until that one is over. Not while
-    /// anything pauses or refuses writes: whoever has asked for that relies on the admitted ones being queued for their keys.
-    mutating func pairRunStaysOpen() -> Bool {
-        guard admitsFreely, !ordering.locks.isIdle,
-            let key = ordering.pairs.firstKey(of: id, where: { ordering.locks.isLocked(hash: $0.rawValue) }),
-            let holder = ordering.locks.holder(of: .init(hash: key.rawValue)), holder.pair != nil,
-            holder.readyParts.load(ordering: .relaxed) == holder.parts.count
-        else { return false }
-        if ordering.runAhead == nil { ordering.runAhead = holder }
-        return ordering.runAhead === holder
-    }
-
     private mutating func launch(_ pair: PairCall) {
-        ordering.runAhead = nil
         let parts = pair.cores.map { MultiPart(core: $0, keyIndices: []) }
         let call = MultiCall(
             origin: id, asker: .none, ticket: 0, command: pair.run.command(at: 0), route: .multiKey, step: 1,
@@ -244,7 +231,6 @@ extension CoreState {
         joinBlock(of: call, part)
         beginCollecting(for: part)
         if let transaction = call.transaction {
-            part.untouchedBytes = shard.untouchedBytes
             part.hasChanged = hasChanged(transaction.watched) || isRedirected(transaction)
             if call.isIndependent { executeCommands(part, at: now) }
         } else if case .multiKey = call.route {
@@ -256,13 +242,7 @@ extension CoreState {
         }
         part.cycles &+= Cycles.now() &- began
         endCollecting(for: call)
-        if call.isIndependent, isOrdered(call), part.audience.isEmpty, !part.hasFailed, !part.isLate,
-            isUnobserved
-        {
-            part.isLast =
-                call.readyParts.add(1, ordering: .acquiringAndReleasing).newValue == call.parts.count
-        }
-        if !offersShard(to: call, part) { outbox.post(.ordering(.arrived, call), to: call.origin) }
+        outbox.post(.ordering(.arrived, call), to: call.origin)
     }
 
     /// One side of a `PairRun` holds its keys. The run starts on the core that learns of the last.

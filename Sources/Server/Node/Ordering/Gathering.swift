@@ -56,7 +56,7 @@ extension CoreState {
     }
 
     /// Takes the place of the reply, and returns the number under which the parts of `ordering.split` are expected.
-    mutating func openGathering(
+    private mutating func openGathering(
         slot: Int, _ call: borrowing Call, _ profile: CommandProfile, _ account: OutputAccount?
     ) -> UInt32 {
         gatherings.begun &+= 1

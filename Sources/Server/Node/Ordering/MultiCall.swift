@@ -36,9 +36,6 @@ import Wire
 ///       ▼ reply
 ///       │ ── release ─────────────────────────────▶│
 ///
-/// The last shard to arrive releases its keys at once and gets no `release`, unless a part has failed, has joined a journal block or has
-/// invalidations to send first (`readyParts`). All others hold their keys by then, so nobody can see half of the call.
-///
 /// MSET does that too, but stores its pairs so that they can be taken back (`reversible`). If a shard is full,
 /// `apply` takes the place of `release`, and the reply waits for `done`.
 ///
@@ -107,7 +104,7 @@ final class MultiCall: @unchecked Sendable {
     var isHeldByConnection: Bool { transaction != nil && parts[0].commands == nil }
     /// Parts that have not reported the current step; touched by the origin only.
     var partsAwaited: Int
-    /// Parts that are done and need no other shard to keep its keys.
+    /// The sides of a `PairRun` that hold their keys.
     let readyParts = Atomic<Int>(0)
     /// What it has written, on its way to the journal.
     let block = JournalBlock()
@@ -219,8 +216,6 @@ final class MultiPart: @unchecked Sendable {
     let commands: HopBatch?
     /// A key that the transaction's client watches is not what it was.
     var hasChanged = false
-    /// `Shard.untouchedBytes` when the transaction arrived here.
-    var untouchedBytes = 0
     /// When it got its keys, by its own clock.
     var looked = UnixMillis(rawValue: 0)
     /// `looked` is in `OrderingState.heldSince`.
@@ -254,7 +249,7 @@ final class MultiPart: @unchecked Sendable {
     var needsVerbatimRecord = false
     /// Of a `PairRun`: its keys and hash fields that active expiry has removed, and that the journal has not got yet.
     var expired: [(database: DatabaseIndex, key: [UInt8], field: [UInt8]?)] = []
-    /// It was the last to arrive, or its `PairRun` does not come back: it has released its keys without being told.
+    /// Its `PairRun` does not come back: it has released its keys without being told.
     var isLast = false
     /// A write found no memory: what it should have stored is not there.
     var hasFailed = false

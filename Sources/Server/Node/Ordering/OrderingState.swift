@@ -26,10 +26,6 @@ struct OrderingState: ~Copyable {
     var run = OpenWriteRun()
     /// The same for commands whose data flows between keys. At most one of the two is open.
     var pairs = OpenPairRun()
-    /// The run that the open one stays open for.
-    var runAhead: MultiCall?
-    /// The latest connection that has sent multi-key commands to one core each and awaited nothing else, and its next ticket then.
-    var lastHop: (client: ClientID, ticket: UInt32) = (.none, 0)
 
     /// The latest small calls that this core began, in a ring. It keeps them until the other cores have let go, so that it is the
     /// one to free them: the allocator is much faster when a thread frees its own memory.

@@ -25,8 +25,6 @@ struct ScriptingState: ~Copyable {
     var code: CoreScripts
     /// Holds the locks of the exclusive step.
     var stepHolder: Transaction?
-    /// The call whose `arrived` message takes this core's shard along.
-    var completing: MultiCall?
     /// A script that goes on in a later turn.
     var suspended: ScriptRun?
     /// The reply of the script that has just ended.

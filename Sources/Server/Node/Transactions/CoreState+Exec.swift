@@ -116,7 +116,6 @@ extension CoreState {
     /// All keys are held, and nobody else can touch them.
     mutating func beginExecuting(_ call: MultiCall) {
         guard let transaction = call.transaction else { return }
-        takeShard(offeredTo: transaction)
         if transaction === scripting.stepHolder { return exclusive.stage = .locked(until: nil) }
         if let (request, copy) = transaction.script.take() {
             runScript(request, copy.arguments, under: transaction, repliesAtOnce: false)

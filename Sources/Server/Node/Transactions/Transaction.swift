@@ -3,10 +3,8 @@ import Cluster
 import Commands
 import Hooks
 import Keyspace
-import MemoryBudget
 import Reactor
 import Scripting
-import Synchronization
 import Wire
 
 /// What a client has queued since MULTI, and the keys it watches. Lives on the connection's core; once EXEC has been said
@@ -44,10 +42,6 @@ final class Transaction: @unchecked Sendable {
     var declaredKeys: [Locks.Key]?
     /// A long script has given up the shards, and kept these keys.
     var lockedKeys: Set<Locks.Key>?
-    /// How many of those are locked for it, if there are two.
-    let grants = Atomic(0)
-    /// The shard that came with the second lock. Written by its owner before `arrived`.
-    var offer: (loan: ShardLoan, owner: CoreID)?
     var hasScriptWritten = false
     /// One of them is no write, but waits for CLIENT PAUSE WRITE.
     private(set) var pausesAsWrite = false
@@ -60,8 +54,6 @@ final class Transaction: @unchecked Sendable {
     var flags: CommandFlags = [.loading, .stale]
     /// One of them may need memory.
     var needsMemory = false
-    /// They store no more than this; nil if one of them may store far more than its arguments.
-    private(set) var growthBytesMax: Int? = 0
     /// One of them concerns all keys.
     private(set) var wantsAllKeys = false
     var watched = WatchList()
@@ -127,7 +119,7 @@ final class Transaction: @unchecked Sendable {
         if call.command == .publish || call.command == .spublish || call.command == .pfcount {
             pausesAsWrite = true
         }
-        if profile.flags.contains(.denyOOM) { noteGrowth(call) }
+        if profile.flags.contains(.denyOOM) { needsMemory = true }
         if case .everyShard = profile.route { wantsAllKeys = true }
         if call.command.readsUndeclaredKeys(call.arguments) { wantsAllKeys = true }
         // CONFIG may end the AOF, which must not happen in the middle of another client's write. REWRITE only waits for a file.
@@ -148,17 +140,6 @@ final class Transaction: @unchecked Sendable {
     /// What EXEC answers when nothing was executed.
     func writeAbort(to reply: inout ReplyWriter) {
         if let redirect { reply.error(redirect) } else { reply.nullArray() }
-    }
-
-    private func noteGrowth(_ call: borrowing Call) {
-        needsMemory = true
-        switch call.command {
-        case .set, .setex, .psetex, .setnx, .getset, .mset, .msetnx, .incr, .incrby, .decr, .decrby,
-            .incrbyfloat:
-            growthBytesMax? +=
-                2 * call.arguments.bytes.byteCount + WriteCost.bytesPerKey * call.arguments.count
-        default: growthBytesMax = nil
-        }
     }
 
     /// What EXEC answers when its commands were executed by the cores of `parts`.

@@ -180,12 +180,6 @@ package struct PairRun: ~Copyable {
         for key in keys where key.side == side { body(key.hash) }
     }
 
-    /// The first of its earliest keys on a core that `isWanted`.
-    package func firstKey(ofCore core: Int, where isWanted: (KeyHash) -> Bool) -> KeyHash? {
-        keys.prefix(8).first { core == ($0.side == 0 ? cores.first : cores.second) && isWanted($0.hash) }?
-            .hash
-    }
-
     /// Before the first visit: the time at which both sides hold their keys.
     package mutating func setTime(_ now: UnixMillis) { setting.now = now }
 
