@@ -67,7 +67,7 @@ final class TestCore {
         }
     }
 
-    func run(_ step: Step<ReplicationMessage>) {
+    func run(_ step: AllShardsAction<ReplicationMessage>) {
         for case let message? in [step.prepare, step.onEachCore, step.finish] { deliver(message) }
     }
 

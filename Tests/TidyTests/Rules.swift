@@ -147,7 +147,7 @@ enum Rules {
         "Locking/MultiWrites.swift": "counters on cache lines of their own",
         "Node/Features/CoreState+PlacementAdapter.swift": "handed from core to core, owned by one at a time",
         "Node/Hops/HopBatch.swift": "handed from core to core, owned by one at a time",
-        "Node/Ordering/MultiCall.swift": "handed from core to core, owned by one at a time",
+        "Node/Ordering/Step.swift": "handed from core to core, owned by one at a time",
         "Node/Transactions/Transaction.swift": "read by other cores while it does not change",
         "Node/Hops/ControlCall.swift": "handed from core to core, owned by one at a time",
         "Caching/Tracking/CoreCaching+TrackReads.swift": "handed from core to core, owned by one at a time",

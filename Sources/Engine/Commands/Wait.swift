@@ -2,11 +2,9 @@ import Durability
 import Keyspace
 import Wire
 
-/// What a blocking command waits for. It takes the place of the command's reply, so it returns to the client's core by
-/// whichever way that reply would have, and never reaches the client.
-///
-///     | 0 | kind | needsAllKeys | first key | end of keys | timeout | group | claim | index, length, bytes ...
-package struct Wait: Sendable {
+/// What a blocking command waits for. The command leaves it in its `ReplyWriter` instead of a reply.
+@usableFromInline
+package final class Wait: Sendable {
     /// The command is retried when one of the keys has been written and is of this kind.
     package let kind: ValueKind
     /// Argument indices.
@@ -33,24 +31,6 @@ package struct Wait: Sendable {
         (self.needsAllKeys, self.groupIndex, self.claimMillis) = (needsAllKeys, groupIndex, claimMillis)
     }
 
-    /// Nil for an ordinary reply: none begins with a zero byte.
-    package init?(reply: RawSpan) {
-        guard reply.byteCount >= 43, reply.byte(at: 0) == 0, let kind = ValueKind(rawValue: reply.byte(at: 1))
-        else { return nil }
-        var (replacements, offset) = ([Int: [UInt8]](), 43)
-        while offset < reply.byteCount {
-            let end = offset + 16 + Int(reply.word(at: offset + 8))
-            replacements[Int(reply.word(at: offset))] = reply.extracting(offset + 16..<end).copied()
-            offset = end
-        }
-        self.init(
-            for: kind, keys: Int(reply.word(at: 3))..<Int(reply.word(at: 11)),
-            timeoutMillis: Int64(reply.word(at: 19)), replacing: replacements,
-            needsAllKeys: reply.byte(at: 2) != 0,
-            groupIndex: reply.word(at: 27) == 0 ? nil : Int(reply.word(at: 27)),
-            claimMillis: Int64(exactly: reply.word(at: 35)))
-    }
-
     /// Whether one of the keys gives a reason to retry the command. Much cheaper than the retry.
     /// - Parameters:
     ///   - entry: what the key holds.
@@ -74,21 +54,10 @@ package struct Wait: Sendable {
 
 extension ReplyWriter {
     /// In place of a reply; only if the call `mayBlock`.
-    mutating func block(_ wait: Wait) {
-        buffer.append(
-            [0, wait.kind.rawValue, wait.needsAllKeys ? 1 : 0] as [UInt8])
-        for number in [
-            wait.keys.lowerBound, wait.keys.upperBound, Int(wait.timeoutMillis), wait.groupIndex ?? 0,
-            Int(wait.claimMillis ?? -1),
-        ] {
-            buffer.append(word: UInt64(truncatingIfNeeded: number), length: 8)
-        }
-        for (index, bytes) in wait.replacements {
-            buffer.append(word: UInt64(index), length: 8)
-            buffer.append(word: UInt64(bytes.count), length: 8)
-            buffer.append(bytes)
-        }
-    }
+    mutating func block(_ wait: Wait) { deferral = wait }
+
+    /// What the command that has just run waits for; nil if it has replied.
+    @inlinable package mutating func takeWait() -> Wait? { deferral.take() as? Wait }
 }
 
 extension CallFlags {

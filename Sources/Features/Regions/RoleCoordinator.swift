@@ -102,7 +102,8 @@ struct RoleCoordinator {
         switch change {
         case .activate(_, let caller):
             let adopt = RegionMessage.adopt(view, confirmingTo: nil)
-            actions.append(.step(Step(prepare: adopt, onEachCore: .barrier, finish: .activated(caller))))
+            actions.append(
+                .step(AllShardsAction(prepare: adopt, onEachCore: .barrier, finish: .activated(caller))))
         case .hello(_, _, let caller): actions.append(.broadcast(.adopt(view, confirmingTo: caller)))
         case .heard: actions.append(.broadcast(.adopt(view, confirmingTo: nil)))
         }

@@ -190,7 +190,7 @@ extension ReplicationState {
         request(.runAgain)
         actions.append(
             .step(
-                Step(
+                AllShardsAction(
                     prepare: prepare.map(ReplicationMessage.init),
                     onEachCore: ReplicationMessage(content: onEachCore),
                     finish: finish.map(ReplicationMessage.init))))

@@ -42,9 +42,9 @@ package struct ExclusiveState {
     private var stepsToSkip = 0
 
     /// The connection whose SORT or EXEC runs in the step. Nothing else starts until it has ended.
-    package var guest: Int?
+    package var activeClient: Int?
     /// All shards of the step have been here since it began, so its commands run on them directly.
-    package var guestHasShards = false
+    package var activeClientHasShards = false
 
     package init() {}
 
@@ -85,7 +85,7 @@ package struct ExclusiveState {
 
     /// The shards go back to their owners.
     package mutating func stopKeeping() {
-        guestHasShards = false
+        activeClientHasShards = false
         guard isKept else { return }
         backOff = wasReused ? 0 : min(2 * backOff + 1, 63)
         (stepsToSkip, isKept, wasReused, isServing) = (backOff, false, false, false)

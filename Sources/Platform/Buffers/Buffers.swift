@@ -1,2 +1,2 @@
-// Buffers: the bytes that a core holds for its connections. Requests that wait (`Carry`), replies that are put back in order
+// Buffers: the bytes that a core holds for its connections. Requests that wait (`QueryBuffer`), replies that are put back in order
 // (`ReplyOrder`) or still read by the kernel (`ZeroCopyReplies`), and empty buffers between two uses (`BufferPool`).

@@ -20,7 +20,7 @@ extension ByteBuffer {
     }
 }
 
-extension Carry {
+extension QueryBuffer {
     /// The same. A small buffer is exchanged for one of the pool first.
     package mutating func receive(
         upTo count: Int, from socket: SocketID, _ ring: inout some RingDriver & ~Copyable,

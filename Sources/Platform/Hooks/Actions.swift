@@ -14,7 +14,7 @@ package enum Action<Message: Sendable, Request> {
     case send(Message, to: CoreID)
     /// To every core, this one included.
     case broadcast(Message)
-    case step(Step<Message>)
+    case step(AllShardsAction<Message>)
     /// Runs work that may block on the disk thread, or on the given one, and delivers its result to this core.
     case runBlocking(on: DiskThread? = nil, @Sendable () -> Message)
     /// Starts or ends a refusal on this core.
@@ -23,7 +23,7 @@ package enum Action<Message: Sendable, Request> {
 }
 
 /// Something that all cores do at one point of the order of all writes.
-package struct Step<Message: Sendable>: Sendable {
+package struct AllShardsAction<Message: Sendable>: Sendable {
     /// If set, every core gets it first, and the step waits for the writes that were admitted before that.
     package var prepare: Message?
     /// For each core, while no write runs on its shard.

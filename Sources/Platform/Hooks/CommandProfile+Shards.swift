@@ -1,8 +1,8 @@
 import Commands
 
 extension CommandProfile {
-    /// Over several shards it runs as a multi-shard call, not as a gathering.
-    @inlinable package var isMultiShardCall: Bool { flags.contains(.write) || route == .multiKey }
+    /// Over several shards it runs as a step, not as a gathering.
+    @inlinable package var needsStep: Bool { flags.contains(.write) || route == .multiKey }
 
     @inlinable package var isForEveryShard: Bool { if case .everyShard = route { true } else { false } }
 

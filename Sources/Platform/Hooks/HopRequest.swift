@@ -27,8 +27,17 @@ package struct HopRequest: Sendable {
     @usableFromInline package var isQueued = false
     /// A tracked read: the owner enters its keys into the tracking table.
     @usableFromInline package var isTracked = false
-    /// Of an EXEC: its place among the batch's `transactions`, and whether one of its commands writes.
-    @usableFromInline package var transaction: (place: UInt8, writes: Bool) = (0, false)
+    /// Of EXEC, WATCH and scripts: its place among the batch's `attachments`.
+    @usableFromInline package var attachment: UInt8?
+    /// Of EXEC and scripts, whose profiles do not say it.
+    @usableFromInline package var writes = false
+
+    /// A request without arguments: its attachment says all.
+    package init(_ command: CommandID, of asker: Asker, version: RESPVersion) {
+        self.init(
+            base: 0, length: 0, firstRange: 0, rangeCount: 0, asker: asker, hash: .none, command: command,
+            database: DatabaseIndex(rawValue: 0), version: version, flags: [])
+    }
 
     @inlinable package init(
         base: UInt32, length: UInt32, firstRange: UInt32, rangeCount: UInt32, asker: Asker, hash: KeyHash,
@@ -56,6 +65,8 @@ package enum Asker: Sendable {
     case drawing(SocketID, ticket: UInt32, next: UInt16, empty: UInt16, isInSlowLog: Bool)
     /// The repeat of a read that waits under `stampede-prefix`.
     case waitingRead(SocketID, number: UInt32)
+    /// An empty place for a WATCH, which has no reply of its own.
+    case watching(SocketID, ticket: UInt32)
     /// The client wants no reply, or it travels elsewhere.
     case nobody
 }

@@ -7,16 +7,6 @@ import Wire
 /// Shared by the client's core and the keys' core. The first fills it and then sends it; only the second touches the states. So the
 /// client's core can send EXEC or UNWATCH right behind it, without waiting for the states.
 package final class Watch: @unchecked Sendable {
-    /// What the two cores say to each other.
-    package enum Step: Sendable {
-        case begin
-        /// The same, but earlier requests of the client may still be waiting for locks.
-        case beginInTurn
-        case begun
-        /// Nobody will ask whether the keys have changed.
-        case end
-    }
-
     package struct Key {
         package let hash: KeyHash
         let range: Range<Int>
@@ -30,8 +20,8 @@ package final class Watch: @unchecked Sendable {
     /// The request.
     let bytes: [UInt8]
     package internal(set) var keys: [Key] = []
-    /// On the client's core: the place among the client's replies that waits for `begun`; nil once that has come.
-    package var ticket: UInt32?
+    /// On the client's core: the keys' core has not reported yet that the watch has begun.
+    package var isAwaited = false
 
     /// One for each key, from `begin` until `end`.
     private var states: [WatchedState] = []
@@ -46,10 +36,10 @@ package final class Watch: @unchecked Sendable {
         (self.database, self.bytes) = (database, bytes)
     }
 
-    /// On the client's core: whether the keys' core has to be told `end`.
-    package var needsEnd: Bool { ticket != nil || watchesMissingKeys }
+    /// On the client's core: whether the keys' core has to be told to `end` it.
+    package var needsEnd: Bool { isAwaited || watchesMissingKeys }
 
-    /// Whether a key will be gone by itself. Only after `begun`.
+    /// Whether a key will be gone by itself. Only after it has begun.
     func hasExpired(at time: UnixMillis) -> Bool { earliest?.hasExpired(at: time) ?? false }
 
     package func forEachKey(_ body: (RawSpan) -> Void) {

@@ -100,9 +100,9 @@ package struct WatchList: Sendable {
         hash.rawValue &+ UInt64(database.number)
     }
 
-    /// Whether no core but `core` has yet to report `begun`.
+    /// Whether no core but `core` has yet to report that its watch has begun.
     package func awaitsNoCore(but core: CoreID) -> Bool {
-        watches.allSatisfy { $0.core == core || $0.ticket == nil }
+        watches.allSatisfy { $0.core == core || !$0.isAwaited }
     }
 
     /// Whether a key will be gone by itself.

@@ -1,6 +1,6 @@
 import Hooks
 
-/// Decides in which order the multi-shard calls and the ordinary requests of one core may touch the keys of its
+/// Decides in which order the steps and the ordinary requests of one core may touch the keys of its
 /// shard. A pure machine: it is told what arrives and what has finished, and answers what may run now.
 ///
 /// **Why this gives one order.** Multi-shard calls are announced behind fences, which all cores open in

@@ -28,14 +28,16 @@ import Testing
         /// Opens what must come before its clients' requests.
         func readDue() {
             guard office.collect() else { return }
-            while case .control(let call)? = office.takeDue() { received.append(Int(call.round)) }
+            while case .control(let call as ControlCall)? = office.takeDue() {
+                received.append(Int(call.round))
+            }
         }
 
         /// Opens all that it may, beginning with the last sender.
         func read() {
             guard office.collect() else { return }
             for position in (0..<office.senderCount).reversed() {
-                while case .control(let call)? = office.take(from: office.sender(position)) {
+                while case .control(let call as ControlCall)? = office.take(from: office.sender(position)) {
                     received.append(Int(call.round))
                 }
             }

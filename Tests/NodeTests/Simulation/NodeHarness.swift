@@ -60,11 +60,11 @@ final class NodeHarness {
         for index in 0..<count { cores.append(try core(CoreID(index), tuning, arenaBytes)) }
     }
 
-    /// A simulated power cut may end a node in the middle of a transaction, which refers to its call as that does to it.
+    /// A simulated power cut may end a node in the middle of a transaction, which refers to its step as that does to it.
     deinit {
         for core in 0..<cores.count {
             for index in 0..<cores[core].state.connections.count {
-                cores[core].state.connections[index].transaction?.stage = .over
+                cores[core].state.connections[index].hold?.step = nil
             }
         }
     }

@@ -78,7 +78,7 @@ struct FirstPop: SpanningCommand {
         return ReplyPart(reply)
     }
 
-    /// One visit in a `PairRun`. It pops from a key here if no earlier key on the other side may have something.
+    /// One visit in a `PairBatch`. It pops from a key here if no earlier key on the other side may have something.
     ///
     /// The keys before `member.firstUntried` are empty. `member.rank` is the first one on the other side that may not be.
     static func visit(

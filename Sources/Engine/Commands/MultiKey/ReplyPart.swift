@@ -5,11 +5,12 @@ struct ReplyPart: Sendable {
     private(set) var bytes: [UInt8] = []
     /// It exceeded the client's output limit, and has no bytes.
     private(set) var isCut = false
+    fileprivate var wait: Wait?
 
     init() {}
 
     init(_ writer: borrowing ReplyWriter) {
-        isCut = writer.isOverLimit
+        (isCut, wait) = (writer.isOverLimit, writer.deferral as? Wait)
         if !isCut { bytes = writer.buffer.bytes.copied() }
     }
 }
@@ -25,6 +26,7 @@ extension ReplyWriter {
     package var room: Int { max(0, limit - buffer.count) }
 
     mutating func append(_ part: ReplyPart) {
+        if let wait = part.wait { return block(wait) }
         let bytes = part.bytes
         if part.isCut { exceedLimit() } else { raw(bytes.span.raw) }
     }

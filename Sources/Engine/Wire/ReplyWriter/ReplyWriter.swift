@@ -18,6 +18,8 @@ public struct ReplyWriter: ~Copyable {
     /// Strings, large numbers and `raw` bytes that would grow `buffer` beyond this many bytes are left out, and so are all later
     /// ones. Whoever sets a limit must check `isOverLimit` and discard the incomplete reply.
     @usableFromInline package var limit = Int.max
+    /// What a command that cannot answer yet has left in place of a reply. Whoever allows that takes it out after the command.
+    @usableFromInline package var deferral: AnyObject?
 
     /// Whether something was left out since `limit` was set.
     @inlinable package var isOverLimit: Bool { limit < 0 }

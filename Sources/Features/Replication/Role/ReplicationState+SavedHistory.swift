@@ -94,7 +94,7 @@ extension ReplicationState {
     }
 
     /// All data is loaded, and no client has been served yet. Returns a step that has to finish before the start goes on.
-    package func restoreHistory(_ found: SavedPosition?) -> Step<ReplicationMessage>? {
+    package func restoreHistory(_ found: SavedPosition?) -> AllShardsAction<ReplicationMessage>? {
         guard var saved = found else {
             if isCluster { coordinator.loaded = LoadedHistory() }
             return nil
@@ -112,7 +112,7 @@ extension ReplicationState {
         }
         coordinator.isBusy = true
         let (isExact, tally) = (saved.position.isExact, KeyTally())
-        return Step(
+        return AllShardsAction(
             onEachCore: ReplicationMessage(content: .resumeStream(isExact: isExact, tally)),
             finish: ReplicationMessage(
                 content: .historyRestored(expectedKeys: isExact ? saved.keyCount : nil, tally)))

@@ -33,8 +33,8 @@ extension CoreState {
         connections[index].flags.formUnion(silence)
         if !wantsReply { connections[index].passSilence() }
         let isAnswered = connections[index].order.isEmpty
-        let wait = isAnswered ? Wait(reply: repliesSince(start, index).span.raw) : nil
-        if wait != nil || !wantsReply { connections[index].reply.buffer.truncate(to: start) }
+        let wait = connections[index].reply.takeWait()
+        if !wantsReply { connections[index].reply.buffer.truncate(to: start) }
         if isAnswered, wait == nil { return .goOn }
         let attempt = Waiter.Attempt(call, wantsReply: wantsReply)
         if let wait {
@@ -47,21 +47,12 @@ extension CoreState {
         return .stopAfter
     }
 
-    /// The bytes of a `Wait` that stands in the reply buffer; none if an ordinary reply does.
-    private func repliesSince(_ start: Int, _ index: Int) -> [UInt8] {
-        guard connections[index].reply.buffer.count > start,
-            connections[index].reply.buffer.bytes.byte(at: start) == 0
-        else { return [] }
-        return connections[index].reply.buffer.bytes.from(start).copied()
-    }
-
-    /// Another core has answered the first attempt.
+    /// Another core has answered the first attempt, with a reply or with what it waits for.
     @inline(never)
-    mutating func concludeAttempt(_ socket: SocketID, ticket: UInt32, with reply: RawSpan) {
+    mutating func concludeAttempt(_ socket: SocketID, ticket: UInt32, with reply: RawSpan, or wait: Wait?) {
         guard let attempt = blocking.attempts.removeValue(forKey: socket) else { return }
         connections[Int(socket.slot)].flags.remove(.attempting)
-        let wait = Wait(reply: reply)
-        fulfil(socket, ticket: ticket, with: wait == nil && attempt.wantsReply ? reply : RawSpan())
+        fulfil(socket, ticket: ticket, with: attempt.wantsReply ? reply : RawSpan())
         guard let wait else { return unblock(socket) }
         park(Int(socket.slot), attempt, wait)
         enforceLimits(Int(socket.slot))

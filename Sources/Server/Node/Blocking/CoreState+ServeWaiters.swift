@@ -28,9 +28,9 @@ extension CoreState {
     // MARK: Serving
 
     /// Serves the waiters for the keys that have been written, unless a transaction is in the middle of its commands.
-    /// - Parameter holder: a call that is done and about to release its keys.
+    /// - Parameter holder: a step that is done and about to release its keys.
     @inline(never)
-    mutating func serveWaiters(after holder: MultiCall? = nil) {
+    mutating func serveWaiters(after holder: Step? = nil) {
         guard isBetweenCommands else { return }
         while shard.awaited.hasWritten {
             for hash in shard.awaited.takeWritten() { serveOrDefer(hash, after: holder) }
@@ -38,7 +38,7 @@ extension CoreState {
     }
 
     /// The same, also for the keys that were in the way before.
-    mutating func serveDeferredWaiters(after holder: MultiCall? = nil) {
+    mutating func serveDeferredWaiters(after holder: Step? = nil) {
         guard isBetweenCommands, !blocking.deferred.isEmpty else { return serveWaiters(after: holder) }
         let deferred = blocking.deferred.sorted { $0.rawValue < $1.rawValue }
         blocking.deferred = []
@@ -50,12 +50,12 @@ extension CoreState {
         !timeStands && !journaling.isCollecting && !effects.isInTransaction
     }
 
-    private mutating func serveOrDefer(_ hash: KeyHash, after holder: MultiCall?) {
+    private mutating func serveOrDefer(_ hash: KeyHash, after holder: Step?) {
         if !isBetweenCommands || !serveQueue(hash, after: holder) { blocking.deferred.insert(hash) }
     }
 
     /// Tries the waiters for one key, oldest first. False if that has to be repeated later.
-    private mutating func serveQueue(_ hash: KeyHash, after holder: MultiCall?) -> Bool {
+    private mutating func serveQueue(_ hash: KeyHash, after holder: Step?) -> Bool {
         guard shard.awaited.resumePass(hash) else { return true }
         guard !conditions.contains(.loading), isFree(hash, after: holder) else { return false }
         chooseExpiryView(for: [])
@@ -102,14 +102,14 @@ extension CoreState {
         return false
     }
 
-    /// A call that is still queued has not seen the key. Waiters go ahead of it, like the write that woke them.
-    private func isFree(_ hash: KeyHash, after holder: MultiCall?) -> Bool {
-        guard let call = ordering.locks.holder(of: .init(hash: hash.rawValue)) else { return true }
-        return call === holder || call.part(of: id).isQueued
+    /// A step that is still queued has not seen the key. Waiters go ahead of it, like the write that woke them.
+    private func isFree(_ hash: KeyHash, after holder: Step?) -> Bool {
+        guard let step = ordering.locks.holder(of: .init(hash: hash.rawValue)) else { return true }
+        return step === holder || step.part(of: id).state == .waiting
     }
 
     /// Whether this core may run the waiter's command now: what admission checks for a new request.
-    private mutating func mayServe(_ waiter: Waiter, after holder: MultiCall?) -> Bool {
+    private mutating func mayServe(_ waiter: Waiter, after holder: Step?) -> Bool {
         // A script keeps it from the keys that it holds, and only from those.
         let flags = commands.profile(of: waiter.command).flags.union(.allowBusy)
         guard case .admitted = admit(demand(flags, pausesAs: flags)) else { return false }
@@ -136,7 +136,7 @@ extension CoreState {
         descriptor >= 0 && SocketAddress.hasHungUp(descriptor)
     }
 
-    /// Runs the command of a claimed waiter, here or as a call on several cores.
+    /// Runs the command of a claimed waiter, here or as a step.
     private mutating func retry(_ waiter: Waiter, for hash: KeyHash) {
         let request = waiter.request
         let keys = waiter.command.keyIndices(in: request.arguments)
@@ -146,16 +146,15 @@ extension CoreState {
             stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases)
         let profile = commands.profile(of: waiter.command)
         if waiter.wait.needsAllKeys, keys.contains(where: { owner(of: request.arguments[$0]) != id }) {
-            let shared = MultiCall(
-                origin: id, asker: .none, ticket: 0, command: call.command, route: .multiKey, step: 1,
-                database: call.database, flags: call.flags, version: waiter.version, request: request,
-                parts: parts(of: call, profile),
-                isWrite: waiter.isWrite, now: now)
-            shared.plan = plan(for: shared)
-            shared.retried = (waiter, hash)
-            for part in shared.parts { part.charge(to: waiter.account) }
+            let planned = Planning(Plan(call, version: waiter.version, isAlone: false))
+            planned.retried = (waiter, hash)
+            let step = Step(
+                .planned(StepCommand(call, profile), planned), of: request, flags: call.flags,
+                parts: parts(of: call, profile), isWrite: waiter.isWrite, origin: id, at: now,
+                answering: (.none, 0, waiter.version))
+            for part in step.parts { part.charge(to: waiter.account) }
             shard.awaited.setBusy(true, hash)
-            return launch(shared)
+            return launch(step)
         }
         var reply = ReplyWriter(version: waiter.version)
         waiter.account?.limit(&reply)
@@ -165,19 +164,18 @@ extension CoreState {
             Executor.execute(call, on: &shard, reply: &reply)
         }
         waiter.account?.dropIfOverLimit(&reply)
-        conclude(waiter, reply: reply.buffer.bytes)
+        if reply.takeWait() == nil { conclude(waiter, reply: reply.buffer.bytes) } else { release(waiter) }
     }
 
     /// A retry on several cores is over.
-    mutating func concludeRetry(_ waiter: Waiter, for hash: KeyHash, reply: RawSpan) {
+    mutating func concludeRetry(_ waiter: Waiter, for hash: KeyHash, reply: RawSpan, stillWaits: Bool) {
         shard.awaited.setBusy(false, hash)
         // If it would still block, the pass goes on behind it; else two such waiters would take turns for ever.
-        conclude(waiter, reply: reply)
+        if stillWaits { release(waiter) } else { conclude(waiter, reply: reply) }
         serveOrDefer(hash, after: nil)
     }
 
     private mutating func conclude(_ waiter: Waiter, reply: RawSpan) {
-        guard Wait(reply: reply) == nil else { return release(waiter) }
         dequeue(waiter)
         if waiter.origin == id { return finishWait(waiter, reply: reply, servedBy: id) }
         let (bytes, server) = (reply.copied(), id)

@@ -98,7 +98,7 @@ struct Connection: ~Copyable {
         static let inTransaction = Flags(rawValue: 1 << 25)
         /// Reads of it are being gathered from several shards: only more of them may follow until all are answered.
         static let gathering = Flags(rawValue: 1 << 26)
-        /// Multi-shard calls of it are under way: only more of them may follow until all are answered.
+        /// Steps of it are under way: only more of them may follow until all are answered.
         static let ordering = Flags(rawValue: 1 << 27)
         /// The commands of its transaction are being executed: it holds all their keys.
         static let executing = Flags(rawValue: 1 << 28)
@@ -143,7 +143,7 @@ struct Connection: ~Copyable {
     var lastActiveAt: Int64
 
     var parser = RequestParser()
-    var carry = Carry()
+    var carry = QueryBuffer()
     /// Replies that may be sent.
     var reply = ReplyWriter(version: .v2)
     /// Replies that are being sent.
@@ -163,6 +163,8 @@ struct Connection: ~Copyable {
     var takenKiB: UInt32 = 0
     /// What it has queued or watches.
     var transaction: Transaction?
+    /// The keys of its transaction, from EXEC on; of the script client, those of its script.
+    var hold: Hold?
     var memcached: MemcachedClient?
     /// Nil for the default user.
     var user: User?
@@ -205,9 +207,6 @@ struct Connection: ~Copyable {
 
     /// The reply written since `start` waits behind awaited ones.
     mutating func park(since start: Int) { order.park(from: &reply.buffer, since: start) }
-
-    /// Whether requests have come that are not executed yet.
-    var hasWaiting: Bool { !carry.isEmpty || !(transaction?.later.isEmpty ?? true) }
 
     /// Frees the replies that are not with the kernel yet; nothing more is sent.
     mutating func dropOutput() {

@@ -99,7 +99,7 @@ extension Core where Ring: ~Copyable {
                 }
                 let slot = Int(socket.slot)
                 state.connections[slot].flags.remove(.resuming)
-                if state.connections[slot].transaction != nil { state.takeLater(slot) }
+                if state.connections[slot].flags.contains(.executing) { _ = state.continueExecuting(slot) }
                 state.addToFlushList(slot: slot)
                 if state.connections[slot].flags.isDisjoint(with: .refusing),
                     !state.connections[slot].carry.isEmpty

@@ -22,8 +22,7 @@ extension CoreState {
     mutating func limitCarry(_ slot: Int) {
         if isPrimaryLink(slot) { return }
         enforceLimits(slot)
-        // What stands behind a transaction that is being executed waits elsewhere.
-        let count = connections[slot].carry.count + (connections[slot].transaction?.later.count ?? 0)
+        let count = connections[slot].carry.count
         let flags = connections[slot].flags
         if flags.contains(.throttled), !flags.contains(.shared),
             count > max(tuning.blockedCarryLimit, connections[slot].outputBytes)

@@ -54,12 +54,18 @@ extension CoreState {
             sendInvalidationsBeforeReply(to: socket)
         }
         guard connections[Int(socket.slot)].flags.isDisjoint(with: [.closing, .attempting]) else {
-            return concludeAttempt(socket, ticket: ticket, with: reply)
+            return concludeAttempt(socket, ticket: ticket, with: reply, or: nil)
         }
         let slot = Int(socket.slot)
         lendBuffer(slot: slot)
         connections[slot].fulfil(ticket, with: reply)
         settleReplies(slot)
+    }
+
+    /// The same for a command that may block, and then has no reply.
+    mutating func fulfil(_ socket: SocketID, ticket: UInt32, with reply: RawSpan, or wait: Wait?) {
+        guard let wait else { return fulfil(socket, ticket: ticket, with: reply) }
+        concludeAttempt(socket, ticket: ticket, with: RawSpan(), or: wait)
     }
 
     @inline(__always)

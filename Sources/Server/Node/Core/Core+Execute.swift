@@ -70,9 +70,7 @@ extension Core where Ring: ~Copyable {
         }
         state.statistics.cyclesMark = began
         state.followTime(to: began)
-        let realTime = requests.first.flatMap { state.stopTimeIfExecuting(Int(batch.requests[$0].slot)) }
-        defer { if let realTime { state.letTimePass(from: realTime) } }
-        defer { if !state.ordering.run.isEmpty { state.launchRun() } }
+        defer { if !state.ordering.writes.isEmpty { state.launchBatch() } }
         let ahead = state.shard.lookahead
         var isPlain = state.isPlain
         for index in requests {

@@ -218,7 +218,7 @@ extension Core where Ring: ~Copyable {
         if state.connections[slot].isLeaving || base == carried.count {
             state.recycle(carried: carried)
         } else {
-            state.connections[slot].carry = Carry(carried, from: base)
+            state.connections[slot].carry = QueryBuffer(carried, from: base)
         }
         state.limitCarry(slot)
     }

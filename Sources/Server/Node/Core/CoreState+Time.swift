@@ -21,28 +21,31 @@ extension CoreState {
     /// Time goes on from what `stopTime` has returned.
     mutating func letTimePass(from time: UnixMillis) { (now, timeStands) = (time, false) }
 
-    // MARK: One time for a call on several shards: see `MultiCall`
+    // MARK: One time for a step: see `Step`
 
     /// A part has got its keys.
-    mutating func readClock(for part: MultiPart, of call: MultiCall) {
+    mutating func readClock(for part: Part, of step: Step) {
         followTime(to: Cycles.now())
-        part.looked = call.isTimed ? call.now : shard.earliestTime(from: now)
-        if call.stopsExpiry { ordering.stopExpiry(for: part, at: part.looked) }
-        if call.parts.count == 1, call.transaction == nil { settleTime(of: call) }
-        part.isLate = !call.isTimed && call.readsOnArrival && shard.expiredThrough >= call.now
+        part.looked = step.isTimed ? step.now : shard.earliestTime(from: now)
+        if step.stopsExpiry { ordering.stopExpiry(for: part, at: part.looked) }
+        if step.parts.count == 1, step.work.hold == nil, part.commands == nil { settleTime(of: step) }
     }
 
-    /// All parts have their keys, and no other core is working on the call.
-    func settleTime(of call: MultiCall) {
-        guard !exchange(&call.isTimed, with: true) else { return }
-        let asked = exchange(&call.now, with: call.parts.reduce(max(now, call.now)) { max($0, $1.looked) })
-        call.pair?.run.setTime(call.now)
-        // A plan has turned relative times into deadlines.
-        if call.plan != nil, call.now != asked { call.plan = plan(for: call) }
-        guard let transaction = call.transaction else { return }
-        transaction.time = call.now
-        // Some time may have passed since the first core looked at what is watched there.
-        if transaction.watched.hasExpired(at: call.now) { call.parts[0].hasChanged = true }
+    /// All parts have their keys, and no other core is working on the step.
+    func settleTime(of step: Step) {
+        guard !exchange(&step.isTimed, with: true) else { return }
+        let asked = exchange(&step.now, with: step.parts.reduce(max(now, step.now)) { max($0, $1.looked) })
+        switch step.work {
+        case .pairs(let pairs): pairs.batch.setTime(step.now)
+        case .hold(let hold): hold.time = step.now
+        case .planned(let command, let planning) where step.now != asked:
+            // The plan has turned relative times into deadlines.
+            let request = step.request
+            planning.plan = Plan(
+                call(command, request.arguments, of: step), version: step.client.version,
+                isAlone: step.parts.count == 1)
+        default: break
+        }
     }
 
     @inline(never)

@@ -22,7 +22,7 @@ extension CoreState {
     /// Nil while the applier has commands left. Otherwise discards its replies.
     private mutating func takeOutcome(ofApplier index: Int) -> ApplyOutcome? {
         guard connections[index].flags.isDisjoint(with: [.waiting, .executing]),
-            !connections[index].hasWaiting,
+            connections[index].carry.isEmpty,
             connections[index].order.isEmpty
         else { return nil }
         let error = ReplyScan.firstError(in: connections[index].reply.buffer.bytes)

@@ -120,7 +120,7 @@ extension CoreState {
         return executeInTurn(slot, call)
     }
 
-    /// Runs a data command on this core's shard, after the multi-shard calls that hold its keys.
+    /// Runs a data command on this core's shard, after the steps that hold its keys.
     @inline(__always)
     mutating func executeInTurn(_ slot: Int, _ call: borrowing Call) -> Progress {
         if !ordering.locks.isIdle, let progress = waitForLock(slot, call) { return progress }
@@ -173,7 +173,7 @@ extension CoreState {
         return .goOn
     }
 
-    /// Sets a request aside if a multi-shard call holds a key of it at the moment; nil if none does.
+    /// Sets a request aside if a step holds a key of it at the moment; nil if none does.
     private mutating func waitForLock(_ slot: Int, _ call: borrowing Call) -> Progress? {
         guard !call.flags.contains(.holdsKeys) else { return nil }
         let keys = lockKeys(of: call)
@@ -212,7 +212,6 @@ extension CoreState {
             if request.command == .exec, !caching.copies.table.isEmpty { prepareCopiesForExec(slot) }
             return queue(slot, request, arguments)
         }
-        if flags.contains(.executing), arguments.count == 0 { return endExecuting(slot) }
         if flags.contains(.awaitsWatch), !staysBehindWatches(slot, request.command, arguments) {
             return stopUntilAnswered(slot)
         }
@@ -241,11 +240,11 @@ extension CoreState {
         return switch profile.route {
         case .connection, .firstKey: false
         default:
-            connections[slot].flags.contains(.ordering) ? isOrdered(slot) : !profile.isMultiShardCall
+            connections[slot].flags.contains(.ordering) ? isOrdered(slot) : !profile.needsStep
         }
     }
 
-    /// Whether all that the connection has under way is multi-shard calls. Not while a read may yet have to be done again: it
+    /// Whether all that the connection has under way is steps. Not while a read may yet have to be done again: it
     /// would come behind what was asked after it.
     func isOrdered(_ slot: Int) -> Bool {
         connections[slot].flags.contains(.ordering)

@@ -15,7 +15,7 @@ extension CoreState {
     ) -> RequestParser.Outcome {
         let firstRange = batch.ranges.count
         let isOrdinary =
-            connections[slot].flags.intersection([.authenticated, .executing, .primaryLink]) == .authenticated
+            connections[slot].flags.intersection([.authenticated, .primaryLink]) == .authenticated
         let limits = isOrdinary ? tuning.parserLimits : specialLimits(slot)
         let outcome = connections[slot].parser.next(rest, limits: limits, appendingTo: &batch.ranges)
         switch outcome {
@@ -33,9 +33,9 @@ extension CoreState {
         return outcome
     }
 
-    /// Before a client has authenticated; and for what has been taken already, whatever the limits are by now.
+    /// Before a client has authenticated; and for what a primary has accepted, whatever the limits are here.
     private func specialLimits(_ slot: Int) -> RequestParser.Limits {
-        connections[slot].flags.contains(anyOf: [.executing, .primaryLink])
+        connections[slot].flags.contains(.primaryLink)
             ? RequestParser.Limits(maxBulkLength: 512 << 20) : .unauthenticated
     }
 

@@ -11,7 +11,8 @@ extension CoreState {
     @inline(never)
     mutating func executeRenamed(_ request: PendingRequest, _ arguments: Arguments) -> Progress? {
         guard !node.renames.hidden.isEmpty, arguments.count > 0 else { return nil }
-        let original = usesOriginalNames(Int(request.slot)) ? CommandTable.find(arguments[0]) : nil
+        // A primary has checked and rewritten its commands.
+        let original = isPrimaryLink(Int(request.slot)) ? CommandTable.find(arguments[0]) : nil
         guard let command = original ?? node.renames.find(arguments[0]) else { return nil }
         var resolved = request
         resolved.command = command
@@ -20,10 +21,5 @@ extension CoreState {
         if original != nil { return execute(resolved, arguments) }
         let copy = RequestCopy(arguments, named: CommandTable.spec(of: command).name)
         return execute(resolved, copy.arguments)
-    }
-
-    /// The commands of a transaction were checked and rewritten when they were queued, and a primary's by the primary.
-    private func usesOriginalNames(_ index: Int) -> Bool {
-        connections[index].flags.contains(.executing) || isPrimaryLink(index)
     }
 }

@@ -5,7 +5,7 @@ import Wire
 
 extension CoreState {
     /// A command with several keys, or for every shard. If all its keys belong to one core it goes there as if it had one;
-    /// otherwise it becomes a gathering (reads) or a multi-shard call (writes).
+    /// otherwise it becomes a gathering (reads) or a step (writes).
     mutating func routeMany(_ slot: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Progress {
         if mayBlock(call, profile) { return attempt(slot, call, profile) }
         if coreCount == 1, connections[slot].flags.isDisjoint(with: .spread),
@@ -42,22 +42,22 @@ extension CoreState {
         case .everyShard(.draw): return draw(slot, call)
         default: break
         }
-        if joinRun(slot, call, profile) || joinPairRun(slot, call, profile) { return .goOn }
+        if joinSplitBatch(slot, call, profile) || joinPairBatch(slot, call, profile) { return .goOn }
         splitKeys(of: call, profile)
         defer { ordering.split.trim() }
         let locksReads = tuning.hasStrictOrder && !call.flags.contains(.holdsKeys)
-        if profile.isMultiShardCall || locksReads || isOnLoan || connections[slot].flags.contains(.ordering) {
-            return beginMultiCall(slot: slot, call, profile)
+        if profile.needsStep || locksReads || isOnLoan || connections[slot].flags.contains(.ordering) {
+            return beginStep(slot: slot, call, profile)
         }
         beginGathering(slot: slot, call, profile)
         return .goOn
     }
 
     /// Whether a command for several shards may be sent while earlier ones of the connection are on their way. A gathering
-    /// travels behind them; a multi-shard call takes several steps, and stays in order only with its like.
+    /// travels behind them; a step takes several steps, and stays in order only with its like.
     private func mayGoNow(_ slot: Int, _ profile: CommandProfile) -> Bool {
         if connections[slot].flags.contains(.sampling) { return mayAwaitMore(slot) }
-        let isGathering = !profile.isMultiShardCall && !profile.isShardByShard
+        let isGathering = !profile.needsStep && !profile.isShardByShard
         guard isGathering || connections[slot].flags.contains(.ordering) && !profile.isShardByShard else {
             return connections[slot].order.isEmpty
         }
@@ -96,20 +96,20 @@ extension CoreState {
         }
     }
 
-    /// The shards' shares of a command, for a multi-shard call.
-    mutating func parts(of call: borrowing Call, _ profile: CommandProfile) -> [MultiPart] {
+    /// The shards' shares of a command, for a step.
+    mutating func parts(of call: borrowing Call, _ profile: CommandProfile) -> [Part] {
         splitKeys(of: call, profile)
         defer { ordering.split.trim() }
         return splitParts()
     }
 
     /// The same for the command in `ordering.split`.
-    func splitParts() -> [MultiPart] {
-        var parts: [MultiPart] = []
+    func splitParts() -> [Part] {
+        var parts: [Part] = []
         parts.reserveCapacity(ordering.split.cores.count)
         for part in ordering.split.cores.indices {
             let keys = ordering.split.keyIndices(of: part).map { Array($0) }
-            parts.append(MultiPart(core: ordering.split.cores[part], keyIndices: keys))
+            parts.append(Part(core: ordering.split.cores[part], keyIndices: keys))
         }
         return parts
     }

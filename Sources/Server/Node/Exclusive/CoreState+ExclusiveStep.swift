@@ -8,7 +8,7 @@ import Service
 // The exclusive step: see `ExclusiveState`.
 extension CoreState {
     /// The holder under which a script may start now; nil if it has to wait for a step.
-    mutating func joinExclusiveStep(needing shards: ShardSet) -> Transaction? {
+    mutating func joinExclusiveStep(needing shards: ShardSet) -> Hold? {
         guard exclusive.isServing, exclusive.isOpen, !isStepInUse, let holder = scripting.stepHolder else {
             return nil
         }
@@ -30,16 +30,16 @@ extension CoreState {
         return .stopBefore
     }
 
-    /// Makes a connection the guest of a step whose shards are all here, and returns `.goOn`; or has it wait for that.
+    /// Makes a connection the active client of a step whose shards are all here, and returns `.goOn`; or has it wait for that.
     /// Nil if an owner keeps its shard.
-    private mutating func enterAsGuest(_ index: Int, needing shards: ShardSet) -> Progress? {
+    private mutating func enterExclusiveStep(_ index: Int, needing shards: ShardSet) -> Progress? {
         guard coreCount > 1, mayLendShard, tracker(of: index)?.isKnownToAllCores != false else { return nil }
         guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
         guard let held = joinExclusiveStep(needing: shards)?.shards else {
             return awaitExclusiveStep(index, needing: shards)
         }
         if handOver.loans.has(held, coreCount: coreCount) {
-            (exclusive.guest, exclusive.guestHasShards) = (index, true)
+            (exclusive.activeClient, exclusive.activeClientHasShards) = (index, true)
             return .goOn
         }
         guard handOver.borrower == .idle, handOver.loans.declined.isEmpty else { return nil }
@@ -49,11 +49,11 @@ extension CoreState {
         return .stopBefore
     }
 
-    mutating func leaveAsGuest() {
+    mutating func leaveExclusiveStep() {
         // Its last commands may still be on their way to the owners.
-        if !exclusive.guestHasShards { exclusive.end() }
-        (exclusive.guest, exclusive.guestHasShards) = (nil, false)
-        if let call = scripting.stepHolder?.call { endScriptOfStep(call) }
+        if !exclusive.activeClientHasShards { exclusive.end() }
+        (exclusive.activeClient, exclusive.activeClientHasShards) = (nil, false)
+        if let step = scripting.stepHolder?.step { endScript(of: step) }
     }
 
     /// Whether an admitted request may wait for a step, and be admitted again there.
@@ -65,16 +65,16 @@ extension CoreState {
         guard mayRunInPlace, !cluster.isOn, call.flags.isDisjoint(with: [.holdsKeys, .replays]) else {
             return nil
         }
-        let entry = enterAsGuest(index, needing: .all)
+        let entry = enterExclusiveStep(index, needing: .all)
         guard entry == .goOn else { return entry }
-        defer { leaveAsGuest() }
+        defer { leaveExclusiveStep() }
         // The step's next write may come before the mail with this read.
         if call.command == .sortRO, tracker(of: index)?.tracksReads == true {
             track(call, of: index, for: ClientAddress(connections[index].socket, on: id))
         }
         if call.keyIndices.count > 1 || replication.isReplica {
             splitKeys(of: call, profile)
-            return beginMultiCall(slot: index, call, profile)
+            return beginStep(slot: index, call, profile)
         }
         let (loans, source) = (handOver.loans, owner(of: call.arguments[1]))
         answer(index, call) { loans.sort(call, of: source, own: &$0, reply: &$1) }
@@ -92,15 +92,18 @@ extension CoreState {
         // A watch that has ended counts as changed, so the ordinary way then aborts.
         if shards.count(coreCount: coreCount) == 1, ordering.locks.isIdle {
             guard !hasChanged(watched) else { return nil }
-            lockOwnShard(for: transaction, of: connections[index].socket, at: now)
+            let hold = Hold(transaction.shards, for: transaction)
+            lockOwnShard(for: hold, of: connections[index].socket, at: now)
+            connections[index].hold = hold
         } else {
-            let entry = enterAsGuest(index, needing: shards)
-            guard entry == .goOn, let step = scripting.stepHolder else { return entry }
-            if !watched.isEmpty, hasChangedOnLoans(watched) || watched.hasExpired(at: step.time) {
-                leaveAsGuest()
+            let entry = enterExclusiveStep(index, needing: shards)
+            guard entry == .goOn, let held = scripting.stepHolder else { return entry }
+            if !watched.isEmpty, hasChangedOnLoans(watched) || watched.hasExpired(at: held.time) {
+                leaveExclusiveStep()
                 return nil
             }
-            (transaction.stage, transaction.time, transaction.shards) = (step.stage, step.time, step.shards)
+            let hold = Hold(held.shards, for: transaction)
+            (hold.step, hold.time, connections[index].hold) = (held.step, held.time, hold)
         }
         _ = statistics.noteCall(StatIndex(.exec), tracksLatency: tuning.tracksLatency)
         let start = beginReply(slot: index)
@@ -108,51 +111,31 @@ extension CoreState {
         connections[index].flags.remove(.inTransaction)
         connections[index].flags.insert(.executing)
         endReply(slot: index, since: start)
-        let realTime = stopTime(at: transaction.time)
-        let stop = execute(transaction.commands.body, of: index)
-        letTimePass(from: realTime)
-        if stop == nil, connections[index].order.isEmpty { return endExecuting(index, isInPlace: true) }
-        // The rest runs as the connection's own requests, from `takeLater` on.
-        transaction.later = transaction.commandsToCarry(from: stop ?? transaction.count)
-        transaction.isInterrupted = true
-        goOn(slot: index)
-        return .stopAfter
-    }
-
-    /// Returns the first command that has to wait; nil if the connection can go on.
-    private mutating func execute(_ commands: borrowing HopBatch.Body, of index: Int) -> Int? {
-        for (number, queued) in commands.requests.enumerated() {
-            let request = PendingRequest(
-                slot: UInt32(index), base: 0, length: queued.length, firstRange: 0,
-                rangeCount: queued.rangeCount, command: queued.command, hash: queued.hash)
-            let progress = execute(request, commands.arguments(of: queued))
-            if progress != .goOn { return progress == .stopBefore ? number : number + 1 }
-        }
-        return nil
+        return continueExecuting(index, isInPlace: true)
     }
 
     private mutating func beginExclusiveStep() {
-        let call = holdShards(for: nil, on: id, shards: exclusive.wanted ?? .all)
-        (exclusive.stage, scripting.stepHolder) = (.locking, call.transaction)
-        launch(call)
+        let step = holdShards(for: nil, on: id, shards: exclusive.wanted ?? .all)
+        (exclusive.stage, scripting.stepHolder) = (.locking, step.work.hold)
+        launch(step)
     }
 
     /// A script of the step has ended.
-    mutating func endScriptOfStep(_ call: MultiCall) {
-        publishBlock(of: call)
-        call.block.reopen()
+    mutating func endScript(of step: Step) {
+        publishBlock(of: step)
+        step.block.reopen()
         if shard.awaited.hasWritten { exclusive.end() }
         exclusive.noteScript(openFor: tuning.milliCycles)
     }
 
     fileprivate mutating func endExclusiveStep() {
-        if let holder = scripting.stepHolder.take() { letGo(holder) }
+        if let holder = scripting.stepHolder.take() { letGo(of: holder) }
         (exclusive.stage, exclusive.isNeeded, handOver.loans.declined) = (.idle, false, [])
         if exclusive.hasWaiting { beginExclusiveStep() } else { exclusive.wanted = nil }
     }
 
     /// A script or transaction of the step is under way, or shards are on their way.
-    var isStepInUse: Bool { scripting.suspended != nil || exclusive.guest != nil || handOver.isAsking }
+    var isStepInUse: Bool { scripting.suspended != nil || exclusive.activeClient != nil || handOver.isAsking }
 
     fileprivate mutating func keepExclusiveStep() -> Bool {
         scripting.stepHolder?.shards.isAll == true && handOver.loans.count == coreCount - 1

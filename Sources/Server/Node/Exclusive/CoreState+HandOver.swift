@@ -25,8 +25,9 @@ extension CoreState {
     }
 
     mutating func askForShards(_ held: ShardSet) {
+        let runner = id
         for owner in handOver.ask(for: held, on: id, coreCount: coreCount) {
-            outbox.post(.handOver(to: id), to: owner)
+            tell(owner) { $0.handOver.owner = .asked(by: runner) }
         }
     }
 
@@ -42,9 +43,7 @@ extension CoreState {
         guard usesLoans(index), let loan = handOver.loans[core] else { return false }
         if shard.observation.isActive { loan.shard.observation.author = shard.observation.author }
         if effects.isOn || replication.isReplica {
-            swap(&shard, &loan.shard)
-            executeHere(index, call)
-            putBack(loan)
+            withShard(of: core) { $0.executeHere(index, call) }
         } else {
             answer(index, call) { Executor.execute(call, on: &loan.shard, reply: &$1) }
             noteUse(of: loan)
@@ -64,23 +63,32 @@ extension CoreState {
     }
 
     func usesLoans(_ index: Int) -> Bool {
-        index == scripting.client ? handOver.isAllowed : index == exclusive.guest && exclusive.guestHasShards
+        index == scripting.client
+            ? handOver.isAllowed : index == exclusive.activeClient && exclusive.activeClientHasShards
     }
 
-    private mutating func putBack(_ loan: ShardLoan) {
+    /// Runs `body` with a borrowed shard in the place of this core's own.
+    private mutating func withShard<Result>(of core: CoreID, _ body: (inout CoreState) -> Result) -> Result {
+        guard core != id else { return body(&self) }
+        guard let loan = handOver.loans[core] else {
+            preconditionFailure("a shard is used only by its owner or borrower")
+        }
+        if shard.observation.isActive { loan.shard.observation.author = shard.observation.author }
+        swap(&shard, &loan.shard)
+        let result = body(&self)
         swap(&shard, &loan.shard)
         noteUse(of: loan)
+        return result
     }
 
     /// Whether a key that is watched here or on a borrowed shard has changed. That ends the watches.
     mutating func hasChangedOnLoans(_ watched: WatchList) -> Bool {
         var isChanged = hasChanged(watched)
-        for watch in watched.watches {
-            guard let loan = handOver.loans[watch.core] else { continue }
-            swap(&shard, &loan.shard)
-            chooseExpiryView(for: [])
-            if watch.hasChanged(on: &shard, at: now) { isChanged = true }
-            putBack(loan)
+        for watch in watched.watches where handOver.loans[watch.core] != nil {
+            withShard(of: watch.core) {
+                $0.chooseExpiryView(for: [])
+                if watch.hasChanged(on: &$0.shard, at: $0.now) { isChanged = true }
+            }
         }
         return isChanged
     }
@@ -99,7 +107,7 @@ extension CoreState {
         performCachingActions()
     }
 
-    /// Whether a command is a script's or a guest's, and the shards of all its keys are here.
+    /// Whether a command is a script's or the active client's, and the shards of all its keys are here.
     func hasShards(_ index: Int, for call: borrowing Call, _ profile: CommandProfile) -> Bool {
         guard handOver.isHolding, usesLoans(index) else { return false }
         if call.command.readsUndeclaredKeys(call.arguments) { return handOver.loans.count == coreCount - 1 }
@@ -110,41 +118,26 @@ extension CoreState {
             }
     }
 
-    /// Takes all steps of a multi-shard call at once, in place of its messages (`MultiCall`).
+    /// Runs all rounds of a step at once, in place of its messages.
     @inline(never)
-    mutating func executeOnLoans(_ call: MultiCall) {
-        if call.isWrite { node.multiWrites.begin(on: id) }
-        for part in call.parts { joinBlock(of: call, part) }
-        call.audience = call.parts[0].audience
-        if case .multiKey = call.route {
-            repeat { forEachPart(of: call) { $0.gather($1, of: call) } } while !combine(call)
-            call.phase = .storing
-            forEachPart(of: call) { $0.storeWrites($1, of: call) }
-            if call.parts.contains(where: \.hasFailed) { call.phase = .undoing }
-            forEachPart(of: call) { $0.settleWrites($1, of: call) }
-        } else if call.strategy == .reversible {
-            forEachPart(of: call) { $0.storePairs($1, of: call) }
-            if call.parts.contains(where: \.hasFailed) { call.phase = .undoing }
-            forEachPart(of: call) { $0.settlePairs($1, of: call) }
-        } else {
-            forEachPart(of: call) { $0.executePart($1, of: call) }
+    mutating func runOnLoans(_ step: Step) {
+        if step.isWrite { node.multiWrites.begin(on: id) }
+        for part in step.parts { joinBlock(of: step, part) }
+        (step.audience, step.isTimed) = (step.parts[0].audience, true)
+        var next = Stage.Next.run(.lock)
+        while case .run(let round) = next {
+            for part in step.parts {
+                let outcome = withShard(of: part.core) { $0.perform(round, part, of: step) }
+                next = step.handle(.answered(outcome), on: id)
+            }
+            if next == .decide { next = step.handle(.decided(writers: decide(step)), on: id) }
+        }
+        for part in step.parts where !part.replaced.isEmpty {
+            withShard(of: part.core) { $0.settlePairs(part, of: step, keeps: true) }
         }
         let began = exchange(&statistics.cyclesMark, with: Cycles.now())
-        call.parts[0].cycles = statistics.cyclesMark &- began
-        finish(call)
-    }
-
-    private mutating func forEachPart(of call: MultiCall, _ body: (inout CoreState, MultiPart) -> Void) {
-        for part in call.parts {
-            let loan = handOver.loans[part.core]
-            if shard.observation.isActive { loan?.shard.observation.author = shard.observation.author }
-            if let loan { swap(&shard, &loan.shard) }
-            chooseExpiryView(for: call.flags)
-            beginCollecting(for: part)
-            body(&self, part)
-            endCollecting(for: call)
-            if let loan { putBack(loan) }
-        }
+        step.parts[0].cycles = statistics.cyclesMark &- began
+        finish(step)
     }
 
     // MARK: An owner
@@ -180,8 +173,8 @@ extension CoreState {
     /// Answers the core that waits for the shard. False if none does.
     fileprivate mutating func answerRunner() -> Bool {
         guard case .asked(let runner) = handOver.owner else { return false }
-        let loan = lendShard(to: runner)
-        outbox.post(.handedOver(loan, by: id), to: runner)
+        let (loan, owner) = (lendShard(to: runner), id)
+        tell(runner) { $0.handOver.receive(loan, from: owner) }
         return true
     }
 }

@@ -41,7 +41,7 @@ extension CoreState {
     }
 
     private mutating func begin<Message>(
-        _ step: Step<Message>, deliver: @escaping @Sendable (inout CoreState, Message) -> Void
+        _ step: AllShardsAction<Message>, deliver: @escaping @Sendable (inout CoreState, Message) -> Void
     ) {
         let body: @Sendable (inout CoreState) -> Void = { deliver(&$0, step.onEachCore) }
         let finish: @Sendable (inout CoreState) -> Void = { state in

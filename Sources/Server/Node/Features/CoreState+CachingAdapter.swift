@@ -30,7 +30,7 @@ extension CoreState {
     @inline(never)
     private mutating func tendCopies() {
         // It holds the whole shard, but revokes the copies of its own keys itself.
-        if ordering.locks.holder(of: nil)?.command.invalidatesTags == true { return }
+        if ordering.locks.holder(of: nil)?.work.command?.id.invalidatesTags == true { return }
         let mayCopy = !conditions.contains(.loading) && !isStopping
         caching.tendCopies(on: &shard, locks: ordering.locks, at: moment, mayCopy: mayCopy)
         performCachingActions()

@@ -93,14 +93,12 @@ extension CoreState {
     private mutating func serve(migration request: MigrationRequest) {
         switch request {
         case .lock(let keys):
-            let call = lockingCall(for: keys)
-            migration.keep(call, of: keys.transfer)
-            launch(call)
+            let step = lockingStep(for: keys)
+            migration.keep(step, of: keys.transfer)
+            launch(step)
         case .unlock(let locks, let client):
-            guard let call = locks as? MultiCall else {
-                preconditionFailure("a transfer keeps its locking call")
-            }
-            tell(call, .release)
+            guard let step = locks as? Step else { preconditionFailure("a transfer keeps its locking step") }
+            letGo(of: step)
             noteWrite(of: client)
         case .read(let piece):
             let isLocked = piece.keyToCheck.map { isKeyLocked($0) } ?? false
@@ -120,19 +118,18 @@ extension CoreState {
         }
     }
 
-    /// A call that serializes the keys on their cores and keeps them locked until it is released.
-    private func lockingCall(for keys: KeySelection) -> MultiCall {
-        let step = WholeNodeStep(
-            body: { $0.receive(migration: .serialize(keys)) }, whileHeld: { _ in },
-            finish: { $0.receive(migration: .locked(transfer: keys.transfer)) }, keepsShards: true)
-        let parts = keys.byCore.indices.filter { !keys.byCore[$0].isEmpty }.map {
-            MultiPart(core: CoreID($0), keyIndices: keys.byCore[$0])
+    /// A step that serializes the keys on their cores and keeps them locked until it is let go.
+    private func lockingStep(for keys: KeySelection) -> Step {
+        let task = StepTask {
+            $0.receive(migration: .serialize(keys))
+        } finish: {
+            $0.receive(migration: .locked(transfer: keys.transfer))
         }
-        return MultiCall(
-            origin: id, asker: .none, ticket: 0, command: .migrate, route: .everyShard(.ok), step: 1,
-            database: keys.database, flags: [], version: .v2, request: keys.request, parts: parts,
-            isWrite: false,
-            now: now, wholeNodeStep: step)
+        let parts = keys.byCore.indices.filter { !keys.byCore[$0].isEmpty }.map {
+            Part(core: CoreID($0), keyIndices: keys.byCore[$0])
+        }
+        return Step(
+            .task(task, keepsKeys: true), of: keys.request, parts: parts, isWrite: false, origin: id, at: now)
     }
 
     func isKeyLocked(_ key: [UInt8]) -> Bool {

@@ -31,7 +31,7 @@ extension CoreState {
     /// Shows a client's command that has been executed, or is under way on other cores.
     mutating func showMonitors(_ index: Int, _ command: CommandID, _ arguments: Arguments) {
         // EXEC is shown after the commands that it executes.
-        guard MonitorState.shows(arguments), connections[index].transaction?.call == nil || command != .exec
+        guard MonitorState.shows(arguments), connections[index].hold?.step == nil || command != .exec
         else { return }
         let address = monitorAddress(index)
         showMonitors(command, arguments, in: connections[index].database, from: address)

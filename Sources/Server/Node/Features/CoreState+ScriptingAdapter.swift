@@ -46,7 +46,7 @@ extension CoreState {
             return progress
         }
         let (copy, database, caller) = (RequestCopy(call.arguments), call.database, connections[index].socket)
-        if let holder = connections[index].transaction?.call, call.flags.contains(.holdsKeys) {
+        if let holder = connections[index].hold?.step, call.flags.contains(.holdsKeys) {
             beginCollecting(for: holder.part(of: id))
             let reply = apply(change, copy, in: database)
             endCollecting(for: holder)

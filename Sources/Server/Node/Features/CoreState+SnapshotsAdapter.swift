@@ -195,7 +195,7 @@ extension CoreState {
             }
         case .endReload:
             beginServing()
-            if let step = ordering.reloadStep.take() { tell(step, .release) }
+            if let step = ordering.reloadStep.take() { letGo(of: step) }
         case .setStopsAtOnce(let isOn): node.replication.stopsAtOnce.store(isOn, ordering: .relaxed)
         case .handOver: if cluster.isOn { tellBus(.depart) } else { endHandOver() }
         case .refuseClients: node.refuseClients()

@@ -116,7 +116,7 @@ extension CoreState {
     mutating func setTracking(_ options: TrackingOptions?, target: ClientAddress?, of index: Int) {
         connections[index].flags.remove(.tracking)
         if options != nil { connections[index].flags.insert(.tracking) }
-        if exclusive.guest == index { exclusive.guestHasShards = false }
+        if exclusive.activeClient == index { exclusive.activeClientHasShards = false }
         // Every core knows before any write that follows the reply.
         if coreCount > 1 { office.needsFence = true }
         caching.setTracking(options, target: target, of: connections[index].socket, on: &shard)

@@ -12,6 +12,7 @@ final class ControlCall: @unchecked Sendable {
     let round: UInt64
     let core: CoreID
     let body: @Sendable (inout CoreState) -> any Sendable
+    /// Nil on its way to `core`.
     var answer: (any Sendable)?
     /// Processor cycles that it took.
     var cycles: UInt64 = 0
@@ -123,9 +124,10 @@ extension CoreState {
     /// Another core asks.
     mutating func perform(_ call: ControlCall) {
         let began = Cycles.now()
-        call.answer = call.body(&self)
+        precondition(call.core == id, "a control call runs on the core that it names")
+        call.answer = .some(call.body(&self))
         call.cycles = Cycles.now() &- began
-        if call.round != 0 { outbox.post(.controlDone(call), to: call.origin) }
+        if call.round != 0 { outbox.post(.control(call), to: call.origin) }
     }
 
     /// A core has answered.

@@ -10,7 +10,7 @@ extension CoreState {
     /// What has to be done about a turn's writes before anybody hears of them.
     @inline(__always)
     mutating func prepareMail() {
-        if !ordering.run.isEmpty || !ordering.pairs.isEmpty { launchRun() }
+        if !ordering.writes.isEmpty || !ordering.pairs.isEmpty { launchBatch() }
         advanceCaching()
         publishEffects()
         if pubsub.hasWork || !shard.events.isEmpty { flushMessages() }
@@ -88,14 +88,10 @@ extension CoreState {
         switch message {
         case .requests(let batch): serve(batch)
         case .replies(let batch): deliver(batch)
-        case .ordering(let step, let call): advance(call, step)
-        case .watch(let step, let watch): advance(watch, step)
-        case .control(let call): perform(call)
-        case .controlDone(let call): finish(call)
-        case .handOver(let runner): handOver.owner = .asked(by: runner)
-        case .handedOver(let loan, let owner): handOver.receive(loan, from: owner)
-        case .scripts(let batch): runScripts(of: batch)
-        case .scriptReplies(let batch): deliverScriptReplies(of: batch)
+        case .step(let message, let step): receive(message, of: step)
+        case .control(let call):
+            guard let call = call as? ControlCall else { preconditionFailure("a control call is Node's") }
+            if call.answer == nil { perform(call) } else { finish(call) }
         }
     }
 
@@ -103,6 +99,7 @@ extension CoreState {
 
     /// Executes requests of another core in their order and sends the batch back.
     private mutating func serve(_ batch: HopBatch) {
+        precondition(batch.body.replyEnds.isEmpty, "a batch is served once")
         statistics.counters.hopBatchesServed += 1
         statistics.counters.hopsServed &+= UInt64(batch.body.requests.count)
         let realTime = batch.timeOfHolders.map { stopTime(at: $0) }
@@ -127,8 +124,8 @@ extension CoreState {
             if let next = ahead.entry(behind: index, of: count) { prefetchEntry(of: body.requests[next]) }
             if let next = ahead.value(behind: index, of: count) { prefetchValue(of: body.requests[next]) }
             let request = body.requests[index]
-            if request.command == .exec || request.isQueued {
-                if !request.isQueued { serveExec(at: index, &body, of: origin, mayWait: true) }
+            if request.attachment != nil || request.isQueued {
+                serveAttached(at: index, &body, of: origin, mayWait: true)
             } else if !ordering.locks.isIdle,
                 mustWait(
                     body.call(of: request, at: now, tuning, random: statistics.chance), from: request.asker,
@@ -145,6 +142,19 @@ extension CoreState {
                 serveOne(request, at: index, &body, of: origin)
             }
             body.replyEnds.append(body.replies.buffer.count)
+        }
+    }
+
+    /// EXEC, WATCH or a script. The commands of a transaction have run with their EXEC.
+    @inline(never)
+    mutating func serveAttached(at index: Int, _ body: inout HopBatch.Body, of origin: CoreID, mayWait: Bool)
+    {
+        guard let place = body.requests[index].attachment else { return }
+        switch body.attachments[Int(place)] {
+        case .exec(let count, let watched):
+            serveExec(at: index, count: count, watched, &body, of: origin, mayWait: mayWait)
+        case .script(let script): serve(script, at: index, &body)
+        case .watch(let watch, let isBehind): serve(watch, at: index, &body, mayWait: mayWait && isBehind)
         }
     }
 
@@ -192,6 +202,9 @@ extension CoreState {
             replies.buffer.truncate(to: start)
             body.requests[index].isTorn = true
         }
+        if request.flags.contains(.mayBlock), let wait = replies.takeWait() {
+            body.waits.append((index, wait))
+        }
         swap(&replies, &body.replies)
         if let loan { body.loans.add(loan, from: id, request: index) }
         if spent >= tuning.noteworthyCycles { noteSlow(spent, at: index, in: &body, of: origin) }
@@ -202,6 +215,9 @@ extension CoreState {
 
     /// Replies have come back: each goes to its place.
     private mutating func deliver(_ batch: HopBatch) {
+        precondition(
+            batch.origin == id && batch.body.replyEnds.count == batch.body.requests.count,
+            "a batch comes home with a reply to each request")
         let bytes = batch.body.replies.buffer.count + batch.body.loans.byteCount
         hopReplyBytes += (bytes / max(1, batch.body.requests.count) - hopReplyBytes) / 4
         // A step to the next shard is asked for at the same time.
@@ -213,24 +229,31 @@ extension CoreState {
         outbox.recycle(batch)
     }
 
-    mutating func deliverAll(_ body: borrowing HopBatch.Body) {
+    private mutating func deliverAll(_ body: borrowing HopBatch.Body) {
         for index in body.requests.indices {
             switch body.requests[index].asker {
             case .nobody: continue
             case .connection(let socket, let ticket):
                 if body.loans.byteCount > 0, deliverLoan(index, of: body, to: socket, ticket) { continue }
                 if feedsAOF,
-                    body.requests[index].transaction.writes
+                    body.requests[index].writes
                         || commands.profile(of: body.requests[index].command).flags.contains(.write)
                 {
                     noteWrite(of: socket)
                 }
-                if body.requests[index].flags.contains(.mayBlock),
-                    takeMissReport(index, of: body, for: socket, ticket: ticket)
-                {
-                    continue
+                if !body.requests[index].flags.contains(.mayBlock) {
+                    fulfil(socket, ticket: ticket, with: body.reply(index))
+                } else if !takeMissReport(index, of: body, for: socket, ticket: ticket) {
+                    let wait = body.waits.first { $0.request == index }?.wait
+                    fulfil(socket, ticket: ticket, with: body.reply(index), or: wait)
                 }
-                fulfil(socket, ticket: ticket, with: body.reply(index))
+            case .watching(let socket, let ticket):
+                if let place = body.requests[index].attachment,
+                    case .watch(let watch, _) = body.attachments[Int(place)]
+                {
+                    watch.isAwaited = false
+                }
+                fulfil(socket, ticket: ticket, with: RawSpan())
             case .waitingRead(let socket, let number):
                 let isAwaited = caching.receiveRepeat(body.reply(index), number, of: socket, at: instant)
                 if isAwaited { settleReplies(Int(socket.slot)) }

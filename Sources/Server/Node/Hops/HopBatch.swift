@@ -4,6 +4,7 @@ import Hooks
 import Keyspace
 import MemoryBudget
 import Reactor
+import Scripting
 import Wire
 
 /// A turn's requests from one core to another, and later their replies: one message each way.
@@ -25,11 +26,18 @@ final class HopBatch: @unchecked Sendable {
     var body = Body()
     /// Its requests belong to transactions that hold their keys, and for which it is this time until they end.
     var timeOfHolders: UnixMillis?
-    /// In place of requests: a watch that waits for locks.
-    var watch: Watch?
 
     init(origin: CoreID) {
         self.origin = origin
+    }
+
+    /// What a request needs beside its arguments.
+    enum Attachment {
+        /// So many commands follow it, and its client watches these keys.
+        case exec(count: Int, watched: WatchList)
+        case script(ScriptRequest)
+        /// `isBehind`: earlier requests of the client may still be waiting for locks.
+        case watch(Watch, isBehind: Bool)
     }
 
     /// The batch's contents, reached once per batch so that the work inside pays no class access.
@@ -44,8 +52,9 @@ final class HopBatch: @unchecked Sendable {
         /// By request, as far as any has a limit: what its reply counts against.
         var charges: [ReplyCharge?] = []
         var loans = BatchLoans()
-        /// For each EXEC: how many commands follow it, and what its client watches.
-        var transactions: [(count: Int, watched: WatchList)] = []
+        var attachments: [Attachment] = []
+        /// In place of their replies: what blocking requests wait for, by request.
+        var waits: [(request: Int, wait: Wait)] = []
         /// Its one request lies in a connection's buffer, which becomes `bytes` before the batch is posted.
         var isAdopting = false
     }
@@ -82,13 +91,18 @@ extension HopBatch.Body {
         exec: HopRequest, _ queued: Range<Int>, of other: borrowing HopBatch.Body, _ watched: WatchList
     ) {
         requests.append(exec)
-        requests[requests.count - 1].transaction.place = UInt8(transactions.count)
-        transactions.append((queued.count, watched))
+        attach(.exec(count: queued.count, watched: watched))
         for index in queued {
             var request = other.requests[index]
             request.isQueued = true
             append(request, of: other)
         }
+    }
+
+    /// To the request that was added last.
+    mutating func attach(_ attachment: HopBatch.Attachment) {
+        requests[requests.count - 1].attachment = UInt8(attachments.count)
+        attachments.append(attachment)
     }
 
     /// Copies a request of another batch.
@@ -197,7 +211,8 @@ extension HopBatch.Body {
     mutating func reset() {
         loans.reset()
         isAdopting = false
-        if !transactions.isEmpty { transactions.removeAll(keepingCapacity: true) }
+        if !attachments.isEmpty { attachments.removeAll(keepingCapacity: true) }
+        if !waits.isEmpty { waits.removeAll(keepingCapacity: true) }
         if !charges.isEmpty { charges.removeAll(keepingCapacity: charges.capacity <= 1 << 12) }
         bytes.removeAll(keepingCapacity: bytes.capacity <= 1 << 18)
         ranges.removeAll(keepingCapacity: ranges.capacity <= 1 << 14)

@@ -5,6 +5,7 @@ import Hooks
 import Keyspace
 import MemoryBudget
 import Reactor
+import Scripting
 import Wire
 
 /// What a core has to say to the others at the end of its turn. Lives on one core.
@@ -90,6 +91,25 @@ struct Outbox: ~Copyable {
         openBatch(for: owner, timeOfHolders: nil)
         open[owner.index].body.append(
             exec: exec, 0..<transaction.count, of: transaction.commands.body, transaction.watched)
+    }
+
+    /// Adds a WATCH for the core of its keys.
+    mutating func request(_ watch: Watch, ticket: UInt32, isBehind: Bool) {
+        openBatch(for: watch.core, timeOfHolders: nil)
+        open[watch.core.index].body.requests.append(
+            HopRequest(.watch, of: .watching(watch.client, ticket: ticket), version: .v2))
+        open[watch.core.index].body.attach(.watch(watch, isBehind: isBehind))
+    }
+
+    /// Adds a script that needs only the shard of `owner`.
+    /// - Parameter sharesBatch: more requests may follow in its batch. The owner looks at the clock only between batches.
+    mutating func request(
+        _ call: borrowing Call, _ script: ScriptRequest, from owner: CoreID, sharesBatch: Bool
+    ) {
+        request(
+            call, of: .connection(script.caller, ticket: script.ticket), version: script.version, from: owner)
+        open[owner.index].body.attach(.script(script))
+        if !sharesBatch || open[owner.index].body.attachments.count >= 64 { seal(owner) }
     }
 
     /// Adds a request with some of its keys only.
@@ -184,9 +204,6 @@ struct Outbox: ~Copyable {
         seal(id)
         swap(&messages, &queued[id.index])
     }
-
-    /// The latest of what is queued for a core, unless that is a request.
-    func lastMessage(to core: CoreID) -> Message? { open[core.index].isOpen ? nil : queued[core.index].last }
 
     /// Whether something is queued for a core.
     func hasMail(for recipient: CoreID) -> Bool {

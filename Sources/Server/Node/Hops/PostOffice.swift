@@ -8,7 +8,7 @@ import Reactor
 ///
 /// - A pipeline sends `SET data` to core A and `SET flag` to core B. A client that has read the flag may reach A, directly or
 ///   through a third core, before A has looked at the write.
-/// - Two multi-shard calls that meet on two shards must lock in the same order on both, or they deadlock.
+/// - Two steps that meet on two shards must lock in the same order on both, or they deadlock.
 ///
 /// So a turn that dispatched such commands ends with a `Fence`. This is Skeen's atomic multicast, over shared memory:
 ///

@@ -4,38 +4,38 @@ import Wire
 
 // A write that holds locks reaches the journal as one block. Each key's commands stay in order because:
 //
-// 1. A participant publishes its earlier writes before its `arrived` message leaves, so they precede the block.
-// 2. Whatever happens to a key while the call holds it, expiry included, goes into the block. Eviction skips such keys.
+// 1. A participant publishes its earlier writes before its first answer leaves, so they precede the block.
+// 2. Whatever happens to a key while the step holds it, expiry included, goes into the block. Eviction skips such keys.
 // 3. The origin appends the block before it releases any lock, so later writes follow it.
 extension CoreState {
     // MARK: Participants
 
-    /// Decides, on arrival, whether this core's part of a call goes into a block.
-    func joinBlock(of call: MultiCall, _ part: MultiPart) {
-        let holder = call.parent ?? call
-        if holder.isWrite, !holder.endsOnArrival { part.audience = journaling.audience }
+    /// Decides, on arrival, whether this core's part of a step goes into a block.
+    func joinBlock(of step: Step, _ part: Part) {
+        let holder = step.parent ?? step
+        if holder.isWrite, holder.dependence != .alone { part.audience = journaling.audience }
     }
 
     /// Until `endCollecting`, effects are collected apart from the core's batch, if the part has joined a block.
-    mutating func beginCollecting(for part: MultiPart) {
+    mutating func beginCollecting(for part: Part) {
         guard effects.isOn, !part.audience.isEmpty else { return }
         effects.noteRemovals(of: &shard, at: now)
         swap(&effects, &journaling.spare)
         journaling.isCollecting = true
     }
 
-    /// Moves what was collected into the call's block.
-    mutating func endCollecting(for call: MultiCall) {
+    /// Moves what was collected into the step's block.
+    mutating func endCollecting(for step: Step) {
         guard journaling.isCollecting else { return }
         effects.noteRemovals(of: &shard, at: now)
         swap(&effects, &journaling.spare)
         journaling.isCollecting = false
-        moveSpare(to: call)
+        moveSpare(to: step)
     }
 
-    private mutating func moveSpare(to call: MultiCall) {
+    private mutating func moveSpare(to step: Step) {
         guard journaling.spare.count > 0 else { return }
-        let holder = call.parent ?? call
+        let holder = step.parent ?? step
         let databases = journaling.spare.databases
         let isAdded = holder.block.add(
             journaling.spare.writer.buffer.bytes, count: journaling.spare.commandCount, databases: databases)
@@ -55,8 +55,8 @@ extension CoreState {
         if let holder { endCollecting(for: holder) }
     }
 
-    /// For a command of a transaction that its connection executes: returns the call that holds the command's keys.
-    mutating func beginCollecting(forTransactionOf call: borrowing Call) -> MultiCall? {
+    /// For a command of a transaction that its connection executes: returns the step that holds the command's keys.
+    mutating func beginCollecting(forTransactionOf call: borrowing Call) -> Step? {
         guard !journaling.isCollecting, !effects.isInTransaction,
             let holder = ordering.locks.holder(of: lockKeys(of: call)?.first)
         else { return nil }
@@ -64,7 +64,7 @@ extension CoreState {
         return holder
     }
 
-    /// A slice of active expiry while calls hold keys. The DEL of a held key goes into its holder's block.
+    /// A slice of active expiry while steps hold keys. The DEL of a held key goes into its holder's block.
     mutating func expireBesideLocks(at time: UnixMillis, atMost count: Int) -> Int {
         effects.noteRemovals(of: &shard, at: now)
         let reclaimed = shard.expire(at: time, atMost: count)
@@ -76,7 +76,7 @@ extension CoreState {
         }
         for (database, key, field) in removals {
             let holder = ordering.locks.holder(of: Locks.Key(hash: shard.hash(key.span.raw).rawValue))
-            if let holder, holder.pair != nil {
+            if let holder, holder.work.pairs != nil {
                 holder.part(of: id).expired.append((database, key, field))
             } else if let holder, !holder.part(of: id).audience.isEmpty {
                 journaling.spare.remove(key, field: field, in: database, at: now)
@@ -88,8 +88,8 @@ extension CoreState {
         return reclaimed
     }
 
-    /// A `PairRun` is back or over, so the journal has all that it has written here, and what has expired since may follow.
-    mutating func recordExpired(of part: MultiPart) {
+    /// A `PairBatch` is back or over, so the journal has all that it has written here, and what has expired since may follow.
+    mutating func recordExpired(of part: Part) {
         for one in exchange(&part.expired, with: []) where effects.isOn {
             effects.remove(one.key, field: one.field, in: one.database, at: now)
         }
@@ -97,24 +97,27 @@ extension CoreState {
 
     // MARK: The origin
 
-    /// All participants are done and still hold their locks: appends the block. A call inside a transaction only adds to
+    /// All participants are done and still hold their locks: appends the block. A step inside a transaction only adds to
     /// the transaction's block.
-    mutating func publishBlock(of call: MultiCall) {
-        guard call.hasBlock else { return }
-        for (number, request) in call.verbatimRecords.enumerated() {
+    mutating func publishBlock(of step: Step) {
+        guard step.hasBlock else { return }
+        for (number, request) in step.verbatimRecords.enumerated() {
             if number > 0 {
-                // The members of a run are separate commands, not a transaction.
+                // The members of a batch are separate commands, not a transaction.
                 publishEffects()
-                call.block.publish(to: node.journal, for: call.audience)
-                call.block.reopen()
+                step.block.publish(to: node.journal, for: step.audience)
+                step.block.reopen()
+            }
+            guard let command = step.work.command else {
+                preconditionFailure("only a command is recorded verbatim")
             }
             journaling.spare.repeatCall(
-                Call(call.command, request.arguments, hash: .none, database: call.database, now: call.now))
-            moveSpare(to: call)
+                Call(command.id, request.arguments, hash: .none, database: command.database, now: step.now))
+            moveSpare(to: step)
         }
-        guard call.parent == nil else { return }
+        guard step.parent == nil else { return }
         publishEffects()
-        call.block.publish(to: node.journal, for: call.audience)
-        if call.audience.contains(.aof) { journaling.mustWakeAOF = true }
+        step.block.publish(to: node.journal, for: step.audience)
+        if step.audience.contains(.aof) { journaling.mustWakeAOF = true }
     }
 }

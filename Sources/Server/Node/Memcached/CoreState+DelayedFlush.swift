@@ -33,11 +33,7 @@ extension CoreState {
             !isDropped
         else { return }
         let request = RequestCopy(bytes: Array("FLUSHDB".utf8), ranges: [ArgumentRange(offset: 0, length: 7)])
-        launch(
-            MultiCall(
-                origin: id, asker: .none, ticket: 0, command: .flushdb, route: .everyShard(.ok), step: 1,
-                database: DatabaseIndex(number: 0), flags: [], version: .v2, request: request,
-                parts: (0..<coreCount).map { MultiPart(core: CoreID($0), keyIndices: nil) }, isWrite: true,
-                now: now))
+        let command = StepCommand(.flushdb, commands.profile(of: .flushdb), in: DatabaseIndex(number: 0))
+        launch(Step(.split(command, nil), of: request, parts: allShards, isWrite: true, origin: id, at: now))
     }
 }

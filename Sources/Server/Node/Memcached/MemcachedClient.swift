@@ -66,7 +66,7 @@ extension CoreState {
             bytes, valueBytesMax: tuning.parserLimits.maxBulkLength, into: &commands)
         shard.itemCounts.tooLarge &+= client.session.takeTooLargeCount()
         if connections[index].carry.isEmpty, !commands.isEmpty {
-            connections[index].carry = Carry(commands, from: 0)
+            connections[index].carry = QueryBuffer(commands, from: 0)
         } else {
             if !commands.isEmpty { carry(commands.bytes, slot: index) }
             bufferPool.takeBack(commands, bytesMax: tuning.pooledBytesMax)

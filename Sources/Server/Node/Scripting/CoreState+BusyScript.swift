@@ -6,7 +6,7 @@ import Wire
 // Scripts that take long: they can be killed, and after `busy-reply-threshold` other clients get BUSY.
 extension CoreState {
     /// Between the time slices of a script that has run for so long.
-    mutating func watchLongScript(_ run: inout ScriptRun, millis: UInt64) {
+    mutating func watchLongScript(_ run: inout RunningScript, millis: UInt64) {
         if !run.isLong, let copy = run.arguments {
             run.isLong = true
             let command = (0..<copy.ranges.count).map { copy.arguments[$0].copied() }
@@ -35,18 +35,19 @@ extension CoreState {
 
     /// A long script that uses only declared keys keeps those, and frees the rest of its shards. Each shard locks all of the keys:
     /// the running core finds a command's journal block by its key, and no other script can start where a key is held.
-    private mutating func narrowLocks(of run: ScriptRun, _ arguments: Arguments) {
+    private mutating func narrowLocks(of run: RunningScript, _ arguments: Arguments) {
         let isQueued = run.request.flags.contains(.holdsKeys)
-        guard let holder = run.holder, holder.lockedKeys == nil, let call = holder.call,
-            let keys = isQueued ? holder.declaredKeys : declaredKeys(of: run.request.command, arguments),
+        guard let holder = run.holder, holder.lockedKeys == nil, let step = holder.step,
+            let keys = isQueued
+                ? holder.transaction?.declaredKeys : declaredKeys(of: run.request.command, arguments),
             !keys.isEmpty
         else { return }
         holder.lockedKeys = Set(keys)
-        if call.transaction === scripting.stepHolder { exclusive.end() }
-        for part in call.parts where part.keyIndices == nil { tell(part.core) { $0.narrow(call, to: keys) } }
+        if step.work.hold === scripting.stepHolder { exclusive.end() }
+        for part in step.parts where part.keyIndices == nil { tell(part.core) { $0.narrow(step, to: keys) } }
     }
 
-    mutating func forgetLongScript(_ run: ScriptRun) {
+    mutating func forgetLongScript(_ run: RunningScript) {
         node.scripting.running.remove(on: id.index)
         followBusyScripts()
         if run.isOverdue { tellAllCores { $0.followBusyScripts() } }

@@ -19,7 +19,7 @@ extension CoreState {
             return reject(index, StatIndex(call.command)) { $0.error(error.text) }
         }
         let arguments = call.arguments
-        var holder = connections[index].flags.contains(.executing) ? connections[index].transaction : nil
+        var holder = connections[index].flags.contains(.executing) ? connections[index].hold : nil
         let core = request.keyCount > 0 ? owner(of: arguments[3]) : id
         request.isExclusive = holder != nil || coreCount > 1 && !fits(on: core, request, arguments)
         if request.isExclusive { exclusive.isNeeded = true }
@@ -55,7 +55,7 @@ extension CoreState {
         if holder != nil || core == id && !request.isExclusive && ordering.locks.isIdle {
             holdPushes(of: index)
             defer { releasePushes(of: index) }
-            if runScript(request, arguments, under: holder, repliesAtOnce: true) { return .goOn }
+            if runScript(request, arguments, under: holder, replying: .atOnce) { return .goOn }
             let ticket = awaitPlace(slot: index, for: call)
             scripting.suspended?.request.ticket = ticket
         } else {
@@ -65,27 +65,22 @@ extension CoreState {
                 request.ownedRoute = self.request(index, slot, isWrite: !request.isReadOnly)
             }
             request.ticket = awaitPlace(slot: index, for: call)
-            send(request, arguments, to: core)
+            send(request, call, to: core)
         }
         guard request.isExclusive || request.checksKeys != nil else { return .goOn }
         _ = stopUntilAnswered(index)
         return .stopAfter
     }
 
-    private mutating func send(_ request: ScriptRequest, _ arguments: Arguments, to core: CoreID) {
+    private mutating func send(_ request: ScriptRequest, _ call: borrowing Call, to core: CoreID) {
         if request.isExclusive {
-            launch(holdShards(for: (request, RequestCopy(arguments)), on: core, shards: .all))
+            launch(holdShards(for: (request, RequestCopy(call.arguments)), on: core, shards: .all))
         } else if core == id {
-            runLocalScript(request, arguments)
+            runLocalScript(request, call.arguments, replying: .later)
         } else {
             statistics.counters.hops &+= 1
-            // The recipient works off fenced mail in one go anyway; otherwise it looks at the clock after each message.
-            if office.needsFence, case .scripts(let batch) = outbox.lastMessage(to: core), !batch.isFull {
-                return batch.append(request, arguments)
-            }
-            let batch = ScriptBatch()
-            batch.append(request, arguments)
-            outbox.post(.scripts(batch), to: core)
+            // The recipient works off fenced mail in one go anyway.
+            outbox.request(call, request, from: core, sharesBatch: office.needsFence)
         }
     }
 

@@ -29,79 +29,73 @@ extension CoreState {
 
     // MARK: Locks
 
-    /// A call that holds whole shards for a script that runs on `core`.
-    /// - Parameter script: what begins when they are held; nil for a script that is under way.
-    mutating func holdShards(for script: (ScriptRequest, RequestCopy)?, on core: CoreID, shards: ShardSet)
-        -> MultiCall
-    {
-        let holder = Transaction(commands: HopBatch(origin: core))
-        holder.runsScripts = true
-        (holder.script, holder.shards) = (script, shards)
-        let call = MultiCall(
-            executing: holder, origin: core, asker: .none, ticket: 0, version: .v2,
-            parts: shards.members(coreCount: coreCount).map { MultiPart(core: $0, keyIndices: nil) }, now: now
-        )
-        holder.stage = .holding(call)
-        return call
+    /// A step that holds whole shards for a script that runs on `core`.
+    /// - Parameter script: what begins when they are held; nil for an exclusive step.
+    func holdShards(for script: (ScriptRequest, RequestCopy)?, on core: CoreID, shards: ShardSet) -> Step {
+        let hold = Hold(shards)
+        let parts = shards.members(coreCount: coreCount).map { Part(core: $0) }
+        let step = Step(.hold(hold), parts: parts, isWrite: true, origin: core, at: now)
+        (hold.script, hold.step) = (script, step)
+        return step
     }
 
-    /// Runs a script that needs only this shard, behind the calls that hold keys of it.
-    mutating func runLocalScript(_ request: ScriptRequest, _ arguments: Arguments) {
+    /// Runs a script that needs only this shard, behind the steps that hold keys of it. Returns whether it has ended.
+    @discardableResult
+    mutating func runLocalScript(_ request: ScriptRequest, _ arguments: Arguments, replying: ScriptReplying)
+        -> Bool
+    {
         guard ordering.locks.isIdle else {
-            return launch(
+            launch(
                 holdShards(for: (request, RequestCopy(arguments)), on: id, shards: ShardSet(id)),
                 isDirect: true)
+            return false
         }
         followTime(to: Cycles.now())
-        runScript(request, arguments, under: nil, repliesAtOnce: false)
+        return runScript(request, arguments, under: nil, replying: replying)
     }
 
-    /// The replies of the scripts that end at once go back in the batch.
-    mutating func runScripts(of batch: ScriptBatch) {
-        var origin = id
-        batch.forEachScript { request, arguments in
-            origin = request.origin
-            scripting.batch = ordering.locks.isIdle ? batch : nil
-            runLocalScript(request, arguments)
-            scripting.batch = nil
+    /// A script among the requests of another core. If it does not end at once, its reply travels alone.
+    mutating func serve(_ script: ScriptRequest, at index: Int, _ body: inout HopBatch.Body) {
+        guard runLocalScript(script, body.arguments(of: body.requests[index]), replying: .inBatch) else {
+            return body.requests[index].asker = .nobody
         }
-        if !batch.replies.isEmpty { outbox.post(.scriptReplies(batch), to: origin) }
+        body.replies.raw(scripting.reply.buffer.bytes)
+        body.requests[index].writes = scripting.hasWritten
     }
 
     /// Takes the shard for a script that has run without a lock so far.
-    mutating func holdShard(for run: inout ScriptRun) {
+    mutating func holdShard(for run: inout RunningScript) {
         guard run.holder == nil else { return }
-        let holder = Transaction(commands: HopBatch(origin: id))
-        (holder.runsScripts, holder.shards) = (true, ShardSet(id))
-        lockOwnShard(for: holder, of: .none, at: run.time)
-        (run.holder, connections[scriptClient].transaction) = (holder, holder)
+        let hold = Hold(ShardSet(id))
+        lockOwnShard(for: hold, of: .none, at: run.time)
+        (run.holder, connections[scriptClient].hold) = (hold, hold)
     }
 
     /// Takes this core's shard at once, while nobody holds a lock.
-    mutating func lockOwnShard(for holder: Transaction, of client: SocketID, at time: UnixMillis) {
-        let part = MultiPart(core: id, keyIndices: nil)
-        let call = MultiCall(
-            executing: holder, origin: id, asker: client, ticket: 0, version: .v2, parts: [part], now: now)
-        let (place, holds) = ordering.locks.announce(call, keys: nil)
+    mutating func lockOwnShard(for hold: Hold, of client: SocketID, at time: UnixMillis) {
+        let part = Part(core: id)
+        let step = Step(
+            .hold(hold), parts: [part], isWrite: true, origin: id, at: now, answering: (client, 0, .v2))
+        let (place, holds) = ordering.locks.announce(step, keys: nil)
         precondition(holds, "a script without a lock runs only while nobody holds one")
-        (part.place, holder.stage, holder.time) = (place, .holding(call), time)
+        (part.place, part.state, hold.step, hold.time) = (place, .holding, step, time)
+        _ = step.handle(.answered(.done), on: id)
         ordering.stopExpiry(for: part, at: time)
         node.multiWrites.begin(on: id)
-        joinBlock(of: call, part)
-        call.audience = part.audience
-        endCollecting(for: call)
+        joinBlock(of: step, part)
+        step.audience = part.audience
+        endCollecting(for: step)
     }
 
     // MARK: Running
 
     /// Begins a script. Returns whether it has ended; if not, it is `scripting.suspended`.
-    /// - Parameter repliesAtOnce: the caller is of this core and has taken no place for the reply.
     @discardableResult
     mutating func runScript(
-        _ request: ScriptRequest, _ arguments: Arguments, under holder: Transaction?, repliesAtOnce: Bool
+        _ request: ScriptRequest, _ arguments: Arguments, under holder: Hold?, replying: ScriptReplying
     ) -> Bool {
         precondition(scripting.suspended == nil, "a core runs one script at a time")
-        var run = ScriptRun(
+        var run = RunningScript(
             request: request,
             interpreter: scripting.code.idleInterpreter(
                 for: request.script, limit: tuning.scripts.memoryLimit), time: holder?.time ?? now,
@@ -109,7 +103,7 @@ extension CoreState {
         let client = scriptClient
         connections[client].flags.remove([.readOnly, .asking])
         connections[client].database = request.database
-        connections[client].transaction = holder
+        connections[client].hold = holder
         handOver.isAllowed = coreCount > 1 && request.isExclusive && request.mayBorrowShards
         scripting.reply.buffer.removeAll(keepingCapacity: scripting.reply.buffer.capacity <= 64 << 10)
         if cluster.isOn, request.keyCount > 0 { run.slot = Slot.of(key: arguments[3]) }
@@ -135,7 +129,7 @@ extension CoreState {
                 run.request.marksError = false
                 throw ScriptError(error)
             }
-            run.step = .event(
+            run.next = .event(
                 try run.interpreter.run(
                     request.script, arguments, keyCount: request.keyCount, version: request.version,
                     replyBytesMax: request.replyBytesMax))
@@ -147,7 +141,7 @@ extension CoreState {
         } catch {
             scripting.reply.error(error.text)
         }
-        finish(run, arguments, repliesAtOnce: repliesAtOnce)
+        finish(run, arguments, replying: replying)
         return true
     }
 
@@ -172,21 +166,21 @@ extension CoreState {
                 hasEnded = runSlice(of: &run, from: Cycles.now())
             }
         }
-        if hasEnded { finish(run, copy.arguments, repliesAtOnce: false) } else { suspend(run) }
+        if hasEnded { finish(run, copy.arguments, replying: .later) } else { suspend(run) }
         deliverToSelf()
     }
 
     /// Answers the script's events until it ends, with its reply in `scripting.reply`, or has to stop.
-    private mutating func runSlice(of run: inout ScriptRun, from start: UInt64) -> Bool {
+    private mutating func runSlice(of run: inout RunningScript, from start: UInt64) -> Bool {
         let outside = (now, timeStands)
         (now, timeStands) = (run.time, true)
         defer { (now, timeStands) = outside }
         let (length, isEndless) = tuning.milliCycles.multipliedReportingOverflow(by: Self.sliceMillis)
         statistics.cyclesMark = start
         while true {
-            guard case .event(let event) = run.step else {
+            guard case .event(let event) = run.next else {
                 guard connections[scriptClient].order.isEmpty else { return false }
-                run.step = .event(passReply(to: run))
+                run.next = .event(passReply(to: run))
                 continue
             }
             if case .finished = event { break }
@@ -200,7 +194,7 @@ extension CoreState {
         return true
     }
 
-    private mutating func suspend(_ stopped: ScriptRun) {
+    private mutating func suspend(_ stopped: RunningScript) {
         var run = stopped
         holdShard(for: &run)
         let millis = (Cycles.now() &- run.beganCycles) / tuning.milliCycles
@@ -210,7 +204,7 @@ extension CoreState {
 
     // MARK: The end
 
-    private mutating func finish(_ run: ScriptRun, _ arguments: Arguments, repliesAtOnce: Bool) {
+    private mutating func finish(_ run: RunningScript, _ arguments: Arguments, replying: ScriptReplying) {
         let request = run.request
         if run.isLong { forgetLongScript(run) }
         release(run)
@@ -219,27 +213,25 @@ extension CoreState {
         defer { swap(&reply, &scripting.reply) }
         note(run, arguments, reply: reply.buffer.bytes)
         if request.marksError { reply.markScriptError() }
-        if repliesAtOnce {
+        let hasWritten = run.hasWritten
+        switch replying {
+        case .atOnce:
             let index = Int(request.caller.slot)
-            if run.hasWritten { noteWrite(slot: index) }
+            if hasWritten { noteWrite(slot: index) }
             let start = beginReply(slot: index)
             connections[index].reply.raw(reply.buffer.bytes)
             endReply(slot: index, since: start)
-        } else if request.origin == id {
+        case .inBatch: scripting.hasWritten = hasWritten
+        case .later where request.origin == id:
             deliverScriptReply(
-                reply.buffer.bytes, to: request.caller, ticket: request.ticket, hasWritten: run.hasWritten)
-        } else {
-            let batch = scripting.batch ?? ScriptBatch()
-            batch.append(reply: reply.buffer.bytes, to: request, hasWritten: run.hasWritten)
-            if scripting.batch.take() == nil { outbox.post(.scriptReplies(batch), to: request.origin) }
+                reply.buffer.bytes, to: request.caller, ticket: request.ticket, hasWritten: hasWritten)
+        case .later:
+            let (bytes, caller, ticket) = (reply.buffer.bytes.copied(), request.caller, request.ticket)
+            tell(request.origin) {
+                $0.deliverScriptReply(bytes.span.raw, to: caller, ticket: ticket, hasWritten: hasWritten)
+            }
         }
         if run.holder == nil, shard.awaited.hasWritten { serveWaiters() }
-    }
-
-    mutating func deliverScriptReplies(of batch: ScriptBatch) {
-        batch.forEachReply {
-            deliverScriptReply($1, to: $0.caller, ticket: $0.ticket, hasWritten: $0.hasWritten)
-        }
     }
 
     mutating func deliverScriptReply(_ reply: RawSpan, to caller: SocketID, ticket: UInt32, hasWritten: Bool)
@@ -249,9 +241,9 @@ extension CoreState {
     }
 
     /// The script's writes go to the journal as one block, and its shards are free unless EXEC holds them.
-    private mutating func release(_ run: ScriptRun) {
+    private mutating func release(_ run: RunningScript) {
         let client = scriptClient
-        connections[client].transaction = nil
+        connections[client].hold = nil
         if !handOver.loans.declined.isEmpty { handOver.loans.declined = [] }
         if run.request.flags.contains(.holdsKeys) {
             guard run.hasPublished, let messages = pubsub.deferredCommands.removeValue(forKey: client) else {
@@ -259,10 +251,10 @@ extension CoreState {
             }
             return pubsub.deferredCommands[Int(run.request.caller.slot), default: []] += messages
         }
-        if run.holder === scripting.stepHolder, let call = run.holder?.call {
-            endScriptOfStep(call)
+        if run.holder === scripting.stepHolder, let step = run.holder?.step {
+            endScript(of: step)
         } else if let holder = run.holder {
-            letGo(holder)
+            letGo(of: holder)
         } else if journaling.isCollecting {
             effects.noteRemovals(of: &shard, at: now)
             swap(&effects, &journaling.spare)
@@ -274,7 +266,7 @@ extension CoreState {
     }
 
     /// Statistics and the slow log.
-    private mutating func note(_ run: ScriptRun, _ arguments: Arguments, reply: RawSpan) {
+    private mutating func note(_ run: RunningScript, _ arguments: Arguments, reply: RawSpan) {
         let (command, caller) = (run.request.command, run.request.caller)
         statistics.cyclesMark = Cycles.now()
         let cycles = statistics.cyclesMark &- run.beganCycles

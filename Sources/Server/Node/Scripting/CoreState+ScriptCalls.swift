@@ -12,7 +12,7 @@ import Wire
 // What a running script asks for: commands, permissions, the log.
 extension CoreState {
     /// Answers an event, or starts the command that will. False if that has to be tried again in the next turn.
-    mutating func answer(_ event: Interpreter.Event, of run: inout ScriptRun) -> Bool {
+    mutating func answer(_ event: Interpreter.Event, of run: inout RunningScript) -> Bool {
         let (client, interpreter) = (scriptClient, run.interpreter)
         lendBuffer(slot: client)
         switch event {
@@ -27,12 +27,12 @@ extension CoreState {
         case .ticked, .finished: break
         }
         if case .called = event {} else { statistics.cyclesMark = Cycles.now() }
-        run.step = .awaitingReply
+        run.next = .awaitingReply
         return true
     }
 
     /// Hands the script what the script client has received.
-    mutating func passReply(to run: ScriptRun) -> Interpreter.Event {
+    mutating func passReply(to run: RunningScript) -> Interpreter.Event {
         let client = scriptClient
         if connections[client].reply.isOverLimit || connections[client].account?.exceededLimit != nil {
             connections[client].reply.buffer.removeAll(keepingCapacity: false)
@@ -67,7 +67,7 @@ extension CoreState {
 
     // MARK: redis.call
 
-    private mutating func execute(_ words: Arguments, for run: inout ScriptRun) -> Progress {
+    private mutating func execute(_ words: Arguments, for run: inout RunningScript) -> Progress {
         if let command = commands.find(words[0]) { return execute(command, words, for: &run) }
         guard let command = node.renames.find(words[0]) else {
             return reject(scriptClient, .unknown) { $0.error(Self.unknownCommand.text) }
@@ -80,7 +80,7 @@ extension CoreState {
         ScriptError("ERR Unknown Redis command called from script")
     }
 
-    private mutating func execute(_ command: CommandID, _ words: Arguments, for run: inout ScriptRun)
+    private mutating func execute(_ command: CommandID, _ words: Arguments, for run: inout RunningScript)
         -> Progress
     {
         let (client, profile) = (scriptClient, commands.profile(of: command))
@@ -129,7 +129,7 @@ extension CoreState {
 
     private mutating func admit(
         _ command: CommandID, _ profile: CommandProfile, _ words: Arguments, isHere: Bool,
-        for run: inout ScriptRun
+        for run: inout RunningScript
     ) throws(ScriptError) {
         let flags = flags(of: command, profile, words)
         if flags == nil, CommandTable.findSubcommand(of: command, words[1]) == nil {

@@ -13,7 +13,7 @@ import Wire
 //    exclusive step (`ExclusiveState`). Each `redis.call` is dispatched like a command inside EXEC, on an internal connection:
 //    the script client (`CoreState+ScriptCalls`).
 // 3. A script on one shard takes no lock unless it has to stop, for another core's answer or because its time slice
-//    is over. Then, and for all other scripts, a transaction without commands holds the shards, and its block takes
+//    is over. Then, and for all other scripts, a step holds the shards (`Hold`), and its block takes
 //    the writes to the journal.
 //
 // Whoever runs a script holds the core's whole shard, so a core runs one at a time.
@@ -24,18 +24,28 @@ struct ScriptingState: ~Copyable {
     var client: Int?
     var code: CoreScripts
     /// Holds the locks of the exclusive step.
-    var stepHolder: Transaction?
+    var stepHolder: Hold?
     /// A script that goes on in a later turn.
-    var suspended: ScriptRun?
+    var suspended: RunningScript?
     /// The reply of the script that has just ended.
     var reply = ReplyWriter()
-    /// Takes the replies while the scripts of another core's batch run.
-    var batch: ScriptBatch?
+    /// Whether that script has written.
+    var hasWritten = false
+}
+
+/// Where the reply of a script goes if it ends in its first slice.
+enum ScriptReplying {
+    /// To the end of the output of its caller, who is of this core and has taken no place for it.
+    case atOnce
+    /// Nowhere: it stays in `ScriptingState.reply`.
+    case inBatch
+    /// To the place that its caller has taken.
+    case later
 }
 
 /// A script between its start and its end.
-struct ScriptRun {
-    enum Step {
+struct RunningScript {
+    enum Next {
         /// This is to be answered next.
         case event(Interpreter.Event)
         /// The script client has a command under way.
@@ -48,8 +58,8 @@ struct ScriptRun {
     let time: UnixMillis
     let beganCycles: UInt64
     /// Holds its shards; nil while nobody else has had a chance to run.
-    var holder: Transaction?
-    var step = Step.event(.ticked)
+    var holder: Hold?
+    var next = Next.event(.ticked)
     /// Its EVAL or FCALL, once it has been suspended.
     var arguments: RequestCopy?
     /// In cluster mode: the hash slot of its keys.

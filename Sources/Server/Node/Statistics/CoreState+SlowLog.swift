@@ -65,13 +65,13 @@ extension CoreState {
         logSlow(cycles, copy.requests[0].command, copy.arguments(of: copy.requests[0]), of: socket)
     }
 
-    /// A command that several cores worked on is done; `cycles` is what they spent together.
-    mutating func noteMultiCall(_ call: MultiCall, reply: RawSpan) {
-        guard !call.repeatsGathering else { return }
-        let cycles = call.parts.reduce(0) { $0 &+ $1.cycles }
-        noteShared(StatIndex(call.command), cycles: cycles, reply: reply)
-        let request = call.request
-        noteDone(cycles, call.command, request.arguments, reply.byteCount, of: call.asker)
+    /// A step is done. Its time is what all its cores have spent.
+    mutating func note(_ step: Step, reply: RawSpan) {
+        let command = step.work.command
+        guard command?.isRepeat != true else { return }
+        let (cycles, request) = (step.parts.reduce(0) { $0 &+ $1.cycles }, step.request)
+        noteShared(StatIndex(command?.id ?? .exec), cycles: cycles, reply: reply)
+        noteDone(cycles, command?.id ?? .exec, request.arguments, reply.byteCount, of: step.client.socket)
     }
 
     mutating func noteDone(
@@ -137,7 +137,7 @@ extension CoreState {
         case .connection(let socket, _), .scanning(let socket, _, _, _, _), .drawing(let socket, _, _, _, _):
             socket
         case .gathering(let id, _, _, _): gatherings.underWay[id]?.asker
-        case .waitingRead(let socket, _): socket
+        case .waitingRead(let socket, _), .watching(let socket, _): socket
         case .nobody: nil
         }
     }

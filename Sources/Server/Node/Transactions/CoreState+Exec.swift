@@ -66,11 +66,12 @@ extension CoreState {
             chooseShards(of: transaction, for: transaction.commands.body)
         }
         let request = keysToHold(transaction)
-        let call = MultiCall(
-            executing: transaction, request: request, origin: id, asker: connections[slot].socket, ticket: 0,
-            version: .v2, parts: partsToHold(transaction, request), now: now)
-        transaction.stage = .holding(call)
-        launch(call, isDirect: call.parts.count == 1 && !transaction.runsScripts && !transaction.wantsAllKeys)
+        let hold = Hold(transaction.shards, for: transaction)
+        let step = Step(
+            .hold(hold), of: request, parts: partsToHold(transaction, request), isWrite: transaction.mayWrite,
+            origin: id, at: now, answering: (connections[slot].socket, 0, .v2))
+        (hold.step, connections[slot].hold) = (step, hold)
+        launch(step, isDirect: step.parts.count == 1 && !transaction.runsScripts && !transaction.wantsAllKeys)
         block(slot: slot)
         if !transaction.runsScripts {
             // The replies to MULTI and the queued commands leave in one send with that to EXEC.
@@ -96,10 +97,10 @@ extension CoreState {
         }
     }
 
-    private func partsToHold(_ transaction: Transaction, _ request: RequestCopy) -> [MultiPart] {
+    private func partsToHold(_ transaction: Transaction, _ request: RequestCopy) -> [Part] {
         let holdsShards = transaction.wantsAllKeys || transaction.runsScripts
         let whole = holdsShards ? transaction.shards.members(coreCount: coreCount) : []
-        var parts = whole.map { MultiPart(core: $0, keyIndices: nil) }
+        var parts = whole.map { Part(core: $0, keyIndices: nil) }
         if whole.count == coreCount { return parts }
         var indices: [Int: [Int]] = [:]
         for index in request.ranges.indices {
@@ -107,51 +108,86 @@ extension CoreState {
         }
         for core in whole { indices[core.index] = nil }
         parts += indices.sorted { $0.key < $1.key }.map {
-            MultiPart(core: CoreID($0.key), keyIndices: $0.value)
+            Part(core: CoreID($0.key), keyIndices: $0.value)
         }
         // Commands without keys: somebody has to say that all is well.
-        return parts.isEmpty ? [MultiPart(core: id, keyIndices: [])] : parts
+        return parts.isEmpty ? [Part(core: id, keyIndices: [])] : parts
     }
 
     /// All keys are held, and nobody else can touch them.
-    mutating func beginExecuting(_ call: MultiCall) {
-        guard let transaction = call.transaction else { return }
-        if transaction === scripting.stepHolder { return exclusive.stage = .locked(until: nil) }
-        if let (request, copy) = transaction.script.take() {
-            runScript(request, copy.arguments, under: transaction, repliesAtOnce: false)
+    mutating func begin(_ hold: Hold, of step: Step) {
+        if let (request, copy) = hold.script.take() {
+            runScript(request, copy.arguments, under: hold, replying: .later)
             return
         }
-        let slot = Int(call.asker.slot)
-        guard isCurrent(call.asker) else { return letGo(transaction) }
-        if let ticket = transaction.ticket.take() { fulfil(call.asker, ticket: ticket, with: RawSpan()) }
-        if connections[slot].flags.contains(.tracking) { sendInvalidationsBeforeReply(to: call.asker) }
+        guard let transaction = hold.transaction else {
+            precondition(
+                hold === scripting.stepHolder, "shards are held for a script or for an exclusive step")
+            return exclusive.stage = .locked(until: nil)
+        }
+        let (client, slot) = (step.client.socket, Int(step.client.socket.slot))
+        guard isCurrent(client) else { return letGo(of: hold) }
+        if let ticket = transaction.ticket.take() { fulfil(client, ticket: ticket, with: RawSpan()) }
+        if connections[slot].flags.contains(.tracking) { sendInvalidationsBeforeReply(to: client) }
         // Gone before anything was done: nothing is.
-        guard !connections[slot].flags.contains(.closing) else { return letGo(transaction) }
+        guard !connections[slot].isLeaving else { return letGo(of: hold) }
         let start = beginReply(slot: slot)
-        if call.parts.contains(where: \.hasChanged) {
+        if step.stage.outcome == .aborted {
             transaction.writeAbort(to: &connections[slot].reply)
-            connections[slot].transaction = nil
-            letGo(transaction)
+            detachTransaction(slot)
+            letGo(of: hold)
             showExec(slot)
         } else {
             connections[slot].reply.array(transaction.count)
             connections[slot].flags.insert(.executing)
-            // What the client has sent since has to wait: it is put aside, not moved.
-            swap(&transaction.later, &connections[slot].carry)
-            connections[slot].carry = transaction.commandsToCarry()
         }
         endReply(slot: slot, since: start)
-        unblock(call.asker)
+        unblock(client)
     }
 
-    /// Whatever a connection runs while it executes belongs to its transaction.
-    /// - Returns: what time it is for everybody else; nil if the connection executes none.
-    @inline(__always)
-    mutating func stopTimeIfExecuting(_ slot: Int) -> UnixMillis? {
-        guard connections[slot].flags.contains(.executing), let transaction = connections[slot].transaction
-        else { return nil }
-        silenceIfLeaving(slot)
-        return stopTime(at: transaction.time)
+    /// Executes the queued commands from the next one on, until the connection has to wait. What it has sent since stays in its query buffer.
+    /// - Parameter isInPlace: EXEC itself is being executed, and has got its keys without a message.
+    mutating func continueExecuting(_ slot: Int, isInPlace: Bool = false) -> Progress {
+        // The script client executes too, but its script says when.
+        guard let transaction = connections[slot].transaction, let hold = connections[slot].hold else {
+            return .stopAfter
+        }
+        statistics.cyclesMark = Cycles.now()
+        let realTime = stopTime(at: hold.time)
+        let isDone = executeQueued(transaction.commands.body, of: transaction, slot, mayYield: !isInPlace)
+        letTimePass(from: realTime)
+        guard isDone else {
+            goOn(slot: slot)
+            return .stopAfter
+        }
+        // Requests to one core each are executed before it hears that the keys are free. But a block needs all effects.
+        let isAnswered = connections[slot].order.isEmpty
+        guard isAnswered || connections[slot].flags.isDisjoint(with: .spread) && hold.step?.hasBlock != true
+        else {
+            _ = stopUntilAnswered(slot)
+            return .stopAfter
+        }
+        letGo(of: hold, isOnlyHere: isInPlace && isAnswered)
+        outbox.recycle(transaction.commands)
+        return endExecuting(slot, goesOn: isInPlace && isAnswered)
+    }
+
+    /// False if the connection has to wait.
+    private mutating func executeQueued(
+        _ queued: borrowing HopBatch.Body, of transaction: Transaction, _ slot: Int, mayYield: Bool
+    ) -> Bool {
+        while connections[slot].flags.isDisjoint(with: .waiting) {
+            guard transaction.executed < queued.requests.count else { return true }
+            silenceIfLeaving(slot)
+            let next = queued.requests[transaction.executed]
+            let request = PendingRequest(
+                slot: UInt32(slot), base: 0, length: next.length, firstRange: 0, rangeCount: next.rangeCount,
+                command: next.command, hash: next.hash)
+            guard execute(request, queued.arguments(of: next)) != .stopBefore else { return false }
+            transaction.executed += 1
+            if mayYield, transaction.executed % 256 == 0, !slice.takeMore(at: Cycles.now()) { putOff(slot) }
+        }
+        return false
     }
 
     /// Who has had itself closed by a command of its transaction hears nothing of those behind it.
@@ -161,67 +197,38 @@ extension CoreState {
         }
     }
 
-    /// The last command has been dispatched.
-    /// - Parameter isInPlace: the commands never entered the connection's carry.
-    mutating func endExecuting(_ slot: Int, isInPlace: Bool = false) -> Progress {
-        // Requests to one core each are executed before it hears that the keys are free. But a block needs all effects.
-        let mustWait =
-            connections[slot].flags.contains(anyOf: .spread)
-            || connections[slot].transaction?.call?.hasBlock == true
-        guard connections[slot].order.isEmpty || !mustWait else {
-            return stopUntilAnswered(slot)
-        }
-        guard let transaction = connections[slot].transaction else {
-            preconditionFailure("a transaction is executed that there is not")
-        }
-        letGo(transaction, isOnlyHere: isInPlace)
+    /// - Parameter goesOn: the connection's next request may follow at once.
+    private mutating func endExecuting(_ slot: Int, goesOn: Bool) -> Progress {
         showExec(slot)
         if connections[slot].flags.contains(.staleUser) { refreshUser(slot, awaitsReply: true) }
         let flags = connections[slot].flags
         connections[slot].flags.subtract([.executing, .closingAfterExecuting, .lostWhileExecuting])
+        (connections[slot].transaction, connections[slot].hold) = (nil, nil)
         connections[slot].passSilence()
         sendDeferredMessages(of: slot)
         if flags.contains(.lostWhileExecuting) {
             requestClose(connections[slot].socket)
         } else if flags.contains(.closingAfterExecuting) {
             closeAfterReply(slot: slot)
-        } else if isInPlace {
-            connections[slot].transaction = nil
-            outbox.recycle(transaction.commands)
+        } else if goesOn {
             return .goOn
         } else {
-            // With what it carried before: `takeLater`.
             goOn(slot: slot)
         }
         return .stopAfter
     }
 
-    /// A transaction is over, and the connection goes on: what it carried before comes before what has come since.
-    mutating func takeLater(_ slot: Int) {
-        guard let transaction = connections[slot].transaction else { return }
-        if exchange(&transaction.isInterrupted, with: false) {
-            swap(&transaction.later, &connections[slot].carry)
-        }
-        guard case .over = transaction.stage else { return }
-        connections[slot].transaction = nil
-        swap(&transaction.later, &connections[slot].carry)
-        var since = ByteBuffer()
-        let start = transaction.later.moveOut(to: &since)
-        if since.count > start { connections[slot].carry.append(since.bytes.from(start)) }
-    }
-
-    /// Its keys are free, on all cores.
-    mutating func letGo(_ transaction: Transaction, isOnlyHere: Bool = false) {
-        guard let call = transaction.call else { return }
-        transaction.stage = .over
-        let guest = call.transaction === transaction ? nil : exclusive.guest.map { connections[$0].socket }
+    /// Frees the keys, on all cores. Those of an exclusive step stay locked until that ends.
+    mutating func letGo(of hold: Hold, isOnlyHere: Bool = false) {
+        guard let step = hold.step.take() else { return }
+        let visitor = step.work.hold === hold ? nil : exclusive.activeClient.map { connections[$0].socket }
         // The reply to scripts that have only read must not wait for an AOF that may be failing.
-        if transaction.flags.contains(.write) || transaction.hasScriptWritten {
-            noteWrite(of: guest ?? call.asker)
+        if hold.transaction?.flags.contains(.write) == true || hold.hasScriptWritten {
+            noteWrite(of: visitor ?? step.client.socket)
         }
-        guard guest == nil else { return leaveAsGuest() }
-        publishBlock(of: call)
-        if call.isWrite { node.multiWrites.end(on: id) }
-        if isOnlyHere { advance(call, .release) } else { tell(call, .release) }
+        guard visitor == nil else { return leaveExclusiveStep() }
+        publishBlock(of: step)
+        if step.isWrite { node.multiWrites.end(on: id) }
+        letGo(of: step, isOnlyHere: isOnlyHere)
     }
 }

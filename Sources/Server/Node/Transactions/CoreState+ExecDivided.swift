@@ -19,7 +19,7 @@ extension CoreState {
         return cores
     }
 
-    /// Whether it may overtake nothing that the connection has under way: a multi-shard call stays behind its like, and
+    /// Whether it may overtake nothing that the connection has under way: a step stays behind its like, and
     /// what one core executes behind requests to that core.
     func mayExecute(on cores: [CoreID], _ slot: Int) -> Bool {
         if connections[slot].order.isEmpty { return true }
@@ -48,23 +48,22 @@ extension CoreState {
             let requestBytes = transaction.bytes
             let parts = divide(transaction, among: cores)
             for part in parts { part.charge(to: account) }
-            let call = MultiCall(
-                executing: transaction, origin: id, asker: connections[slot].socket,
-                ticket: awaitPlace(slot: slot, requestBytes: requestBytes),
-                version: connections[slot].reply.version, parts: parts,
-                now: now)
-            launch(call, isDirect: cores.count == 1 && !isOrdered)
+            let ticket = awaitPlace(slot: slot, requestBytes: requestBytes)
+            let step = Step(
+                .divided(transaction), parts: parts, isWrite: transaction.mayWrite, origin: id, at: now,
+                answering: (connections[slot].socket, ticket, connections[slot].reply.version))
+            launch(step, isDirect: cores.count == 1 && !isOrdered)
             if cores.count > 1 { connections[slot].flags.insert(.ordering) }
         }
         return .goOn
     }
 
     /// Each core's commands. A core that only has keys that are watched gets none.
-    private mutating func divide(_ transaction: Transaction, among cores: [CoreID]) -> [MultiPart] {
+    private mutating func divide(_ transaction: Transaction, among cores: [CoreID]) -> [Part] {
         guard cores.count > 1 else {
-            return [MultiPart(core: cores[0], keyIndices: nil, commands: transaction.commands)]
+            return [Part(core: cores[0], keyIndices: nil, commands: transaction.commands)]
         }
-        let parts = cores.map { MultiPart(core: $0, keyIndices: nil, commands: outbox.emptyBatch()) }
+        let parts = cores.map { Part(core: $0, keyIndices: nil, commands: outbox.emptyBatch()) }
         for (index, owner) in transaction.owners.enumerated() {
             let request = transaction.commands.body.requests[index]
             parts.first { $0.core == owner }?.commands?.body.append(request, of: transaction.commands.body)
@@ -90,7 +89,7 @@ extension CoreState {
         let (before, batch, count) = (effects.count, transaction.commands, transaction.count)
         if account != nil { batch.body.charge(last: count, to: account) }
         followTime(to: Cycles.now())
-        let isAborted = hasChanged(transaction.watched) || isRedirected(transaction)
+        let isAborted = isAborted(transaction)
         if !isAborted { executeAsOne(at: now) { $0.serveAll(&batch.body, of: batch.origin) } }
         if effects.count != before { noteWrite(slot: slot) }
         let start = beginReply(slot: slot)
@@ -109,27 +108,25 @@ extension CoreState {
     private mutating func hop(_ slot: Int, _ transaction: Transaction, to owner: CoreID) {
         let ticket = awaitPlace(slot: slot, requestBytes: transaction.usedBytes)
         var exec = HopRequest(
-            base: 0, length: 0, firstRange: 0, rangeCount: 0,
-            asker: .connection(connections[slot].socket, ticket: ticket),
-            hash: .none, command: .exec, database: connections[slot].database,
-            version: connections[slot].reply.version, flags: [])
-        exec.transaction.writes = transaction.writes
+            .exec, of: .connection(connections[slot].socket, ticket: ticket),
+            version: connections[slot].reply.version)
+        exec.writes = transaction.writes
         statistics.counters.hops &+= UInt64(1 + transaction.count)
         outbox.request(exec: exec, of: transaction, from: owner)
         outbox.recycle(transaction.commands)
     }
 
     /// Its replies have been taken out.
-    mutating func recycle(_ transaction: Transaction, _ parts: [MultiPart]) {
+    mutating func recycle(_ transaction: Transaction, _ parts: [Part]) {
         for part in parts { if let batch = part.commands { outbox.recycle(batch) } }
         if parts.count > 1 { outbox.recycle(transaction.commands) }
     }
 
     // MARK: On the cores that own the keys
 
-    /// Executes the commands that are here, one behind the other and all at one time, unless a watched key that is here has changed.
-    mutating func executeCommands(_ part: MultiPart, at time: UnixMillis) {
-        guard !part.hasChanged, let batch = part.commands else { return }
+    /// Executes the commands that are here, one behind the other and all at one time.
+    mutating func executeCommands(_ part: Part, at time: UnixMillis) {
+        guard let batch = part.commands else { return }
         executeAsOne(at: time) { $0.serveAll(&batch.body, of: batch.origin) }
     }
 
@@ -147,10 +144,11 @@ extension CoreState {
     }
 
     /// An EXEC among the requests of another core. If a key is locked, it waits with its commands in a batch of their own.
-    @inline(never)
-    mutating func serveExec(at index: Int, _ body: inout HopBatch.Body, of origin: CoreID, mayWait: Bool) {
+    mutating func serveExec(
+        at index: Int, count: Int, _ watched: WatchList, _ body: inout HopBatch.Body, of origin: CoreID,
+        mayWait: Bool
+    ) {
         let exec = body.requests[index]
-        let (count, watched) = body.transactions[Int(exec.transaction.place)]
         let queued = index + 1..<index + 1 + count
         defer { for index in queued { body.requests[index].asker = .nobody } }
         if mayWait, !ordering.locks.isIdle {

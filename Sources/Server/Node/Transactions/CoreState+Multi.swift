@@ -36,7 +36,7 @@ extension CoreState {
     mutating func forgetTransaction(_ slot: Int) {
         guard let transaction = connections[slot].transaction else { return }
         // Not that of one whose keys are held: those who hold them have looked.
-        if case .queueing = transaction.stage {
+        if connections[slot].hold == nil {
             endWatches(transaction.watched)
             outbox.recycle(transaction.commands)
         }
@@ -46,7 +46,7 @@ extension CoreState {
     /// It goes on without the connection, or is over.
     mutating func detachTransaction(_ slot: Int) {
         connections[slot].flags.subtract([.inTransaction, .awaitsWatch])
-        connections[slot].transaction = nil
+        (connections[slot].transaction, connections[slot].hold) = (nil, nil)
     }
 
     /// A request behind MULTI. Returns nil if it is one of those that are executed at once.

@@ -26,9 +26,10 @@ extension CoreState {
                 begin(watch)
                 continue
             }
-            watch.ticket = connections[slot].order.await(isWanted: false)
+            watch.isAwaited = true
+            statistics.counters.hops &+= 1
             connections[slot].flags.insert(.awaitsWatch)
-            outbox.post(.watch(isBehind ? .beginInTurn : .begin, watch), to: watch.core)
+            outbox.request(watch, ticket: connections[slot].order.await(isWanted: false), isBehind: isBehind)
         }
         connections[slot].reply.ok()
         return .goOn
@@ -50,22 +51,17 @@ extension CoreState {
             && watched(slot).awaitsNoCore(but: owner(of: arguments[Int(profile.keys.first)]))
     }
 
-    /// A message about a watch.
-    mutating func advance(_ watch: Watch, _ step: Watch.Step) {
-        switch step {
-        case .beginInTurn
-        where watch.keys.contains(where: { ordering.locks.isLocked(hash: $0.hash.rawValue) }):
-            let waiting = HopBatch(origin: watch.origin)
-            waiting.watch = watch
-            // For the whole shard, so that no later read overtakes it.
-            ordering.locks.wait(waiting, for: nil)
-        case .begin, .beginInTurn:
-            begin(watch)
-            outbox.post(.watch(.begun, watch), to: watch.origin)
-        case .begun:
-            if let ticket = watch.ticket.take() { fulfil(watch.client, ticket: ticket, with: RawSpan()) }
-        case .end: watch.end(on: &shard)
+    /// A WATCH among the requests of another core.
+    mutating func serve(_ watch: Watch, at index: Int, _ body: inout HopBatch.Body, mayWait: Bool) {
+        guard mayWait, watch.keys.contains(where: { ordering.locks.isLocked(hash: $0.hash.rawValue) }) else {
+            return begin(watch)
         }
+        let single = HopBatch(origin: watch.origin)
+        single.body.requests.append(body.requests[index])
+        single.body.attach(.watch(watch, isBehind: false))
+        body.requests[index].asker = .nobody
+        // For the whole shard, so that no later read overtakes it.
+        ordering.locks.wait(single, for: nil)
     }
 
     private mutating func begin(_ watch: Watch) {
@@ -86,21 +82,24 @@ extension CoreState {
             if watch.core == id {
                 watch.end(on: &shard)
             } else {
-                outbox.postQuietly(.watch(.end, watch), to: watch.core)
+                tell(watch.core, isQuiet: true) { watch.end(on: &$0.shard) }
             }
         }
     }
 
     /// What a client watches: nothing once it has said EXEC.
     func watched(_ slot: Int) -> WatchList {
-        guard let transaction = connections[slot].transaction, case .queueing = transaction.stage
-        else { return WatchList() }
-        return transaction.watched
+        (connections[slot].hold == nil ? connections[slot].transaction?.watched : nil) ?? WatchList()
     }
 
     /// Whether a watched key is here and is not what it was. It is watched on.
     mutating func differs(_ key: WatchList.Key) -> Bool {
         key.watch.core == id && key.watch.differs(key.position, on: &shard, at: now)
+    }
+
+    /// On a core that holds keys of a transaction: whether none of its commands may run.
+    mutating func isAborted(_ transaction: Transaction) -> Bool {
+        hasChanged(transaction.watched) || isRedirected(transaction)
     }
 
     /// Whether one of the watched keys that are here is not what it was. That ends the watches.

@@ -1,4 +1,3 @@
-import Buffers
 import Cluster
 import Commands
 import Hooks
@@ -8,18 +7,11 @@ import Scripting
 import Wire
 
 /// What a client has queued since MULTI, and the keys it watches. Lives on the connection's core; once EXEC has been said
-/// the other cores read what is watched and `time`, and nobody changes those while they do.
+/// the other cores read what is watched, and nobody changes that while they do.
 ///
-///     MULTI, commands      copied as they came; their keys are noted
-///     EXEC                 a multi-shard call takes all their keys, on every core, and those that are watched
-///                          all there, nothing watched has changed: the commands stand in front of what the connection
-///                          carries, and are executed like any others, except that they pass their own locks
-///     behind the last      when everything before it is answered the keys are free
-///
-/// So nobody sees half of a transaction, and each command of it does what it does elsewhere.
-///
-/// Most transactions take a shorter way: where each command needs one shard only, every shard gets those that are its own in
-/// one message, and executes them at once (`execDivided`).
+/// Where each command needs one shard only, every shard gets those that are its own in one message, and executes them at once
+/// (`execDivided`). Otherwise a step holds all keys of the commands and those that are watched (`Hold`), and the connection executes the
+/// commands like any others, except that they pass their own locks.
 final class Transaction: @unchecked Sendable {
     /// The commands, as they came.
     let commands: HopBatch
@@ -40,16 +32,11 @@ final class Transaction: @unchecked Sendable {
     var functions: FunctionSet?
     /// The keys of all its commands, if its scripts provably use no others.
     var declaredKeys: [Locks.Key]?
-    /// A long script has given up the shards, and kept these keys.
-    var lockedKeys: Set<Locks.Key>?
-    var hasScriptWritten = false
     /// One of them is no write, but waits for CLIENT PAUSE WRITE.
     private(set) var pausesAsWrite = false
     /// The node was full when EXEC began: scripts without a shebang line run, but may not add data.
     var lacksMemory = false
     var mayWrite: Bool { writes || runsScripts }
-    /// Instead of commands: a script that begins when its shards are held.
-    var script: (request: ScriptRequest, arguments: RequestCopy)?
     /// What decides whether the node's state refuses EXEC: its own flags, combined with those of each command.
     var flags: CommandFlags = [.loading, .stale]
     /// One of them may need memory.
@@ -57,24 +44,11 @@ final class Transaction: @unchecked Sendable {
     /// One of them concerns all keys.
     private(set) var wantsAllKeys = false
     var watched = WatchList()
-    enum Stage {
-        case queueing
-        /// This call holds the keys while the commands are executed.
-        case holding(MultiCall)
-        case over
-    }
 
-    var stage = Stage.queueing
+    /// How many of the commands the connection has executed.
+    var executed = 0
     /// An empty place among the client's replies, while it waits for its keys.
     var ticket: UInt32?
-    var call: MultiCall? { if case .holding(let call) = stage { call } else { nil } }
-    /// When all keys were held, if more than one core has some: for all commands it is this time. Written
-    /// before any core is told to execute them.
-    var time = UnixMillis(rawValue: 0)
-    /// What the connection carried when that began: it comes behind the last command.
-    var later = Carry()
-    /// It began in place and has had to stop: `later` holds the remaining commands until the connection goes on.
-    var isInterrupted = false
 
     /// - Parameter commands: an empty batch.
     init(commands: HopBatch) {
@@ -86,14 +60,14 @@ final class Transaction: @unchecked Sendable {
 
     /// Memory that it takes, about.
     var bytes: Int {
-        commands.body.capacity + later.capacity + owners.capacity * MemoryLayout<CoreID>.stride
+        commands.body.capacity + owners.capacity * MemoryLayout<CoreID>.stride
             + watched.bytes
     }
 
     /// The part of it that is in use.
     var usedBytes: Int {
         commands.body.bytes.count + commands.body.ranges.count * MemoryLayout<ArgumentRange>.stride + count
-            * MemoryLayout<HopRequest>.stride + later.count + watched.bytes
+            * MemoryLayout<HopRequest>.stride + watched.bytes
     }
 
     /// Whether each command can be executed by one core.
@@ -102,12 +76,8 @@ final class Transaction: @unchecked Sendable {
     /// Whether it is worth copying into a batch of requests, and needs nothing of this object where it is executed.
     var fitsBatch: Bool { count <= 64 && commands.body.bytes.count <= 16 << 10 && routing.check == nil }
 
-    /// Whether each core of `parts` can execute its commands as soon as it holds their keys. Several must agree on a time first,
-    /// except for a primary's commands, which see no key expire.
-    func isIndependent(in parts: [MultiPart]) -> Bool {
-        parts.allSatisfy { $0.commands != nil }
-            && (parts.count == 1 || commands.body.requests[0].flags.contains(.replays))
-    }
+    /// Its commands come from a primary.
+    var isReplayed: Bool { commands.body.requests[0].flags.contains(.replays) }
 
     /// Adds a command.
     /// - Parameter owner: the core that can execute it by itself; nil if there is none.
@@ -143,8 +113,8 @@ final class Transaction: @unchecked Sendable {
     }
 
     /// What EXEC answers when its commands were executed by the cores of `parts`.
-    func write(_ parts: [MultiPart], to reply: inout ReplyWriter) {
-        guard !parts.contains(where: \.hasChanged) else { return writeAbort(to: &reply) }
+    func write(_ parts: [Part], isAborted: Bool, to reply: inout ReplyWriter) {
+        guard !isAborted else { return writeAbort(to: &reply) }
         reply.array(count)
         if parts.count == 1 {
             parts[0].commands?.body.writeReplies(to: &reply)
@@ -158,15 +128,5 @@ final class Transaction: @unchecked Sendable {
             mine.body.writeReply(next[index], to: &reply)
             next[index] += 1
         }
-    }
-
-    /// Moves all commands out. An empty request follows them, which MULTI never queues: it gives the connection a turn behind the last
-    /// command and ahead of what the client has sent since.
-    func commandsToCarry(from first: Int = 0) -> Carry {
-        let start = first < count ? Int(commands.body.requests[first].base) : commands.body.bytes.count
-        var bytes = ByteBuffer()
-        swap(&bytes, &commands.body.bytes)
-        bytes.append("*0\r\n" as StaticString)
-        return Carry(bytes, from: start)
     }
 }

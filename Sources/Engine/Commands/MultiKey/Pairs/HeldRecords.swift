@@ -1,7 +1,7 @@
 import Keyspace
 import Wire
 
-/// The journal records of a `PairRun`'s members that have changed one shard, and change the other in their next and last visit. That
+/// The journal records of a `PairBatch`'s members that have changed one shard, and change the other in their next and last visit. That
 /// visit journals both halves as one transaction. Nobody else uses the keys in between, so each key's records stay in order.
 struct HeldRecords: ~Copyable {
     private struct Half {

@@ -2,7 +2,7 @@ import CacheTables
 import Keyspace
 import Wire
 
-/// One command of a `PairRun`.
+/// One command of a `PairBatch`.
 struct PairMember {
     /// Which function of `PairVisit` runs it.
     enum Kind: UInt8 {
@@ -45,6 +45,8 @@ struct PairMember {
     let firstSide: UInt8
     /// Its client, if that has tracking on.
     var author: ClientAddress?
+    /// Its place in `PairVisit.waits`; -1 if it has a reply.
+    var wait: Int32 = -1
     /// Its place in `PairVisit.limiters`; -1 if its reply may have any size.
     var limiter: Int32 = -1
 
@@ -97,7 +99,7 @@ struct KeyUse {
     let argument: Int32
     let side: UInt8
     let isWritten: Bool
-    /// Its position in `PairRun.keys`.
+    /// Its position in `PairBatch.keys`.
     var key: Int32 = 0
     /// How many earlier uses of the key must be done if this one writes, or else how many earlier writes.
     var awaited: Int32 = 0

@@ -9,7 +9,7 @@ package protocol ReplyLimiter: AnyObject {
     func end(_ reply: inout ReplyWriter, since start: Int, lentBytes: Int)
 }
 
-/// What the members of a `PairRun` work with on one side, and what they take along to the other. Small values travel in one buffer,
+/// What the members of a `PairBatch` work with on one side, and what they take along to the other. Small values travel in one buffer,
 /// so the usual command allocates nothing for crossing the cores.
 struct PairVisit: ~Copyable {
     /// How a member goes on.
@@ -28,6 +28,7 @@ struct PairVisit: ~Copyable {
     var side: UInt8 = 0
     /// All replies. A member's later reply takes the place of its earlier one.
     var reply = ReplyWriter()
+    var waits: [Wait] = []
     var limiters: [any ReplyLimiter] = []
     /// What the members copy for their next visit. Each one's share begins at a multiple of eight.
     var leaving = ByteBuffer()
@@ -40,11 +41,12 @@ struct PairVisit: ~Copyable {
     private var answer = ReplyWriter()
 
     mutating func reset() {
-        reply.buffer.removeAll(keepingCapacity: reply.buffer.capacity <= PairRun.keptBytesMax)
-        leaving.removeAll(keepingCapacity: leaving.capacity <= PairRun.keptBytesMax)
+        reply.buffer.removeAll(keepingCapacity: reply.buffer.capacity <= PairBatch.keptBytesMax)
+        leaving.removeAll(keepingCapacity: leaving.capacity <= PairBatch.keptBytesMax)
         words.removeAll(keepingCapacity: words.capacity <= 4096)
         answer.buffer.removeAll(keepingCapacity: answer.buffer.capacity <= 4096)
         if !limiters.isEmpty { limiters.removeAll(keepingCapacity: true) }
+        if !waits.isEmpty { waits.removeAll(keepingCapacity: true) }
         if !writes.isEmpty { writes.removeAll(keepingCapacity: true) }
         if !rounds.isEmpty { rounds.removeAll(keepingCapacity: true) }
     }
@@ -85,7 +87,11 @@ struct PairVisit: ~Copyable {
         }
         shard.observation.author = nil
         limiter?.end(&reply, since: start, lentBytes: 0)
-        if reply.buffer.count > start { member.reply = start..<reply.buffer.count }
+        if reply.buffer.count > start { (member.reply, member.wait) = (start..<reply.buffer.count, -1) }
+        if let wait = reply.takeWait() {
+            (member.reply, member.wait) = (0..<0, Int32(waits.count))
+            waits.append(wait)
+        }
         member.parcel = first..<leaving.count
         alignLeaving()
         return step

@@ -136,7 +136,7 @@ extension AOFState {
         measureFiles()
         do throws(DiskError) {
             switchFile(to: try folder.beginIncrement(hasChecksums: settings.hasChecksums), at: now)
-            actions.append(.step(Step(onEachCore: .startFeeding, finish: .feedingStarted)))
+            actions.append(.step(AllShardsAction(onEachCore: .startFeeding, finish: .feedingStarted)))
         } catch {
             shared.statistics.failures.add(1, ordering: .relaxed)
             cannotBegin(error, at: now)

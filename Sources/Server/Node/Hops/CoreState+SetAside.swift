@@ -4,9 +4,9 @@ import MemoryBudget
 import Reactor
 import Wire
 
-// Requests that wait behind a multi-shard call.
+// Requests that wait behind a step.
 extension CoreState {
-    /// Whether a request of another core has to wait for a multi-shard call that holds one of its keys; if so it is set aside.
+    /// Whether a request of another core has to wait for a step that holds one of its keys; if so it is set aside.
     mutating func mustWait(
         _ call: borrowing Call, from asker: Asker, version: RESPVersion, of origin: CoreID,
         account: OutputAccount?, usesOtherPort: Bool = false
@@ -61,12 +61,11 @@ extension CoreState {
     mutating func serveWaiting(_ batch: HopBatch) {
         statistics.cyclesMark = Cycles.now()
         followTime(to: statistics.cyclesMark)
-        if let watch = batch.watch { return advance(watch, .begin) }
         for index in batch.body.requests.indices {
             let request = batch.body.requests[index]
-            if request.command == .exec {
-                serveExec(at: index, &batch.body, of: batch.origin, mayWait: false)
-            } else if !request.isQueued {
+            if request.attachment != nil || request.isQueued {
+                serveAttached(at: index, &batch.body, of: batch.origin, mayWait: false)
+            } else {
                 serveOne(request, at: index, &batch.body, of: batch.origin)
             }
             batch.body.replyEnds.append(batch.body.replies.buffer.count)

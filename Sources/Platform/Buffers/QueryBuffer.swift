@@ -10,7 +10,7 @@ import Wire
 ///     └──────────┴───────────────┘
 ///                start
 @usableFromInline
-package struct Carry: ~Copyable {
+package struct QueryBuffer: ~Copyable {
     @usableFromInline var buffer = ByteBuffer()
     @usableFromInline var start = 0
 
@@ -49,11 +49,11 @@ package struct Carry: ~Copyable {
     /// Goes on in another buffer, which holds nothing yet.
     package mutating func move(into other: consuming ByteBuffer) {
         other.append(buffer.bytes.from(start))
-        self = Carry(other, from: 0)
+        self = QueryBuffer(other, from: 0)
     }
 
     /// Forgets everything, the memory too.
-    package mutating func removeAll() { self = Carry() }
+    package mutating func removeAll() { self = QueryBuffer() }
 }
 
 extension ByteBuffer {

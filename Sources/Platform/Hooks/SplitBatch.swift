@@ -2,12 +2,12 @@ import Commands
 import Keyspace
 import Wire
 
-/// Consecutive commands of one pipeline with the same name (DEL, UNLINK or MSET), which cross the cores as one multi-shard call.
+/// Consecutive commands of one pipeline with the same name (DEL, UNLINK or MSET), which cross the cores as one step.
 /// They share its allocations, locks and messages. Each keeps its own reply, statistics and journal record.
 ///
 ///     requests    DEL a b │ DEL c d e │ DEL f g
 ///     merged      DEL a b c d e f g
-package struct WriteRun: Sendable {
+package final class SplitBatch: Sendable {
     /// One of the commands.
     package struct Member: Sendable {
         fileprivate let name: ArgumentRange
@@ -42,12 +42,13 @@ package struct WriteRun: Sendable {
         }
     }
 
-    package let source: Source
-    /// The place of the first member's reply; the others follow it.
-    package let ticket: UInt32
     /// One command with the arguments of all members.
-    package let merged: RequestCopy
+    private let merged: RequestCopy
     package let members: [Member]
+
+    fileprivate init(merged: RequestCopy, members: [Member]) {
+        (self.merged, self.members) = (merged, members)
+    }
 
     /// A member as the client has sent it.
     package func request(at index: Int) -> RequestCopy {
@@ -62,31 +63,31 @@ package struct WriteRun: Sendable {
     }
 }
 
-/// The run that a core is collecting. Lives on that core.
-package struct OpenWriteRun: ~Copyable {
+/// The batch that a core is collecting. Lives on that core.
+package struct OpenSplitBatch: ~Copyable {
     /// A larger request is a call of its own.
     package static var requestBytesMax: Int { 2048 }
-    /// A run holds all its keys at once, so it is short.
+    /// A batch holds all its keys at once, so it is short.
     private static var membersMax: Int { 64 }
     private static var bytesMax: Int { 16 << 10 }
 
-    private var source: WriteRun.Source?
+    private var source: SplitBatch.Source?
     private var ticket: UInt32 = 0
     private var bytes = ByteBuffer()
     private var ranges: [ArgumentRange] = []
-    private var members: [WriteRun.Member] = []
+    private var members: [SplitBatch.Member] = []
 
     package init() {}
 
     package var isEmpty: Bool { source == nil }
 
     /// Whether a request can be appended. If not, `take` comes first.
-    package func accepts(_ next: WriteRun.Source, ticket: UInt32) -> Bool {
+    package func accepts(_ next: SplitBatch.Source, ticket: UInt32) -> Bool {
         source == next && ticket == self.ticket &+ UInt32(members.count) && members.count < Self.membersMax
             && bytes.count < Self.bytesMax
     }
 
-    package mutating func append(_ arguments: Arguments, from source: WriteRun.Source, ticket: UInt32) {
+    package mutating func append(_ arguments: Arguments, from source: SplitBatch.Source, ticket: UInt32) {
         if isEmpty {
             (self.source, self.ticket) = (source, ticket)
             ranges.append(arguments.ranges[0])
@@ -98,18 +99,24 @@ package struct OpenWriteRun: ~Copyable {
             ranges.append(ArgumentRange(offset: base + range.offset, length: range.length))
         }
         members.append(
-            WriteRun.Member(name: arguments.ranges[0], bytesEnd: bytes.count, argumentsEnd: ranges.count))
+            SplitBatch.Member(name: arguments.ranges[0], bytesEnd: bytes.count, argumentsEnd: ranges.count))
     }
 
-    /// Ends the run; nil if there is none.
-    package mutating func take() -> WriteRun? {
+    /// What has been collected: one command with the arguments of all members, and the members if there are several. `ticket` is the place
+    /// of the first one's reply.
+    package typealias Closed = (
+        source: SplitBatch.Source, ticket: UInt32, merged: RequestCopy, batch: SplitBatch?
+    )
+
+    /// Ends the batch; nil if there is none.
+    package mutating func take() -> Closed? {
         guard let source = source.take() else { return nil }
         // Copies of the exact size, so that the buffers here keep their capacity.
         let merged = RequestCopy(bytes: bytes.bytes.copied(), ranges: ranges.map { $0 })
-        let run = WriteRun(source: source, ticket: ticket, merged: merged, members: members.map { $0 })
+        let batch = members.count > 1 ? SplitBatch(merged: merged, members: members.map { $0 }) : nil
         bytes.removeAll()
         ranges.removeAll(keepingCapacity: true)
         members.removeAll(keepingCapacity: true)
-        return run
+        return (source, ticket, merged, batch)
     }
 }

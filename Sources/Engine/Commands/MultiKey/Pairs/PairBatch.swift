@@ -12,7 +12,7 @@ import Wire
 ///
 /// A member starts when the earlier ones that conflict with it are done: those that write one of its keys, or use one that it writes.
 /// So the outcome is that of running them one after the other.
-package struct PairRun: ~Copyable {
+package struct PairBatch: ~Copyable {
     /// One key, however many members name it.
     struct Key {
         let hash: KeyHash
@@ -189,6 +189,11 @@ package struct PairRun: ~Copyable {
 
     /// Processor cycles that both sides have spent on a member.
     package func cycles(at number: Int) -> UInt64 { members[number].cycles }
+
+    /// What a blocking member waits for; nil if it has a reply.
+    package func wait(at number: Int) -> Wait? {
+        members[number].wait < 0 ? nil : work.waits[Int(members[number].wait)]
+    }
 
     @_lifetime(borrow self)
     package func reply(at number: Int) -> RawSpan {

@@ -9,7 +9,7 @@ import Wire
 /// of its connection; the shards see ordinary requests.
 ///
 /// The parts are read without locks, one hop per core. A part that may show the one half of a multi-shard write of which
-/// another part shows the other comes back as torn (`MultiWrites`): then the read is done again as a multi-shard call,
+/// another part shows the other comes back as torn (`MultiWrites`): then the read is done again as a step,
 /// in order. All parts read at the origin's time; one whose shard has expired something since then is torn too.
 ///
 /// A connection may have many under way. They are answered in their order, and what follows one that is done again is done
@@ -177,13 +177,12 @@ extension CoreState {
         let profile = commands.profile(of: request.command)
         let parts = parts(of: call, profile)
         for part in parts { part.charge(to: gathering.charge?.account) }
-        let repeated =
-            MultiCall(
-                origin: id, asker: gathering.asker, ticket: gathering.ticket,
-                command: request.command, route: profile.route, step: Int(profile.keys.step),
-                database: request.database, flags: request.flags, version: request.version,
-                request: RequestCopy(call.arguments), parts: parts, isWrite: false, now: now)
-        repeated.repeatsGathering = true
-        launch(repeated)
+        var command = StepCommand(call, profile)
+        command.isRepeat = true
+        launch(
+            Step(
+                .split(command, nil), of: RequestCopy(call.arguments), flags: request.flags, parts: parts,
+                isWrite: false, origin: id, at: now,
+                answering: (gathering.asker, gathering.ticket, request.version)))
     }
 }

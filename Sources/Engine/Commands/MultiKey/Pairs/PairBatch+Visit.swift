@@ -1,7 +1,7 @@
 import Keyspace
 import Wire
 
-extension PairRun {
+extension PairBatch {
     /// What the core does after a visit.
     package enum Next {
         /// Sends the run to the other side, from which it comes back.

@@ -4,9 +4,9 @@ import Keyspace
 import Locking
 import Wire
 
-typealias Locks = LockTable<MultiCall, HopBatch>
+typealias Locks = LockTable<Step, HopBatch>
 
-/// What a core keeps for the multi-shard calls it has begun or takes part in.
+/// What a core keeps for the steps it has begun or takes part in.
 struct OrderingState: ~Copyable {
     /// Above this many elements a list that is lent out is not kept.
     private static let elementsKept = 4096
@@ -15,36 +15,36 @@ struct OrderingState: ~Copyable {
 
     /// Who may touch this shard's keys, and in which order.
     var locks = Locks()
-    /// When the keys of earlier calls became free.
+    /// When the keys of earlier steps became free.
     var releases = ReleaseTimes()
-    /// Since when calls hold keys here. For them nothing expires that had not then.
+    /// Since when steps hold keys here. For them nothing expires that had not then.
     private(set) var heldSince: [UnixMillis] = []
     /// The step of a DEBUG RELOAD, which keeps all shards until the file is loaded. On the first core.
-    var reloadStep: MultiCall?
+    var reloadStep: Step?
 
     /// The writes that have been dispatched and not launched yet.
-    var run = OpenWriteRun()
+    var writes = OpenSplitBatch()
     /// The same for commands whose data flows between keys. At most one of the two is open.
-    var pairs = OpenPairRun()
+    var pairs = OpenPairBatch()
 
-    /// The latest small calls that this core began, in a ring. It keeps them until the other cores have let go, so that it is the
+    /// The latest small steps that this core began, in a ring. It keeps them until the other cores have let go, so that it is the
     /// one to free them: the allocator is much faster when a thread frees its own memory.
-    private var recent: [MultiCall?] = []
+    private var recent: [Step?] = []
     private var nextRecent = 0
 
-    // The rest is memory that every call needs for a moment. What is lent out is missing here meanwhile, so calls may nest.
+    // The rest is memory that every step needs for a moment. What is lent out is missing here meanwhile, so steps may nest.
     var split = KeySplit()
     var merge = ReplyMerge()
     private var keys: [Locks.Key] = []
     private var ranges: [ArgumentRange] = []
     private var writer = ReplyWriter(version: .v2)
 
-    mutating func stopExpiry(for part: MultiPart, at time: UnixMillis) {
+    mutating func stopExpiry(for part: Part, at time: UnixMillis) {
         (part.looked, part.stopsExpiry) = (time, true)
         heldSince.append(time)
     }
 
-    mutating func resumeExpiry(after part: MultiPart) {
+    mutating func resumeExpiry(after part: Part) {
         guard exchange(&part.stopsExpiry, with: false) else { return }
         guard let index = heldSince.firstIndex(of: part.looked) else {
             preconditionFailure("a part that stops expiry is not listed on its core")
@@ -52,11 +52,11 @@ struct OrderingState: ~Copyable {
         heldSince.remove(at: index)
     }
 
-    /// Keeps a call that has just begun, if it is small, in place of the oldest.
-    mutating func keepRecent(_ call: MultiCall) {
-        guard call.isIndependent, call.request.bytes.count <= Self.recentBytesMax else { return }
+    /// Keeps a step that has just begun, if it is small, in place of the oldest.
+    mutating func keepRecent(_ step: Step) {
+        guard step.isDoneInFirstRound, step.request.bytes.count <= Self.recentBytesMax else { return }
         if recent.isEmpty { recent = Array(repeating: nil, count: Self.recentMax) }
-        recent[nextRecent] = call
+        recent[nextRecent] = step
         nextRecent = (nextRecent + 1) % Self.recentMax
     }
 
@@ -72,11 +72,11 @@ struct OrderingState: ~Copyable {
         swap(&list, &keys)
     }
 
-    /// The arguments of one part of a call.
-    mutating func borrowRanges(of part: MultiPart, in call: MultiCall) -> [ArgumentRange] {
+    /// The arguments of one part of a step.
+    mutating func borrowRanges(of part: Part, in request: RequestCopy, keyStride: Int) -> [ArgumentRange] {
         var list: [ArgumentRange] = []
         swap(&list, &ranges)
-        call.request.listRanges(ofKeys: part.keyIndices, step: call.step, in: &list)
+        request.listRanges(ofKeys: part.keyIndices, step: keyStride, in: &list)
         return list
     }
 

@@ -1,0 +1,234 @@
+import Commands
+import Hooks
+import Keyspace
+import Reactor
+import Wire
+
+// The messages of a step: what its origin and its shards do with them. `Stage` says which comes next.
+extension CoreState {
+    mutating func receive(_ message: StepMessage, of step: Step) {
+        switch message {
+        case .run(.lock): queue(step)
+        case .run(let round): run(round, of: step)
+        case .answer(let outcome): follow(answer: outcome, of: step)
+        case .release: release(step)
+        case .ready, .visit:
+            if case .ready = message { noteReady(step) } else { visit(step) }
+            if step.part(of: id).isLast { release(step) }
+        }
+    }
+
+    // MARK: The origin
+
+    mutating func tell(_ step: Step, _ message: StepMessage) {
+        for part in step.parts where !part.isLast { outbox.post(.step(message, step), to: part.core) }
+    }
+
+    private mutating func follow(answer: Outcome, of step: Step) {
+        var outcome = answer
+        if step.stage.awaitsLastLock {
+            for part in step.parts { step.audience.formUnion(part.audience) }
+            if case .task(let task, _) = step.work { StepTask.of(task).whileHeld(&self) }
+            settleTime(of: step)
+            // Some time may have passed since the first core looked at what is watched there.
+            if !step.isDoneInFirstRound, step.work.transaction?.watched.hasExpired(at: step.now) == true {
+                outcome = .aborted
+            }
+        }
+        follow(step.handle(.answered(outcome), on: id), of: step)
+    }
+
+    private mutating func follow(_ next: Stage.Next, of step: Step) {
+        switch next {
+        case .wait: break
+        case .run(let round): tell(step, .run(round))
+        case .decide: follow(step.handle(.decided(writers: decide(step)), on: id), of: step)
+        case .hold: if let hold = step.work.hold { begin(hold, of: step) } else { reply(to: step) }
+        case .reply, .replyAndRelease:
+            finish(step)
+            if next == .replyAndRelease || step.hasBlock { tell(step, .release) }
+        case .release: tell(step, .release)
+        }
+    }
+
+    /// All parts are done.
+    mutating func finish(_ step: Step) {
+        publishBlock(of: step)
+        if step.isWrite {
+            node.multiWrites.end(on: id)
+            noteWrite(of: step.client.socket)
+        }
+        reply(to: step)
+    }
+
+    /// Ends a step that holds its keys until then.
+    /// - Parameter isOnlyHere: it has only this core's shard, which is free when this returns.
+    mutating func letGo(of step: Step, isOnlyHere: Bool = false) {
+        let next = step.handle(.letGo, on: id)
+        if isOnlyHere, next == .release { release(step) } else { follow(next, of: step) }
+    }
+
+    // MARK: A shard
+
+    /// Takes the step's place among those that want its keys.
+    private mutating func queue(_ step: Step) {
+        let part = step.part(of: id)
+        precondition(part.state == .waiting && part.place == nil, "a part asks for its keys once")
+        guard takesLocks(step) else { return arrive(step) }
+        var list = ordering.borrowKeys()
+        let hasKeys = listLockKeys(of: part, step, in: &list)
+        if step.dependence == .alone, !ordering.locks.areLocked(hasKeys ? list : nil) {
+            ordering.giveBack(&list)
+            arrive(step)
+            return serveWaiters()
+        }
+        let (place, holds) = ordering.locks.announce(step, keys: hasKeys ? list : nil)
+        ordering.giveBack(&list)
+        part.place = place
+        guard holds else { return }
+        arrive(step)
+        if step.dependence == .alone || part.isLast { release(step) }
+    }
+
+    /// Lists the step's keys on this shard. Returns false when it takes the whole shard.
+    private func listLockKeys(of part: Part, _ step: Step, in list: inout [Locks.Key]) -> Bool {
+        if let batch = part.commands, let transaction = step.work.transaction {
+            return listLockKeys(of: batch, transaction, in: &list)
+        }
+        guard let indices = part.keyIndices else { return false }
+        step.work.pairs?.batch.forEachKey(on: part === step.parts[0] ? 0 : 1) {
+            list.append(.init(hash: $0.rawValue))
+        }
+        let request = step.request
+        for index in indices { list.append(.init(hash: shard.hash(request.arguments[index]).rawValue)) }
+        return true
+    }
+
+    /// The step has got its keys here.
+    private mutating func arrive(_ step: Step) {
+        let part = step.part(of: id)
+        precondition(part.state == .waiting, "a part gets its keys once")
+        part.state = .holding
+        readClock(for: part, of: step)
+        if case .pairs = step.work { return announceSide(of: step) }
+        joinBlock(of: step, part)
+        run(.lock, of: step)
+    }
+
+    private mutating func run(_ round: Round, of step: Step) {
+        let part = step.part(of: id)
+        precondition(part.state == .holding, "a part runs while it holds its keys")
+        attributeWrites(to: step.client.socket, on: step.origin)
+        let began = Cycles.now()
+        let outcome = perform(round, part, of: step)
+        part.cycles &+= Cycles.now() &- began
+        endAttribution()
+        outbox.post(.step(.answer(outcome), step), to: step.origin)
+        if round == .apply || round == .undo, !step.hasBlock { release(step) }
+    }
+
+    /// Frees the step's keys here, and serves those who have waited for them.
+    private mutating func release(_ step: Step) {
+        chooseExpiryView(for: step.flags)
+        var (first, ended) = (Optional(step), [Step]())
+        while let step = first.take() ?? ended.popLast() {
+            let part = step.part(of: id)
+            precondition(part.state == .holding, "a part releases its keys once, and after it has got them")
+            part.state = .released
+            ordering.resumeExpiry(after: part)
+            settlePairs(part, of: step, keeps: true)
+            guard let place = part.place.take() else { continue }
+            if case .pairs = step.work { recordExpired(of: part) }
+            // Where a task has kept everybody away, all may have changed.
+            if step.isWrite || step.dependence == .held && step.work.hold == nil {
+                ordering.releases.note(ordering.locks.keys(of: place), at: node.multiWrites.tick(on: id))
+            }
+            if ordering.locks.keys(of: place) == nil {
+                // Both have waited, and the next step may take the whole shard again.
+                if effects.isOn { expireBetweenCalls() }
+                evictBetweenCalls()
+            }
+            if !blocking.queued.isEmpty { serveDeferredWaiters(after: step) }
+            serve(ordering.locks.finish(place), ended: &ended)
+        }
+    }
+
+    /// - Parameter ended: gets the steps that are to be released.
+    private mutating func serve(_ grants: [Locks.Grant], ended: inout [Step]) {
+        for grant in grants {
+            switch grant {
+            case .call(let next):
+                arrive(next)
+                if next.dependence == .alone || next.part(of: id).isLast { ended.append(next) }
+            case .request(let batch): serveWaiting(batch)
+            }
+        }
+    }
+
+    /// A step that holds the whole shard keeps only these keys. Its earlier scripts may have written any other.
+    mutating func narrow(_ step: Step, to keys: [Locks.Key]) {
+        guard let place = step.part(of: id).place else { return }
+        var ended: [Step] = []
+        ordering.releases.note(nil, at: node.multiWrites.tick(on: id))
+        serve(ordering.locks.narrow(place, to: keys), ended: &ended)
+        for step in ended { release(step) }
+        serveDeferredWaiters()
+    }
+
+    // MARK: A pair batch, whose sides need no origin between their rounds
+
+    /// Whether a step may go on without this core's mail. Invalidations, keyspace events and a region's stamps have to leave ahead of it,
+    /// and read copies are revoked only when the mail is prepared.
+    private var isUnobserved: Bool {
+        shard.eventClasses.rawValue == 0 && shard.observation.copied.count == 0 && mayLendShard
+    }
+
+    private mutating func announceSide(of step: Step) {
+        // The other side may start at once. So this core's earlier writes must be in the journal, and its invalidations on their way.
+        publishEffects()
+        guard !isUnobserved, let other = step.parts.first(where: { $0.core != id }) else {
+            return noteReady(step)
+        }
+        outbox.post(.step(.ready, step), to: other.core)
+    }
+
+    /// One side holds its keys. The batch starts on the core that learns of the last.
+    private mutating func noteReady(_ step: Step) {
+        guard
+            step.work.pairs?.readySides.add(1, ordering: .acquiringAndReleasing).newValue == step.parts.count
+        else { return }
+        settleTime(of: step)
+        visit(step)
+    }
+
+    /// Runs what the batch can do here, and sends it on. The caller releases the keys if the part `isLast`.
+    private mutating func visit(_ step: Step) {
+        guard let pairs = step.work.pairs else {
+            preconditionFailure("only a pair batch travels between its shards")
+        }
+        let side = step.parts[0].core == id ? 0 : 1
+        let (part, terms) = (
+            step.parts[side],
+            PairBatch.Terms(side: side, mayLeave: isUnobserved, cyclesMax: tuning.milliCycles)
+        )
+        precondition(part.state == .holding, "a pair batch runs where it holds its keys")
+        var next = PairBatch.Next.serveWaiters
+        while next == .serveWaiters {
+            recordExpired(of: part)
+            chooseExpiryView(for: step.flags)
+            next = pairs.batch.visit(
+                terms, on: &shard, effects: &effects, spare: &journaling.spare, clock: Cycles.now)
+            let moved = pairs.batch.takeMovedBytes()
+            noteMove(of: moved.stored)
+            if moved.removed > 0, tuning.maxMemory > 0 { memory.publish(shard) }
+            if moved.removed > 0 { node.memory.endMove(of: moved.removed) }
+            if next == .serveWaiters { serveDeferredWaiters(after: step) }
+        }
+        // This core's notifications must reach a third core before the reply does.
+        if coreCount > 2, !isUnobserved { requestFence() }
+        part.isLast = next != .travel
+        guard next == .finish else { return outbox.post(.step(.visit, step), to: step.parts[1 - side].core) }
+        tell(step, .release)
+        outbox.post(.step(.answer(.done), step), to: step.origin)
+    }
+}
