@@ -38,7 +38,7 @@ let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
 /// Enough for some features, which then compile beside Access, Configuration and Service instead of after them.
 let hooksAndBelow: [Target.Dependency] = [
     "CShims", "Wire", "Reactor", "CacheTables", "Keyspace", "Durability", "Commands", "Memcached",
-    "ReplicationProtocol", "ClusterProtocol", "Journal", "Hooks", containers, logging,
+    "ReplicationProtocol", "ClusterProtocol", "Journal", "Hooks", "Links", containers, logging,
 ]
 /// What a feature may use: the layers below it, and so neither Node nor another feature.
 let belowFeatures: [Target.Dependency] = hooksAndBelow + ["TLS", "Access", "Configuration", "Service"]
@@ -55,6 +55,8 @@ enum Optimization {
     case speed
     /// The same for Node, without two passes that take a third of the optimiser's time there and hardly change the code.
     case eventLoop
+    /// For speed, and all of its code may be inlined into Node, as if the two were one module.
+    case inlinedIntoNode
     /// For code that runs on a core or handles much data, but not for each request.
     case size
     /// For start-up and the operator's tools.
@@ -68,6 +70,7 @@ enum Optimization {
                 "-Xllvm", "-sil-disable-pass=release-hoisting", "-Xllvm",
                 "-sil-disable-pass=late-release-hoisting",
             ]
+        case .inlinedIntoNode: ["-cross-module-optimization", "-Xllvm", "-sil-cross-module-serialize-all"]
         case .size: ["-Osize"]
         case .nothing: ["-Onone", "-assert-config", "Release"]
         }
@@ -176,8 +179,7 @@ let package = Package(
                 "CLua", "CShims", "CacheTables", "ClusterProtocol", "Commands", "Durability", "Journal",
                 "Keyspace", "Reactor", "Wire",
             ], for: .speed),
-        module("Platform/Buffers", ["Reactor", "Wire", containers], for: .speed),
-        module("Platform/Locking", ["Hooks"], for: .speed),
+        module("Platform/Links", ["CShims", "ClusterProtocol", "Hooks", "Reactor", "Wire"], for: .speed),
         module(
             "Platform/Service",
             ["CShims", "Commands", "Configuration", "Keyspace", "Reactor", "TLS", containers, logging],
@@ -195,7 +197,11 @@ let package = Package(
         module("Features/Replication", belowFeatures, for: .speed),
         module("Features/Scripting", belowFeatures + ["CLua", hashTrees], for: .speed),
 
-        module("Server/Node", belowFeatures + features + ["Buffers", "Locking"], for: .eventLoop),
+        module(
+            "Server/Buffers", ["Commands", "Hooks", "Keyspace", "Reactor", "Wire", containers], for: .speed),
+        module(
+            "Server/Coordination", hooksAndBelow + ["Buffers", "Cluster", "Scripting"], for: .inlinedIntoNode),
+        module("Server/Node", belowFeatures + features + ["Buffers", "Coordination"], for: .eventLoop),
         module(
             "Server/NodeProgram", belowFeatures + ["Admin", "Monitoring", "Node", "Persistence"],
             for: .nothing),
@@ -218,7 +224,7 @@ let package = Package(
         module(
             "Tools/Proxy",
             [
-                "Access", "CacheTables", "ClusterAdmin", "Commands", "Etcd", "Hooks", "Keyspace",
+                "Access", "CacheTables", "ClusterAdmin", "Commands", "Etcd", "Hooks", "Keyspace", "Links",
                 "Memcached", "Monitoring",
                 "Reactor", "Service", "TLS", "Wire", logging,
             ], for: .speed),
@@ -279,9 +285,10 @@ let package = Package(
         tests("Caching"),
         tests("Cluster"),
         tests("ClusterAdmin"), tests("ClusterProtocol", also: ["ClusterAdmin"]), tests("Commands"),
-        tests("Configuration"), tests("Doctor"), tests("Durability"), tests("Etcd"), tests("FollowPostgres"),
+        tests("Configuration"), tests("Coordination"), tests("Doctor"), tests("Durability"), tests("Etcd"),
+        tests("FollowPostgres"),
         tests("Hooks"),
-        tests("Journal"), tests("Keyspace"), tests("Locking"), tests("Memcached"), tests("Memory"),
+        tests("Journal"), tests("Keyspace"), tests("Links"), tests("Memcached"), tests("Memory"),
         tests("MemoryBudget"),
         tests("Migration"), tests("Monitoring"), tests("Node"), tests("NodeProgram"), tests("Persistence"),
         tests("Placement"), tests("Proxy"), tests("PubSub"), tests("Reactor"), tests("Regions"),

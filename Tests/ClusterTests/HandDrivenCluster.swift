@@ -3,6 +3,7 @@ import Commands
 import Configuration
 import Hooks
 import Keyspace
+import Links
 import Logging
 import Reactor
 import TestSupport

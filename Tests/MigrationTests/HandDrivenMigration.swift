@@ -3,6 +3,7 @@ import Commands
 import Hooks
 import Journal
 import Keyspace
+import Links
 import Logging
 import Reactor
 import TestSupport

@@ -30,7 +30,7 @@ struct CorePubSubTests {
     private func subscribe(_ core: inout CorePubSub, to name: String, bytesMax: Int = .max) -> String {
         var reply = ReplyWriter(version: .v2)
         let command = request("subscribe", name)
-        core.subscribe(0, command.arguments, .channel, bytesMax: bytesMax, reply: &reply)
+        core.subscribe(ConnectionIndex(0), command.arguments, .channel, bytesMax: bytesMax, reply: &reply)
         return text(reply)
     }
 
@@ -39,7 +39,7 @@ struct CorePubSubTests {
         let (first, second) = (subscribe(&core, to: "a"), subscribe(&core, to: "b", bytesMax: 1))
         #expect(first == "*3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1\r\n" && second.hasPrefix("-ERR"))
         #expect(directory.listeningCores == [70] && directory.listeningCoreCount == 1)
-        core.endSubscriptions(of: 0)
+        core.endSubscriptions(of: ConnectionIndex(0))
         #expect(directory.listeningCores.isEmpty && directory.nameCount(.channel) == 0)
     }
 
@@ -92,7 +92,8 @@ struct CorePubSubTests {
         #expect(quiet == [false, true] && actions.count == 2)
         guard case .broadcast(let message) = actions.last else { throw Unexpected() }
         other.receive(message)
-        guard case .request(.disconnect([0])) = other.actions.next() else { throw Unexpected() }
+        guard case .request(.disconnect(let clients)) = other.actions.next() else { throw Unexpected() }
+        #expect(clients == [ConnectionIndex(0)])
     }
 
     private struct Unexpected: Error {}

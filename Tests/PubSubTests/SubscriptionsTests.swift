@@ -1,3 +1,4 @@
+import Hooks
 import PubSub
 import Testing
 
@@ -12,17 +13,17 @@ struct SubscriptionsTests {
                 Int(seed >> 20 % 4), Int(seed >> 30 % 2), SubscriptionKind.allCases[Int(seed >> 40 % 3)]
             )
             if seed >> 62 == 0 {
-                subscriptions.add(client, to: [UInt8(name)], kind)
+                subscriptions.add(ConnectionIndex(client), to: [UInt8(name)], kind)
                 model.insert([client, name, kind.rawValue])
             } else {
-                subscriptions.remove(client, from: [UInt8(name)], kind)
+                subscriptions.remove(ConnectionIndex(client), from: [UInt8(name)], kind)
                 model.remove([client, name, kind.rawValue])
             }
             let expected = (0..<4).filter { model.contains([$0, name, kind.rawValue]) }
             let isSubscriber = model.contains { $0[0] == client }
-            #expect(subscriptions.clients(of: [UInt8(name)], kind).sorted() == expected)
+            #expect(subscriptions.clients(of: [UInt8(name)], kind).map(\.offset).sorted() == expected)
             #expect(subscriptions.has([UInt8(name)], kind) != expected.isEmpty)
-            #expect(subscriptions.allClients.contains(client) == isSubscriber)
+            #expect(subscriptions.allClients.contains(ConnectionIndex(client)) == isSubscriber)
         }
     }
 }

@@ -3,6 +3,7 @@ import Configuration
 import Hooks
 import Journal
 import Keyspace
+import Links
 import Logging
 import Reactor
 import ReplicationProtocol

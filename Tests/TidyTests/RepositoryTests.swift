@@ -19,7 +19,8 @@ import Testing
     @Test func bannedCallsAreNotMade() { expectNone(Rules.bannedCallsAreNotMade(tree.sources)) }
     @Test func nothingIsLeftOver() { expectNone(Rules.nothingIsLeftOver(tree.sources)) }
     @Test func filesAreShort() { expectNone(Rules.filesAreShort(tree.sources)) }
-    @Test func nodeStaysSmall() { expectNone(Rules.nodeStaysSmall(tree.sources)) }
+    @Test func requestPathStaysSmall() { expectNone(Rules.requestPathStaysSmall(tree.sources)) }
+    @Test func hooksServeFeatures() { expectNone(Rules.hooksServeFeatures(tree.sources)) }
     @Test func modulesIntroduceThemselves() { expectNone(Rules.modulesIntroduceThemselves(tree.sources)) }
     @Test func filesAreUsed() {
         expectNone(Rules.filesAreUsed(tree.sources, by: Array(tree.others.values)))

@@ -5,7 +5,8 @@ enum Rules {
     private static let belowFeatures: Set<String> = [
         "CShims", "Wire", "Reactor", "CacheTables", "Keyspace", "Durability", "Commands", "Memcached",
         "ReplicationProtocol",
-        "ClusterProtocol", "Journal", "TLS", "Access", "Configuration", "Service", "Hooks", "BasicContainers",
+        "ClusterProtocol", "Journal", "TLS", "Access", "Configuration", "Service", "Hooks", "Links",
+        "BasicContainers",
         "Logging", "Glibc", "Synchronization",
     ]
     private static let features: Set<String> = [
@@ -22,7 +23,8 @@ enum Rules {
 
     private static let otherImports: [String: Set<String>] = [
         "Scripting": belowFeatures.union(["CLua", "HashTreeCollections"]),
-        "Node": belowFeatures.union(features).union(["Buffers", "Locking"]),
+        "Node": belowFeatures.union(features).union(["Buffers", "Coordination"]),
+        "Coordination": belowFeatures.union(["Buffers", "Cluster", "Scripting"]),
         "NodeProgram": belowFeatures.union(["Admin", "Monitoring", "Node", "Persistence"]),
         "CacheTables": ["Glibc", "Synchronization", "Wire"],
         "Commands": ["CacheTables", "Durability", "Glibc", "Keyspace", "Memcached", "Wire"],
@@ -42,8 +44,10 @@ enum Rules {
             "CLua", "CShims", "CacheTables", "ClusterProtocol", "Commands", "Durability", "Glibc", "Journal",
             "Keyspace", "Reactor", "Synchronization", "Wire",
         ],
-        "Buffers": ["BasicContainers", "Reactor", "Wire"],
-        "Locking": ["Hooks", "Synchronization"],
+        "Links": ["CShims", "ClusterProtocol", "Glibc", "Hooks", "Reactor", "Synchronization", "Wire"],
+        "Buffers": [
+            "BasicContainers", "Commands", "Hooks", "Keyspace", "Reactor", "Synchronization", "Wire",
+        ],
         "Journal": ["Glibc", "Synchronization", "Wire"],
         "Service": [
             "BasicContainers", "CShims", "Commands", "Configuration", "Glibc", "Keyspace", "Logging",
@@ -66,7 +70,8 @@ enum Rules {
         ],
         "Monitoring": ["CMicroHTTP", "Configuration", "Glibc", "Reactor", "Service", "Wire"],
         "Proxy": [
-            "CacheTables", "ClusterAdmin", "Commands", "Etcd", "Glibc", "Hooks", "Keyspace", "Logging",
+            "CacheTables", "ClusterAdmin", "Commands", "Etcd", "Glibc", "Hooks", "Keyspace", "Links",
+            "Logging",
             "Memcached",
             "Monitoring", "Reactor", "Service", "Synchronization", "TLS", "Wire",
         ],
@@ -134,21 +139,22 @@ enum Rules {
         "Persistence/AOF/Writing/AOFState+Write.swift": "a batch is lent to the ring until it is written",
         "Node/Core/Core+Links.swift": "a link's buffer is lent to the ring until its send is over",
         "Node/Features/Core+ReplicaSends.swift": "a buffer is lent to the ring until its send is over",
-        "Hooks/Links/SocketAddress.swift": "the shim writes an address into a string",
-        "Node/Hops/Inbox.swift": "a lock-free stack of retained addresses, on a cache line of its own",
-        "Node/Hops/MailGrid.swift": "an envelope is handed from core to core, owned by one at a time",
-        "Scripting/ShardLoan.swift": "handed from core to core, owned by one at a time",
-        "Scripting/ScriptBatch.swift": "handed from core to core, owned by one at a time",
-        "Hooks/Watch.swift": "each field belongs to one of two cores",
-        "Hooks/ReplyLoans.swift": "values and a reply buffer are lent to the ring until their send is over",
+        "Links/SocketAddress.swift": "the shim writes an address into a string",
+        "Coordination/Mail/Inbox.swift":
+            "a lock-free stack of retained addresses, on a cache line of its own",
+        "Coordination/Mail/MailGrid.swift": "an envelope is handed from core to core, owned by one at a time",
+        "Coordination/Lending/ShardLoan.swift": "handed from core to core, owned by one at a time",
+        "Coordination/Transactions/Watch.swift": "each field belongs to one of two cores",
+        "Buffers/ReplyLoans.swift": "values and a reply buffer are lent to the ring until their send is over",
         "Hooks/SHA1.swift": "OpenSSL's SHA-1 takes buffers",
         "Buffers/BytesIdentity.swift": "the address of a span, which is only compared",
-        "Locking/Fence.swift": "read by other cores while it does not change",
-        "Locking/MultiWrites.swift": "counters on cache lines of their own",
+        "Coordination/Mail/Fence.swift": "read by other cores while it does not change",
+        "Coordination/Locks/MultiWrites.swift": "counters on cache lines of their own",
         "Node/Features/CoreState+PlacementAdapter.swift": "handed from core to core, owned by one at a time",
-        "Node/Hops/HopBatch.swift": "handed from core to core, owned by one at a time",
-        "Node/Ordering/Step.swift": "handed from core to core, owned by one at a time",
-        "Node/Transactions/Transaction.swift": "read by other cores while it does not change",
+        "Coordination/Hops/HopBatch.swift": "handed from core to core, owned by one at a time",
+        "Coordination/Steps/Part.swift": "handed from core to core, owned by one at a time",
+        "Coordination/Steps/Step.swift": "handed from core to core, owned by one at a time",
+        "Coordination/Transactions/Transaction.swift": "read by other cores while it does not change",
         "Node/Hops/ControlCall.swift": "handed from core to core, owned by one at a time",
         "Caching/Tracking/CoreCaching+TrackReads.swift": "handed from core to core, owned by one at a time",
         "ClusterAdmin/Nodes/NodeConnection.swift": "the resolver and socket calls take structs and buffers",
@@ -260,26 +266,39 @@ enum Rules {
         }
     }
 
-    /// Node is the request path. What would take it beyond these is a feature, and belongs in a module of its own.
-    static let nodeLimits = (lines: 15_250, coreFields: 66, coreExtensions: 78)
+    /// What would take the request path beyond these is a feature, and belongs in a module of its own. Lower them after a deletion.
+    static let requestPath: Set = ["Node", "Coordination", "Buffers"]
+    static let requestPathLimits = (lines: 18_300, coreFields: 66, coreExtensions: 78)
 
-    static func nodeStaysSmall(_ sources: [SourceFile]) -> [String] {
-        let node = sources.filter { $0.module == "Node" }
-        let core = node.filter { $0.pathInModule == "Core/CoreState.swift" }.flatMap(\.code)
+    static func requestPathStaysSmall(_ sources: [SourceFile]) -> [String] {
+        let files = sources.filter { requestPath.contains($0.module) }
+        let lines = files.reduce(0) { $0 + $1.text.utf8.count { $0 == UInt8(ascii: "\n") } }
+        let fields = files.filter { $0.pathInModule == "Core/CoreState.swift" }.flatMap(\.code)
+            .count { $0.hasPrefix("    var ") || $0.hasPrefix("    let ") }
+        let extensions = files.count { $0.code.contains("extension CoreState {") }
         return [
-            (
-                node.reduce(0) { $0 + $1.text.utf8.count { $0 == UInt8(ascii: "\n") } }, nodeLimits.lines,
-                "lines"
-            ),
-            (
-                core.count { $0.hasPrefix("    var ") || $0.hasPrefix("    let ") }, nodeLimits.coreFields,
-                "fields of CoreState"
-            ),
-            (
-                node.count { $0.code.contains("extension CoreState {") }, nodeLimits.coreExtensions,
-                "files that extend CoreState"
-            ),
-        ].filter { $0.0 > $0.1 }.map { "Node has \($0.0) \($0.2); the limit is \($0.1)" }
+            (lines, requestPathLimits.lines, "lines"),
+            (fields, requestPathLimits.coreFields, "fields of CoreState"),
+            (extensions, requestPathLimits.coreExtensions, "files that extend CoreState"),
+        ]
+        .filter { $0.0 > $0.1 }.map { "The request path has \($0.0) \($0.2); the limit is \($0.1)" }
+    }
+
+    /// A feature names a type of each file in Hooks, or a file of Hooks does that a feature needs.
+    static func hooksServeFeatures(_ sources: [SourceFile]) -> [String] {
+        var used = Set(sources.filter { features.contains($0.module) }.flatMap(\.code).flatMap(words))
+        var unused = sources.filter { $0.module == "Hooks" && !declaredNames($0).isEmpty }
+        func isUsed(_ file: SourceFile) -> Bool {
+            let types = file.code.compactMap {
+                $0.firstMatch(of: /^\S.*\b(?:struct|class|enum|protocol|typealias) (\w+)/)
+            }
+            return !used.isDisjoint(
+                with: types.isEmpty ? declaredNames(file) : Set(types.map { String($0.1) }))
+        }
+        while let index = unused.firstIndex(where: isUsed) {
+            used.formUnion(unused.remove(at: index).code.flatMap(words))
+        }
+        return unused.map { "\($0.path): no feature uses it, so it belongs to the request path" }
     }
 
     /// A module's main file opens with what lives there and whose core it is.

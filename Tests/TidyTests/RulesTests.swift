@@ -39,17 +39,30 @@ import Testing
                 == 1)
     }
 
-    @Test func aNodeThatHasGrown() {
-        let limits = Rules.nodeLimits
+    @Test func aRequestPathThatHasGrown() {
+        let limits = Rules.requestPathLimits
         let fields = file(
             "Sources/Server/Node/Core/CoreState.swift",
             String(repeating: "    var x = 1\n", count: limits.coreFields + 1))
-        let long = file("Sources/Server/Node/A.swift", String(repeating: "\n", count: limits.lines + 1))
-        let extending = file("Sources/Server/Node/B.swift", "extension CoreState {\n}\n")
-        for sources in [[fields], [long], Array(repeating: extending, count: limits.coreExtensions + 1)] {
-            #expect(Rules.nodeStaysSmall(sources).count == 1)
+        let long = Rules.requestPath.map {
+            file("Sources/Server/\($0)/A.swift", String(repeating: "\n", count: limits.lines / 3 + 1))
         }
-        #expect(Rules.nodeStaysSmall([extending]).isEmpty)
+        let extending = file("Sources/Server/Node/B.swift", "extension CoreState {\n}\n")
+        for sources in [[fields], long, Array(repeating: extending, count: limits.coreExtensions + 1)] {
+            #expect(Rules.requestPathStaysSmall(sources).count == 1)
+        }
+        #expect(Rules.requestPathStaysSmall([extending]).isEmpty)
+    }
+
+    @Test func aFileInHooksThatNoFeatureUses() {
+        let outer = file(
+            "Sources/Platform/Hooks/Outer.swift", "package struct Outer {\n    let inner: Inner\n}")
+        let inner = file("Sources/Platform/Hooks/Inner.swift", "package struct Inner {}")
+        let user = "let outer: Outer"
+        #expect(
+            Rules.hooksServeFeatures([outer, inner, file("Sources/Server/Node/A.swift", user)]).count == 2)
+        #expect(
+            Rules.hooksServeFeatures([outer, inner, file("Sources/Features/Admin/A.swift", user)]).isEmpty)
     }
 
     @Test func unsafeInTheWrongRoom() {

@@ -1,5 +1,6 @@
 import ClusterProtocol
 import Hooks
+import Links
 import Reactor
 
 // What Node asks of the bus. These do nothing on a core other than core 0.

@@ -1,6 +1,7 @@
 import ClusterProtocol
 import Hooks
 import Keyspace
+import Links
 import Logging
 import Reactor
 import Wire

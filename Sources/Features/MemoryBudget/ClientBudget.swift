@@ -9,9 +9,9 @@ package struct ClientBudget {
     /// No client that may be evicted is larger.
     package var largestBytes = 0
     /// The connection whose command is writing its reply at this moment.
-    package var replying: Int?
+    package var replying: ConnectionIndex?
     /// By connection index: pipelined input that waits for the node and is left out of `bytes`.
-    private var backlogs: [Int: Int] = [:]
+    private var backlogs: [ConnectionIndex: Int] = [:]
     /// Their sum.
     package private(set) var backlogBytes = 0
 
@@ -24,10 +24,10 @@ package struct ClientBudget {
     ///
     /// The client is not to blame for it: the node reads ahead, and stops doing so by itself. A publisher's backlog would
     /// otherwise make it larger than each of the subscribers that fill the memory.
-    package mutating func exemptBacklog(_ bytes: Int, of index: Int) -> Int {
+    package mutating func exemptBacklog(_ bytes: Int, of index: ConnectionIndex, atLeast least: Int) -> Int {
         if backlogBytes > 0, let old = backlogs.removeValue(forKey: index) { backlogBytes -= old }
         let exempt = min(bytes, Self.backlogBytesMax - backlogBytes)
-        guard exempt >= OutputAccount.granularity else { return 0 }
+        guard exempt >= least else { return 0 }
         backlogs[index] = exempt
         backlogBytes += exempt
         return exempt

@@ -2,6 +2,7 @@ import Commands
 import Hooks
 import Journal
 import Keyspace
+import Links
 import Logging
 import Reactor
 import Wire

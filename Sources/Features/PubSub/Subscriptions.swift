@@ -1,4 +1,5 @@
 import CacheTables
+import Hooks
 import Wire
 
 /// The three namespaces of subscriptions.
@@ -20,7 +21,7 @@ package enum SubscriptionKind: Int, CaseIterable, Sendable {
 /// The subscriptions of one core's clients. Adding and removing one takes constant time.
 package struct Subscriptions {
     /// The index of a connection on its core.
-    package typealias Client = Int
+    package typealias Client = ConnectionIndex
 
     private struct Subscriber {
         /// Its names, each with its place in that name's list of clients.
@@ -43,18 +44,20 @@ package struct Subscriptions {
     package init() {}
 
     package var isEmpty: Bool { subscriberCount == 0 }
-    package var allClients: [Client] { subscribers.indices.filter { subscribers[$0].bytes > 0 } }
+    package var allClients: [Client] {
+        subscribers.indices.filter { subscribers[$0].bytes > 0 }.map(Client.init)
+    }
 
     /// Returns whether the client is the name's first.
     @discardableResult
     package mutating func add(_ client: Client, to bytes: [UInt8], _ kind: SubscriptionKind) -> Bool {
         let name = SubscriptionName(bytes)
-        while subscribers.count <= client { subscribers.append(Subscriber()) }
-        guard subscribers[client].places[kind][name] == nil else { return false }
+        while subscribers.count <= client.offset { subscribers.append(Subscriber()) }
+        guard subscribers[client.offset].places[kind][name] == nil else { return false }
         let place = Self.append(client, to: &lists[kind][name])
-        if subscribers[client].bytes == 0 { subscriberCount += 1 }
-        subscribers[client].places[kind][name] = place
-        subscribers[client].bytes += bytes.count + Self.overheadBytes
+        if subscribers[client.offset].bytes == 0 { subscriberCount += 1 }
+        subscribers[client.offset].places[kind][name] = place
+        subscribers[client.offset].bytes += bytes.count + Self.overheadBytes
         if kind == .pattern, place == 0 {
             let prefix = NameHash.prefix(of: bytes)
             patternsByPrefix[NameHash(prefix), default: FlatMap()][name] = ()
@@ -67,15 +70,16 @@ package struct Subscriptions {
     @discardableResult
     package mutating func remove(_ client: Client, from bytes: [UInt8], _ kind: SubscriptionKind) -> Bool {
         let name = SubscriptionName(bytes)
-        guard client < subscribers.count, let place = subscribers[client].places[kind][name].take(),
+        guard client.offset < subscribers.count,
+            let place = subscribers[client.offset].places[kind][name].take(),
             let last = lists[kind][name]?.popLast()
         else { return false }
         if last != client {
             lists[kind][name]?[place] = last
-            subscribers[last].places[kind][name] = place
+            subscribers[last.offset].places[kind][name] = place
         }
-        subscribers[client].bytes -= bytes.count + Self.overheadBytes
-        if subscribers[client].bytes == 0 { forget(client) }
+        subscribers[client.offset].bytes -= bytes.count + Self.overheadBytes
+        if subscribers[client.offset].bytes == 0 { forget(client) }
         guard last == client, place == 0 else { return false }
         lists[kind][name] = nil
         if kind == .pattern { removeFromIndex(name) }
@@ -90,7 +94,7 @@ package struct Subscriptions {
 
     /// Frees the tables of a client that has no subscription left.
     private mutating func forget(_ client: Client) {
-        subscribers[client] = Subscriber()
+        subscribers[client.offset] = Subscriber()
         subscriberCount -= 1
         if subscriberCount == 0, subscribers.count > 1024 { subscribers = [] }
     }
@@ -142,11 +146,11 @@ package struct Subscriptions {
     package func has(_ name: [UInt8], _ kind: SubscriptionKind) -> Bool { !clients(of: name, kind).isEmpty }
 
     package func names(_ kind: SubscriptionKind, of client: Client) -> [[UInt8]] {
-        client < subscribers.count ? subscribers[client].places[kind].keys.map(\.bytes) : []
+        client.offset < subscribers.count ? subscribers[client.offset].places[kind].keys.map(\.bytes) : []
     }
 
     package func count(_ kind: SubscriptionKind, of client: Client) -> Int {
-        client < subscribers.count ? subscribers[client].places[kind].count : 0
+        client.offset < subscribers.count ? subscribers[client.offset].places[kind].count : 0
     }
 
     /// The number in a confirmation: channels and patterns count together, shard channels apart.
@@ -157,13 +161,13 @@ package struct Subscriptions {
 
     /// Memory of a client's subscriptions; 0 if it has none.
     package func bytes(of client: Client) -> Int {
-        client < subscribers.count ? subscribers[client].bytes : 0
+        client.offset < subscribers.count ? subscribers[client.offset].bytes : 0
     }
 
     /// `bytes(of:)` with the hash tables that hold them.
     package func memoryBytes(of client: Client) -> Int {
-        guard client < subscribers.count else { return 0 }
-        let subscriber = subscribers[client]
+        guard client.offset < subscribers.count else { return 0 }
+        let subscriber = subscribers[client.offset]
         let indexBytes = subscriber.places[.pattern].count * Self.overheadBytes
         return SubscriptionKind.allCases.reduce(subscriber.bytes + indexBytes) {
             $0 + subscriber.places[$1].capacity * 96

@@ -4,6 +4,7 @@ import Configuration
 import Hooks
 import Journal
 import Keyspace
+import Links
 import Logging
 import Reactor
 import Synchronization

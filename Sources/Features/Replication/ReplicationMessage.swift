@@ -1,6 +1,7 @@
 import Hooks
 import Journal
 import Keyspace
+import Links
 import Reactor
 import ReplicationProtocol
 import Synchronization

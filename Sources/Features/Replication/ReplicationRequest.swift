@@ -1,5 +1,6 @@
 import Hooks
 import Keyspace
+import Links
 import ReplicationProtocol
 
 /// What replication asks of Node.

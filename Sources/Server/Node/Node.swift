@@ -6,8 +6,8 @@
 //   Clients/      HELLO, CLIENT and pauses
 //   Limits/       output limits and `maxmemory-clients`
 //   Dispatch/     from a parsed request to the code that answers it: admission, permissions, routing
-//   Hops/         asking other cores: batches, inboxes, control calls
-//   Ordering/     commands that touch several shards and must look like one: key locks, steps, gathered reads
+//   Hops/         both ends of a hop and of a control call, and reads that are gathered from several shards
+//   Steps/        beginning a step, following its `Stage`, and running its rounds on this shard
 //   Exclusive/    the step in which one core runs scripts on all shards
 //   Transactions/ MULTI, EXEC and WATCH
 //   Blocking/     clients that wait for keys

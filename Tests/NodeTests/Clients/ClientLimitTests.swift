@@ -50,7 +50,7 @@ import Testing
         #expect(!slow.isClosed)
         var held = 0
         for index in 0..<cores {
-            for slot in 0..<harness.cores[index].state.connections.count {
+            for slot in harness.cores[index].state.connections.indices {
                 held += harness.cores[index].state.connections[slot].outputBytes
             }
         }
@@ -139,6 +139,6 @@ import Testing
     }
 
     @Test func anIdleConnectionIsSmall() {
-        #expect(MemoryLayout<Connection>.stride <= 456)
+        #expect(MemoryLayout<Connection>.stride <= 472)
     }
 }

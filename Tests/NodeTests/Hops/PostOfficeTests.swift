@@ -2,6 +2,7 @@ import Hooks
 import Reactor
 import Testing
 
+@testable import Coordination
 @testable import Node
 
 @Suite struct PostOfficeTests {

@@ -63,7 +63,7 @@ final class NodeHarness {
     /// A simulated power cut may end a node in the middle of a transaction, which refers to its step as that does to it.
     deinit {
         for core in 0..<cores.count {
-            for index in 0..<cores[core].state.connections.count {
+            for index in cores[core].state.connections.indices {
                 cores[core].state.connections[index].hold?.step = nil
             }
         }

@@ -1,4 +1,5 @@
 import Commands
+import Coordination
 import Reactor
 import Testing
 

@@ -20,10 +20,10 @@ extension CoreState {
         if effects.isOn, effects.count > 0 { sentences.append("writes are not in the journal") }
         if !closeList.isEmpty || !links.queued.isEmpty { sentences.append("the ring has not been told") }
         for socket in resumeWhenAnswered
-        where isCurrent(socket) && connections[Int(socket.slot)].order.isEmpty {
+        where isCurrent(socket) && connections[socket.index].order.isEmpty {
             sentences.append("connection \(socket.slot) has its answers")
         }
-        for index in 0..<connections.count where connections[index].flags.contains(.open) {
+        for index in connections.indices where connections[index].flags.contains(.open) {
             let flags = connections[index].flags
             if flags.contains(.resuming), !postponed.contains(connections[index].socket) {
                 sentences.append("connection \(index) can go on")

@@ -1,5 +1,6 @@
 import Access
 import Hooks
+import Links
 import Wire
 
 /// The class of a client, as CLIENT LIST TYPE and CLIENT KILL TYPE name it. Monitors are normal.

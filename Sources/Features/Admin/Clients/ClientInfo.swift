@@ -1,4 +1,5 @@
 import Hooks
+import Links
 import Wire
 
 /// What CLIENT KILL and CLIENT LIST select a connection by. Valid on the connection's core, in the turn in which it was made.

@@ -34,10 +34,9 @@ package final class Tracker {
     }
 
     /// A blocked command has run. The keys that it waited for were changed before that; the others, by the command itself.
-    package func awaitReply(toServed waiter: Waiter) {
-        let request = waiter.request
-        for key in waiter.command.keyIndices(in: request.arguments) where !waiter.wait.keys.contains(key) {
-            unansweredKeys.insert(request.arguments[key])
+    package func awaitReply(toServed command: CommandID, _ arguments: Arguments, after wait: Wait) {
+        for key in command.keyIndices(in: arguments) where !wait.keys.contains(key) {
+            unansweredKeys.insert(arguments[key])
         }
     }
 

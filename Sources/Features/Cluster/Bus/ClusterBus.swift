@@ -1,5 +1,6 @@
 import ClusterProtocol
 import Hooks
+import Links
 import Logging
 import Reactor
 import Synchronization

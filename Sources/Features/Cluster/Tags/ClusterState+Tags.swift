@@ -1,6 +1,7 @@
 import CacheTables
 import Commands
 import Hooks
+import Links
 import Reactor
 import Wire
 

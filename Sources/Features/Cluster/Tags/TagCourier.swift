@@ -1,6 +1,7 @@
 import CacheTables
 import ClusterProtocol
 import Hooks
+import Links
 import Wire
 
 /// Sends tag invalidations to the primaries, this node among them, over ordinary client connections. So each is admitted, logged and

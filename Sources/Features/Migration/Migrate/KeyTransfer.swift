@@ -1,6 +1,7 @@
 import Commands
 import Hooks
 import Keyspace
+import Links
 import Wire
 
 /// One MIGRATE in progress. Lives on the core of its connection, which has one at most.

@@ -1,6 +1,7 @@
 import ClusterProtocol
 import Hooks
 import Journal
+import Links
 import Reactor
 import ReplicationProtocol
 

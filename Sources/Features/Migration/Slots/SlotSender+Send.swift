@@ -1,5 +1,6 @@
 import Commands
 import Hooks
+import Links
 import Reactor
 import ReplicationProtocol
 import Wire

@@ -3,6 +3,7 @@ import ClusterProtocol
 import Commands
 import Hooks
 import Journal
+import Links
 import ReplicationProtocol
 import Wire
 

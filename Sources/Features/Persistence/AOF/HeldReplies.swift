@@ -1,7 +1,9 @@
+import Hooks
+
 /// One core's connections whose replies wait for the AOF, and that core's view of the AOF as of its last flush.
 package struct HeldReplies {
-    /// Indices of connections, each once.
-    package var connections: [UInt32] = []
+    /// Each once.
+    package var connections: [ConnectionIndex] = []
     package var acknowledged: Int64 = 0
     package var health = AOFStatus.Health.good
     /// Covers every write that a reply on this core reports or shows.

@@ -3,6 +3,7 @@ import Commands
 import Configuration
 import Hooks
 import Journal
+import Links
 import Logging
 import Reactor
 import Synchronization

@@ -2,6 +2,7 @@ import Configuration
 import Durability
 import Hooks
 import Journal
+import Links
 import ReplicationProtocol
 
 /// PSYNC or SYNC, on its way to the coordinator.

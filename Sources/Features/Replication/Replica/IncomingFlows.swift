@@ -1,4 +1,5 @@
 import Hooks
+import Links
 import ReplicationProtocol
 import Synchronization
 

@@ -1,5 +1,6 @@
 import Configuration
 import Hooks
+import Links
 import ReplicationProtocol
 import Wire
 

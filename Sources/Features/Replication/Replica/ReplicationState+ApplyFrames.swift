@@ -1,5 +1,6 @@
 import Hooks
 import Keyspace
+import Links
 import ReplicationProtocol
 
 // A replica applies frames one batch at a time, as it does a plain stream, and a batch one round at a time. The first core

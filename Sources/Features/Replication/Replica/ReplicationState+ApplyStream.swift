@@ -1,5 +1,6 @@
 import Commands
 import Hooks
+import Links
 import ReplicationProtocol
 import Wire
 

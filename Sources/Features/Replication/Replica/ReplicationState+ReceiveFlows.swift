@@ -1,6 +1,7 @@
 import Commands
 import Hooks
 import Keyspace
+import Links
 import ReplicationProtocol
 import Wire
 

@@ -2,6 +2,7 @@ import Configuration
 import Hooks
 import Journal
 import Keyspace
+import Links
 import Reactor
 import ReplicationProtocol
 import Service

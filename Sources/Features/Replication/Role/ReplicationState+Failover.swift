@@ -1,4 +1,5 @@
 import Hooks
+import Links
 import ReplicationProtocol
 
 /// A FAILOVER under way: pause writes, wait for a replica to catch up, follow it with `PSYNC … FAILOVER`.

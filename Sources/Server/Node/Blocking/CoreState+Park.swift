@@ -1,6 +1,7 @@
 import BasicContainers
 import ClusterProtocol
 import Commands
+import Coordination
 import Hooks
 import Keyspace
 import Reactor
@@ -17,7 +18,8 @@ extension CoreState {
     /// Runs the command once, as any other; the connection's next request waits for the outcome.
     /// - Parameter checkedOwner: in a slot that is being moved, the core that checks whether the keys are still here.
     mutating func attempt(
-        _ index: Int, _ plain: borrowing Call, _ profile: CommandProfile, checkedOwner: CoreID? = nil
+        _ index: ConnectionIndex, _ plain: borrowing Call, _ profile: CommandProfile,
+        checkedOwner: CoreID? = nil
     ) -> Progress {
         guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
         let call = Call(
@@ -28,7 +30,7 @@ extension CoreState {
         // The outcome must be seen even if the client wants no reply.
         let silence = connections[index].flags.intersection(.silenced)
         connections[index].flags.subtract(silence)
-        let start = beginReply(slot: index)
+        let start = beginReply(index)
         _ = checkedOwner.map { hop(index, call, to: $0) } ?? routeMany(index, call, profile)
         connections[index].flags.formUnion(silence)
         if !wantsReply { connections[index].passSilence() }
@@ -42,7 +44,7 @@ extension CoreState {
         } else {
             blocking.attempts[connections[index].socket] = attempt
             connections[index].flags.formUnion([.attempting, .awaitsAnswers])
-            block(slot: index)
+            block(index)
         }
         return .stopAfter
     }
@@ -51,14 +53,14 @@ extension CoreState {
     @inline(never)
     mutating func concludeAttempt(_ socket: SocketID, ticket: UInt32, with reply: RawSpan, or wait: Wait?) {
         guard let attempt = blocking.attempts.removeValue(forKey: socket) else { return }
-        connections[Int(socket.slot)].flags.remove(.attempting)
+        connections[socket.index].flags.remove(.attempting)
         fulfil(socket, ticket: ticket, with: attempt.wantsReply ? reply : RawSpan())
         guard let wait else { return unblock(socket) }
-        park(Int(socket.slot), attempt, wait)
-        enforceLimits(Int(socket.slot))
+        park(socket.index, attempt, wait)
+        enforceLimits(socket.index)
     }
 
-    private mutating func park(_ index: Int, _ attempt: Waiter.Attempt, _ wait: Wait) {
+    private mutating func park(_ index: ConnectionIndex, _ attempt: Waiter.Attempt, _ wait: Wait) {
         guard !connections[index].isLeaving else { return }
         var cores: [CoreID] = []
         for key in wait.keys where cores.count < coreCount {
@@ -75,7 +77,7 @@ extension CoreState {
         if waiter.deadline != nil { blocking.timed.insert(waiter, at: placeAmongTimed(waiter)) }
         for core in cores { if core == id { enqueue(waiter) } else { tell(core) { $0.enqueue(waiter) } } }
         connections[index].flags.insert(.awaitsKeys)
-        blockOpenEnded(slot: index)
+        blockOpenEnded(index)
         if let error = obstacle(to: waiter) { endWait(of: waiter.socket, .error(error)) }
     }
 
@@ -106,7 +108,7 @@ extension CoreState {
 
     /// The connection is being closed.
     mutating func abandonWait(of socket: SocketID) {
-        guard connections[Int(socket.slot)].flags.contains(anyOf: [.attempting, .awaitsKeys]) else { return }
+        guard connections[socket.index].flags.contains(anyOf: [.attempting, .awaitsKeys]) else { return }
         blocking.attempts[socket] = nil
         endWait(of: socket, .clientLeft)
     }
@@ -118,7 +120,7 @@ extension CoreState {
         case .error(let text):
             reply.error(text)
             statistics.noteError(reply: reply.buffer.bytes)
-        case .clientLeft: if isCurrent(waiter.socket) { closeAfterReply(slot: Int(waiter.socket.slot)) }
+        case .clientLeft: if isCurrent(waiter.socket) { closeAfterReply(waiter.socket.index) }
         }
         finishWait(waiter, reply: reply.buffer.bytes, servedBy: nil)
     }
@@ -133,10 +135,13 @@ extension CoreState {
             if core == id { dequeue(waiter) } else { tell(core, isQuiet: true) { $0.dequeue(waiter) } }
         }
         guard isCurrent(waiter.socket) else { return }
-        let index = Int(waiter.socket.slot)
+        let index = waiter.socket.index
         connections[index].flags.remove(.awaitsKeys)
-        if server != nil, waiter.isWrite { noteWrite(slot: index) }
-        if server != nil { tracker(of: index)?.awaitReply(toServed: waiter) }
+        if server != nil, waiter.isWrite { noteWrite(index) }
+        let request = waiter.request
+        if server != nil {
+            tracker(of: index)?.awaitReply(toServed: waiter.command, request.arguments, after: waiter.wait)
+        }
         let ticket = connections[index].order.await(isWanted: waiter.wantsReply)
         fulfil(waiter.socket, ticket: ticket, with: reply)
         sendDeferredMessages(of: index)
@@ -145,7 +150,7 @@ extension CoreState {
 
     /// Whether some core is running the connection's blocked command. What that publishes may come here before its reply.
     @inline(__always)
-    func isBeingServed(_ index: Int) -> Bool {
+    func isBeingServed(_ index: ConnectionIndex) -> Bool {
         connections[index].flags.contains(.awaitsKeys)
             && blocking.waiters[connections[index].socket]?.isClaimed == true
     }
@@ -181,7 +186,7 @@ extension CoreState {
         if cluster.isOn {
             let copy = waiter.request
             let slot = Slot.of(key: copy.arguments[waiter.wait.keys.lowerBound])
-            var request = request(Int(waiter.socket.slot), slot, isWrite: waiter.isWrite)
+            var request = request(waiter.socket.index, slot, isWrite: waiter.isWrite)
             request.isAsking = true
             if case .refuse(let error) = cluster.routes.table.verdict(on: request) { return error }
         }
@@ -204,7 +209,7 @@ extension CoreState {
 
 extension Connection.Flags {
     /// The next reply that arrives for it is that of a blocking command's first attempt.
-    static var attempting: Self { Self(rawValue: 1 << 48) }
+    static var attempting: Self { Self(.attempting) }
     /// Has a `Waiter`.
-    static var awaitsKeys: Self { Self(rawValue: 1 << 49) }
+    static var awaitsKeys: Self { Self(.awaitsKeys) }
 }

@@ -1,7 +1,9 @@
 import ClusterProtocol
 import Commands
+import Coordination
 import Hooks
 import Keyspace
+import Links
 import Wire
 
 // Blocking commands on the core of their keys: who waits for which key, and serving them after a write.
@@ -193,7 +195,7 @@ extension CoreState {
         }
         tell(waiter.origin) {
             if $0.blocking.waiters[waiter.socket] != nil {
-                $0.sendDeferredMessages(of: Int(waiter.socket.slot))
+                $0.sendDeferredMessages(of: waiter.socket.index)
             }
         }
         for core in waiter.cores where outcome == .wasMissed {

@@ -1,11 +1,12 @@
 import BasicContainers
 import Commands
+import Coordination
 import Hooks
 import Wire
 
 extension CoreState {
     /// CLIENT UNBLOCK client-id [TIMEOUT | ERROR]
-    mutating func clientUnblock(_ index: Int, _ call: borrowing Call) -> Progress {
+    mutating func clientUnblock(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         let count = call.arguments.count
         let isError = count == 4 && call.arguments[3].spells("error")
         guard count <= 4 else {
@@ -24,7 +25,7 @@ extension CoreState {
         }
         let ending: Waiter.Ending =
             isError ? .error("UNBLOCKED client unblocked via CLIENT UNBLOCK") : .timeout
-        return askAllCores(slot: index) { state in
+        return askAllCores(for: index) { state in
             state.unblockClient(client, ending)
         } finish: { _, answers, reply in
             reply.integer(answers.contains(true) ? 1 : 0)
@@ -32,7 +33,7 @@ extension CoreState {
     }
 
     private mutating func unblockClient(_ client: Int64, _ ending: Waiter.Ending) -> Bool {
-        for index in 0..<connections.count
+        for index in connections.indices
         where connections[index].id == client && connections[index].flags.contains(.openEnded) {
             let socket = connections[index].socket
             return endWait(of: socket, ending) || replication.cutWaitShort(of: socket)

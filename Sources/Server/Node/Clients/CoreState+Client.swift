@@ -1,43 +1,46 @@
 import Admin
 import Commands
+import Hooks
 
 extension CoreState {
     /// CLIENT: connections seen from outside. What concerns others asks all cores.
-    mutating func performClient(_ slot: Int, _ command: SubcommandID, _ call: borrowing Call) -> Progress {
+    mutating func performClient(_ index: ConnectionIndex, _ command: SubcommandID, _ call: borrowing Call)
+        -> Progress
+    {
         switch command {
-        case .clientList: return clientList(slot, call)
-        case .clientKill: return clientKill(slot, call)
-        case .clientPause: return clientPause(slot, call)
-        case .clientUnpause: return changeAllCores(slot) { $0.endPause() }
-        case .clientInfo: return clientInfo(slot)
-        case .clientID: connections[slot].reply.integer(Int(connections[slot].id))
+        case .clientList: return clientList(index, call)
+        case .clientKill: return clientKill(index, call)
+        case .clientPause: return clientPause(index, call)
+        case .clientUnpause: return changeAllCores(index) { $0.endPause() }
+        case .clientInfo: return clientInfo(index)
+        case .clientID: connections[index].reply.integer(Int(connections[index].id))
         case .clientSetName, .clientSetInfo:
-            guard let label = ClientLabel(call.arguments, reply: &connections[slot].reply) else { break }
-            setLabel(label, of: slot)
-            connections[slot].reply.ok()
+            guard let label = ClientLabel(call.arguments, reply: &connections[index].reply) else { break }
+            setLabel(label, of: index)
+            connections[index].reply.ok()
         case .clientGetName:
-            let name = connections[slot].identity?.name ?? []
+            let name = connections[index].identity?.name ?? []
             if name.isEmpty {
-                connections[slot].reply.null()
+                connections[index].reply.null()
             } else {
-                connections[slot].reply.bulk(name.span.raw)
+                connections[index].reply.bulk(name.span.raw)
             }
         case .clientCapa:
             if SmallCommands.namesRedirect(call.arguments) {
-                connections[slot].flags.insert(.followsRedirects)
+                connections[index].flags.insert(.followsRedirects)
             }
-            connections[slot].reply.ok()
-        case .clientImportSource: SmallCommands.importSource(call.arguments, reply: &connections[slot].reply)
-        case .clientReply: clientReply(slot, call)
-        case .clientNoEvict: switchFlag(slot, call, .noEvict)
-        case .clientNoTouch: switchFlag(slot, call, .noTouch)
-        case .clientGetRedir, .clientTrackingInfo: return performTracking(slot, command, call)
-        default: CommandReply.help(of: .client, reply: &connections[slot].reply)
+            connections[index].reply.ok()
+        case .clientImportSource: SmallCommands.importSource(call.arguments, reply: &connections[index].reply)
+        case .clientReply: clientReply(index, call)
+        case .clientNoEvict: switchFlag(index, call, .noEvict)
+        case .clientNoTouch: switchFlag(index, call, .noTouch)
+        case .clientGetRedir, .clientTrackingInfo: return performTracking(index, command, call)
+        default: CommandReply.help(of: .client, reply: &connections[index].reply)
         }
         return .goOn
     }
 
-    private mutating func clientPause(_ index: Int, _ call: borrowing Call) -> Progress {
+    private mutating func clientPause(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         guard let request = ClientPause(call.arguments, at: now, reply: &connections[index].reply) else {
             return .goOn
         }
@@ -50,7 +53,7 @@ extension CoreState {
     }
 
     /// Replaces the whole identity: Swift 6.3 leaks the old value of `connections[index].identity?.name = new`.
-    mutating func setLabel(_ label: ClientLabel, of index: Int) {
+    mutating func setLabel(_ label: ClientLabel, of index: ConnectionIndex) {
         var identity = connections[index].identity ?? ConnectionIdentity()
         switch label {
         case .name(let word): identity.name = word
@@ -61,37 +64,41 @@ extension CoreState {
     }
 
     /// Makes room for what a client says of itself.
-    mutating func identify(_ index: Int) {
+    mutating func identify(_ index: ConnectionIndex) {
         if connections[index].identity == nil { connections[index].identity = ConnectionIdentity() }
     }
 
     /// CLIENT REPLY ON | OFF | SKIP. Only ON has a reply; SKIP also takes away that of the next command.
-    private mutating func clientReply(_ slot: Int, _ call: borrowing Call) {
+    private mutating func clientReply(_ index: ConnectionIndex, _ call: borrowing Call) {
         let mode = call.arguments[2]
         if mode.spells("on") {
-            if !connections[slot].flags.contains(.closingAfterExecuting) {
-                connections[slot].flags.subtract([.replyOff, .replySkipThis])
+            if !connections[index].flags.contains(.closingAfterExecuting) {
+                connections[index].flags.subtract([.replyOff, .replySkipThis])
             }
-            connections[slot].reply.ok()
+            connections[index].reply.ok()
         } else if mode.spells("off") {
-            connections[slot].flags.insert(.replyOff)
+            connections[index].flags.insert(.replyOff)
         } else if mode.spells("skip") {
-            if !connections[slot].flags.contains(.replyOff) { connections[slot].flags.insert(.replySkipNext) }
+            if !connections[index].flags.contains(.replyOff) {
+                connections[index].flags.insert(.replySkipNext)
+            }
         } else {
-            connections[slot].reply.syntaxError()
+            connections[index].reply.syntaxError()
         }
     }
 
     /// CLIENT NO-EVICT, CLIENT NO-TOUCH: ON | OFF
-    private mutating func switchFlag(_ slot: Int, _ call: borrowing Call, _ flag: Connection.Flags) {
+    private mutating func switchFlag(
+        _ index: ConnectionIndex, _ call: borrowing Call, _ flag: Connection.Flags
+    ) {
         let mode = call.arguments[2]
         if mode.spells("on") {
-            connections[slot].flags.insert(flag)
+            connections[index].flags.insert(flag)
         } else if mode.spells("off") {
-            connections[slot].flags.remove(flag)
+            connections[index].flags.remove(flag)
         } else {
-            return connections[slot].reply.syntaxError()
+            return connections[index].reply.syntaxError()
         }
-        connections[slot].reply.ok()
+        connections[index].reply.ok()
     }
 }

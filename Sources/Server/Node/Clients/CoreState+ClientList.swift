@@ -1,6 +1,7 @@
 import Access
 import Admin
 import Commands
+import Coordination
 import Hooks
 
 // Connections as other clients see them: CLIENT INFO, LIST and KILL.
@@ -8,7 +9,7 @@ extension CoreState {
     private typealias Listing = ClientListing<WatchList.Key>
 
     /// CLIENT INFO
-    mutating func clientInfo(_ index: Int) -> Progress {
+    mutating func clientInfo(_ index: ConnectionIndex) -> Progress {
         let line = Listing.Line(info(of: index), watched: watched(index).keys)
         if !line.watched.isEmpty { return list(index, ClientFilter(id: line.id)) }
         let text = line.text
@@ -17,24 +18,24 @@ extension CoreState {
     }
 
     /// CLIENT LIST
-    mutating func clientList(_ index: Int, _ call: borrowing Call) -> Progress {
+    mutating func clientList(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         filter(index, call).map { list(index, $0) } ?? .goOn
     }
 
-    private mutating func filter(_ index: Int, _ call: borrowing Call) -> ClientFilter? {
+    private mutating func filter(_ index: ConnectionIndex, _ call: borrowing Call) -> ClientFilter? {
         ClientFilter(
             call.arguments, users: tuning.access.users, databaseCount: tuning.databases,
             reply: &connections[index].reply)
     }
 
-    private func passes(_ index: Int, _ filter: ClientFilter) -> Bool {
+    private func passes(_ index: ConnectionIndex, _ filter: ClientFilter) -> Bool {
         filter.matches(traits(of: index)) { info(of: index) }
     }
 
-    private mutating func list(_ index: Int, _ selection: ClientFilter) -> Progress {
+    private mutating func list(_ index: ConnectionIndex, _ selection: ClientFilter) -> Progress {
         guard node.placement.beginSearch() else { return postpone(index) }
         let spared = selection.sparesAsker ? connections[index].id : nil
-        return askAllCores(slot: index) { state -> Listing in
+        return askAllCores(for: index) { state -> Listing in
             let chosen = state.shownClients.filter {
                 state.passes($0, selection) && state.connections[$0].id != spared
             }
@@ -58,7 +59,7 @@ extension CoreState {
             }
         case .stillWatches(let clients):
             let keys = Dictionary(uniqueKeysWithValues: clients.map { ($0.id, $0.watched) })
-            for index in 0..<connections.count {
+            for index in connections.indices {
                 let id = connections[index].id
                 if let then = keys[id], watched(index).keys == then { ids.insert(id) }
             }
@@ -67,13 +68,13 @@ extension CoreState {
     }
 
     /// CLIENT KILL
-    mutating func clientKill(_ index: Int, _ call: borrowing Call) -> Progress {
+    mutating func clientKill(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         guard let filter = filter(index, call) else { return .goOn }
         guard node.placement.beginSearch() else { return postpone(index) }
         let (asker, origin) = (connections[index].socket, id)
         // Inside EXEC the client holds keys, so waiting for all writes would deadlock.
         let isExecuting = connections[index].flags.contains(.executing)
-        return askAllCores(slot: index, settlesWrites: !isExecuting) { state -> Int in
+        return askAllCores(for: index, settlesWrites: !isExecuting) { state -> Int in
             let matching = state.shownClients.filter { state.passes($0, filter) }
             let killed = matching.map { state.connections[$0].socket }.filter {
                 state.id != origin || $0 != asker
@@ -85,7 +86,7 @@ extension CoreState {
             // The asker is closed last, after its reply.
             let dies =
                 !filter.sparesAsker && state.isCurrent(asker) && state.passes(index, filter)
-            if dies { state.closeAfterReply(slot: index) }
+            if dies { state.closeAfterReply(index) }
             filter.write(killed: counts.reduce(dies ? 1 : 0, +), to: &reply)
         }
     }
@@ -93,21 +94,21 @@ extension CoreState {
     // MARK: Describing
 
     /// The connections that are in use and not closing.
-    private var shownClients: [Int] {
-        (0..<connections.count).filter { connections[$0].flags.contains(.counted) }
+    private var shownClients: [ConnectionIndex] {
+        connections.indices.filter { connections[$0].flags.contains(.counted) }
     }
 
     /// The connection's line of CLIENT LIST, without its line feed.
-    func clientDescription(_ index: Int) -> String { info(of: index).description }
+    func clientDescription(_ index: ConnectionIndex) -> String { info(of: index).description }
 
-    func peerAddress(_ index: Int) -> String { clientSocket(index).peerAddress }
+    func peerAddress(_ index: ConnectionIndex) -> String { clientSocket(index).peerAddress }
 
-    private func clientSocket(_ index: Int) -> ClientSocket {
+    private func clientSocket(_ index: ConnectionIndex) -> ClientSocket {
         ClientSocket(
             descriptor: connections[index].descriptor, isUnix: connections[index].flags.contains(.unixSocket))
     }
 
-    private func traits(of index: Int) -> ClientTraits {
+    private func traits(of index: ConnectionIndex) -> ClientTraits {
         let flags = connections[index].flags
         let kind: ClientKind =
             flags.contains(.primaryLink)
@@ -118,7 +119,7 @@ extension CoreState {
             ageSeconds: connections[index].ageSeconds(at: now), socket: clientSocket(index))
     }
 
-    private func info(of index: Int) -> ClientInfo {
+    private func info(of index: ConnectionIndex) -> ClientInfo {
         let (flags, socket, identity) = (
             connections[index].flags, connections[index].socket, connections[index].identity
         )

@@ -6,10 +6,10 @@ import Hooks
 // Who the client is, and which dialect it wants. On the connection's core.
 extension CoreState {
     /// AUTH [username] password
-    mutating func auth(_ slot: Int, _ call: borrowing Call) {
+    mutating func auth(_ index: ConnectionIndex, _ call: borrowing Call) {
         switch call.arguments.count {
         case 2 where tuning.access.users.defaultUser.needsNoPassword:
-            connections[slot].reply.error(
+            connections[index].reply.error(
                 """
                 ERR AUTH <password> called without any password configured for the default user. \
                 Are you sure your configuration is correct?
@@ -17,15 +17,15 @@ extension CoreState {
         case 2, 3:
             let last = call.arguments.count - 1
             let name = last == 1 ? User.defaultName : call.arguments[1].copied()
-            if logIn(slot, name: name, password: call.arguments[last].copied()) {
-                connections[slot].reply.ok()
+            if logIn(index, name: name, password: call.arguments[last].copied()) {
+                connections[index].reply.ok()
             }
-        default: connections[slot].reply.syntaxError()
+        default: connections[index].reply.syntaxError()
         }
     }
 
     /// HELLO
-    mutating func hello(_ index: Int, _ call: borrowing Call) {
+    mutating func hello(_ index: ConnectionIndex, _ call: borrowing Call) {
         let command = HelloCommand(call.arguments)
         for option in command.options {
             switch option {

@@ -1,23 +1,24 @@
 import Commands
-import Service
+import Hooks
 import Keyspace
 import Reactor
+import Service
 
 extension CoreState {
     /// Whether a pause can hold a client's command. CLIENT never waits: it ends the pause.
-    func isPausable(_ index: Int, _ command: CommandID) -> Bool {
+    func isPausable(_ index: ConnectionIndex, _ command: CommandID) -> Bool {
         command != .client && connections[index].flags.isDisjoint(with: [.executing, .replicationLink])
     }
 
-    mutating func waitForEndOfPause(_ index: Int, _ command: CommandID) -> Progress {
+    mutating func waitForEndOfPause(_ index: ConnectionIndex, _ command: CommandID) -> Progress {
         connections[index].flags.insert(.paused)
         connections[index].lastCommand = StatIndex(command)
-        if pause.isTimed || pause.isForGood { blockOpenEnded(slot: index) } else { block(slot: index) }
+        if pause.isTimed || pause.isForGood { blockOpenEnded(index) } else { block(index) }
         return .stopBefore
     }
 
     /// For an admitted command that a pause treats as a write although it is none. Makes the client wait if so.
-    mutating func mustPause(_ index: Int, _ command: CommandID, _ flags: CommandFlags) -> Bool {
+    mutating func mustPause(_ index: ConnectionIndex, _ command: CommandID, _ flags: CommandFlags) -> Bool {
         pause.holds(flags) && isPausable(index, command) && waitForEndOfPause(index, command) == .stopBefore
     }
 
@@ -60,8 +61,8 @@ extension CoreState {
     /// again.
     private mutating func letPausedGo() {
         var paused: [(since: Int64, socket: SocketID)] = []
-        for slot in 0..<connections.count where connections[slot].flags.contains(.paused) {
-            paused.append((connections[slot].lastActiveAt, connections[slot].socket))
+        for index in connections.indices where connections[index].flags.contains(.paused) {
+            paused.append((connections[index].lastActiveAt, connections[index].socket))
         }
         for one in paused.sorted(by: { $0.since < $1.since }) { unblock(one.socket) }
     }

@@ -1,49 +1,52 @@
+import Hooks
 import Reactor
 
 extension CoreState {
     /// Later requests of the connection wait in its carry buffer.
-    mutating func block(slot: Int) { connections[slot].flags.formUnion([.blocked, .stepping]) }
+    mutating func block(_ index: ConnectionIndex) {
+        connections[index].flags.formUnion([.blocked, .stepping])
+    }
 
     /// The request at hand, and all behind it, wait until everything asked before has been answered.
-    mutating func stopUntilAnswered(_ slot: Int) -> Progress {
-        block(slot: slot)
-        connections[slot].flags.insert(.awaitsAnswers)
-        resumeWhenAnswered.append(connections[slot].socket)
+    mutating func stopUntilAnswered(_ index: ConnectionIndex) -> Progress {
+        block(index)
+        connections[index].flags.insert(.awaitsAnswers)
+        resumeWhenAnswered.append(connections[index].socket)
         return .stopBefore
     }
 
     /// The connection goes on with what it carries, later in this turn.
     mutating func unblock(_ socket: SocketID) {
         guard isCurrent(socket) else { return }
-        let slot = Int(socket.slot)
-        connections[slot].flags.subtract([.blocked, .paused, .openEnded, .awaitsAnswers])
-        goOn(slot: slot)
+        let index = socket.index
+        connections[index].flags.subtract([.blocked, .paused, .openEnded, .awaitsAnswers])
+        goOn(index)
     }
 
     /// So many replies wait to be sent that making more would only fill memory.
-    mutating func throttle(slot: Int) {
+    mutating func throttle(_ index: ConnectionIndex) {
         // Others wait for its keys: it goes on, whether it reads or not.
-        guard !connections[slot].flags.contains(.executing) else { return }
-        connections[slot].flags.insert(.throttled)
-        limitCarry(slot)
+        guard !connections[index].flags.contains(.executing) else { return }
+        connections[index].flags.insert(.throttled)
+        limitCarry(index)
     }
 
     /// The client has read enough to be worked for again.
-    mutating func endThrottle(slot: Int) {
-        connections[slot].flags.remove(.throttled)
-        goOn(slot: slot)
+    mutating func endThrottle(_ index: ConnectionIndex) {
+        connections[index].flags.remove(.throttled)
+        goOn(index)
     }
 
     /// For `timeout` its silence begins now. Who is paused again keeps its place among the others.
-    mutating func noteResumed(slot: Int) {
-        guard !connections[slot].flags.contains(.paused) else { return }
-        connections[slot].lastActiveAt = now.rawValue
+    mutating func noteResumed(_ index: ConnectionIndex) {
+        guard !connections[index].flags.contains(.paused) else { return }
+        connections[index].lastActiveAt = now.rawValue
     }
 
     /// The request at hand, and all behind it, go on in the next turn.
-    mutating func postpone(_ slot: Int) -> Progress {
-        connections[slot].flags.insert(.resuming)
-        postponed.append(connections[slot].socket)
+    mutating func postpone(_ index: ConnectionIndex) -> Progress {
+        connections[index].flags.insert(.resuming)
+        postponed.append(connections[index].socket)
         return .stopBefore
     }
 
@@ -57,17 +60,17 @@ extension CoreState {
     }
 
     /// There is no time left for the request at hand in this turn.
-    mutating func putOff(_ slot: Int) {
+    mutating func putOff(_ index: ConnectionIndex) {
         slice.hasLeftWork = true
-        _ = postpone(slot)
+        _ = postpone(index)
     }
 
     /// The connection goes on with what it carries, unless something else is in its way.
-    mutating func goOn(slot: Int) {
-        guard connections[slot].flags.isDisjoint(with: .waiting) else { return }
-        connections[slot].flags.insert(.resuming)
-        resumeList.append(connections[slot].socket)
-        addToFlushList(slot: slot)
+    mutating func goOn(_ index: ConnectionIndex) {
+        guard connections[index].flags.isDisjoint(with: .waiting) else { return }
+        connections[index].flags.insert(.resuming)
+        resumeList.append(connections[index].socket)
+        addToFlushList(index)
     }
 
     /// Unblocks the connections whose earlier requests have all been answered by now.
@@ -75,7 +78,7 @@ extension CoreState {
         guard !resumeWhenAnswered.isEmpty else { return }
         var waiting: [SocketID] = []
         for socket in resumeWhenAnswered where isCurrent(socket) {
-            if connections[Int(socket.slot)].order.isEmpty { unblock(socket) } else { waiting.append(socket) }
+            if connections[socket.index].order.isEmpty { unblock(socket) } else { waiting.append(socket) }
         }
         resumeWhenAnswered = waiting
     }
@@ -97,16 +100,16 @@ extension Core where Ring: ~Copyable {
                     late.append(socket)
                     continue
                 }
-                let slot = Int(socket.slot)
-                state.connections[slot].flags.remove(.resuming)
-                if state.connections[slot].flags.contains(.executing) { _ = state.continueExecuting(slot) }
-                state.addToFlushList(slot: slot)
-                if state.connections[slot].flags.isDisjoint(with: .refusing),
-                    !state.connections[slot].carry.isEmpty
+                let index = socket.index
+                state.connections[index].flags.remove(.resuming)
+                if state.connections[index].flags.contains(.executing) { _ = state.continueExecuting(index) }
+                state.addToFlushList(index)
+                if state.connections[index].flags.isDisjoint(with: .refusing),
+                    !state.connections[index].carry.isEmpty
                 {
-                    executeCarried(slot: slot)
+                    executeCarried(index)
                 }
-                state.noteResumed(slot: slot)
+                state.noteResumed(index)
             }
             state.deliverToSelf()
             state.unblockAnswered()

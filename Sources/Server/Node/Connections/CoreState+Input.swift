@@ -1,4 +1,5 @@
 import Buffers
+import Hooks
 import Reactor
 import Wire
 
@@ -7,29 +8,29 @@ extension CoreState {
     /// Notes that bytes came. Returns false if they are for nobody: the connection is being closed.
     @inline(__always)
     mutating func noteReceived(_ socket: SocketID, bytes: Int) -> Bool {
-        let slot = Int(socket.slot)
-        guard slot < connections.count, connections[slot].socket == socket,
-            !connections[slot].flags.contains(.closing)
+        let index = socket.index
+        guard index.offset < connections.count, connections[index].socket == socket,
+            !connections[index].flags.contains(.closing)
         else { return false }
         pacing.noteReceived(from: socket)
-        connections[slot].lastActiveAt = now.rawValue
+        connections[index].lastActiveAt = now.rawValue
         statistics.counters.bytesReceived &+= UInt64(bytes)
         statistics.counters.receives &+= 1
         return true
     }
 
     /// A connection that waits or trickles may carry so much and no more.
-    mutating func limitCarry(_ slot: Int) {
-        if isPrimaryLink(slot) { return }
-        enforceLimits(slot)
-        let count = connections[slot].carry.count
-        let flags = connections[slot].flags
+    mutating func limitCarry(_ index: ConnectionIndex) {
+        if isPrimaryLink(index) { return }
+        enforceLimits(index)
+        let count = connections[index].carry.count
+        let flags = connections[index].flags
         if flags.contains(.throttled), !flags.contains(.shared),
-            count > max(tuning.blockedCarryLimit, connections[slot].outputBytes)
+            count > max(tuning.blockedCarryLimit, connections[index].outputBytes)
         {
             // What it asks takes more room by now than what it does not read: most replies are shorter than their requests.
-            connections[slot].patience = UInt32(clamping: (connections[slot].outputBytes + count) >> 10)
-            return endThrottle(slot: slot)
+            connections[index].patience = UInt32(clamping: (connections[index].outputBytes + count) >> 10)
+            return endThrottle(index)
         }
         // While it is blocked the peer's window fills instead. Not so for one that is throttled: many clients write all of a
         // pipeline before they read, and would never get there. Nor while it must be seen whether the client leaves.
@@ -44,44 +45,44 @@ extension CoreState {
             ? tuning.queryBufferLimit : CoreTuning.unauthenticatedQueryBufferLimit
         if count > limit, !mayPause {
             statistics.counters.queryBufferLimitDisconnections += 1
-            return requestClose(connections[slot].socket)
+            return requestClose(connections[index].socket)
         }
         let isPaused = flags.contains(.receivePaused)
         let most = isPaused ? tuning.blockedCarryLimit / 2 : tuning.blockedCarryLimit
-        if count == 0 { connections[slot].flags.remove(.receivesBulk) }
+        if count == 0 { connections[index].flags.remove(.receivesBulk) }
         let mustPause = mayPause && count > (flags.contains(.receivesBulk) ? BulkInput.bytesMin : most)
         guard mustPause != isPaused, !flags.contains(.peerClosed) else { return }
-        connections[slot].flags.formSymmetricDifference(.receivePaused)
-        receiveList.append(ReceiveChange(socket: connections[slot].socket, isPause: mustPause))
+        connections[index].flags.formSymmetricDifference(.receivePaused)
+        receiveList.append(ReceiveChange(socket: connections[index].socket, isPause: mustPause))
     }
 
     /// Bytes of a connection that cannot be executed now. Much at once is part of a large request or of a long pipeline, which
     /// grows into a buffer that has been large before; little goes where it takes little.
-    mutating func carry(_ bytes: RawSpan, slot: Int) {
+    mutating func carry(_ bytes: RawSpan, for index: ConnectionIndex) {
         if bytes.byteCount >= CoreTuning.carryWorthPooling,
-            connections[slot].carry.capacity < CoreTuning.carryWorthPooling, let buffer = bufferPool.lend()
+            connections[index].carry.capacity < CoreTuning.carryWorthPooling, let buffer = bufferPool.lend()
         {
-            connections[slot].carry.move(into: buffer)
+            connections[index].carry.move(into: buffer)
         }
-        connections[slot].carry.append(bytes)
+        connections[index].carry.append(bytes)
     }
 
     /// Receives straight into a connection's query buffer.
     mutating func receive(upTo count: Int, from socket: SocketID, _ ring: inout some RingDriver & ~Copyable)
         -> Int
     {
-        connections[Int(socket.slot)].carry.receive(upTo: count, from: socket, &ring, pool: &bufferPool)
+        connections[socket.index].carry.receive(upTo: count, from: socket, &ring, pool: &bufferPool)
     }
 
     /// Gives up the beginning of a request if it still lies at the end of `bytes`, and may be parsed there. Returns its length.
-    mutating func dropCarry(ifEndOf bytes: RawSpan, slot: Int) -> Int? {
-        guard connections[slot].flags.isDisjoint(with: .refusing), connections[slot].carry.isEnd(of: bytes)
+    mutating func dropCarry(ifEndOf bytes: RawSpan, for index: ConnectionIndex) -> Int? {
+        guard connections[index].flags.isDisjoint(with: .refusing), connections[index].carry.isEnd(of: bytes)
         else { return nil }
-        let count = connections[slot].carry.count
+        let count = connections[index].carry.count
         var buffer = ByteBuffer()
-        _ = connections[slot].carry.moveOut(to: &buffer)
+        _ = connections[index].carry.moveOut(to: &buffer)
         recycle(carried: buffer)
-        connections[slot].parser.reset()
+        connections[index].parser.reset()
         return count
     }
 

@@ -1,10 +1,11 @@
 import Access
 import Admin
-import Buffers
 import BasicContainers
+import Buffers
 import Commands
 import Glibc
 import Hooks
+import Links
 import MemoryBudget
 import Reactor
 import Service
@@ -21,16 +22,16 @@ extension Core where Ring: ~Copyable {
         acceptPacing.noteAccepted()
         state.open(event.socket, descriptor: descriptor, through: origin)
         if ListenerIndex.isTLS(Int(event.count)) {
-            state.connections[Int(event.socket.slot)].flags.insert(.tls)
+            state.connections[event.socket.index].flags.insert(.tls)
         }
         if state.node.connections > state.tuning.maxClients { makeRoom() }
-        if state.letIn(Int(event.socket.slot), through: origin) { ring.startReceiving(event.socket) }
+        if state.letIn(event.socket.index, through: origin) { ring.startReceiving(event.socket) }
     }
 
     /// The node seems full: those whose peers have left in this very turn go first.
     private mutating func makeRoom() {
         executeBatch()
-        for index in state.flushList.indices { state.closeIfDone(slot: Int(state.flushList[index])) }
+        for index in state.flushList.indices { state.closeIfDone(state.flushList[index]) }
     }
 }
 
@@ -39,24 +40,22 @@ extension CoreState {
 
     /// Makes the slot of `socket` a new connection.
     mutating func open(_ socket: SocketID, descriptor: Int32, through listener: ListenerIndex) {
-        let slot = Int(socket.slot)
-        while connections.count <= slot {
-            connections.append(Connection(socket: .none, id: 0, now: 0))
-        }
-        connections[slot] = Connection(
+        let index = socket.index
+        connections.makePlace(index)
+        connections[index] = Connection(
             socket: socket, descriptor: descriptor, id: node.takeClientID(), now: now.rawValue)
-        connections[slot].flags = [.open, .counted]
-        logOut(slot)
-        if listener == .unix { connections[slot].flags.insert(.unixSocket) }
-        if listener == .corePort { connections[slot].flags.insert(.corePort) }
-        if listener == .memcached { beginMemcachedSession(slot) }
+        connections[index].flags = [.open, .counted]
+        logOut(index)
+        if listener == .unix { connections[index].flags.insert(.unixSocket) }
+        if listener == .corePort { connections[index].flags.insert(.corePort) }
+        if listener == .memcached { beginMemcachedSession(index) }
         connectionCount += 1
         node.clientCount.value.add(1, ordering: .relaxed)
-        reportAccepted(slot: slot)
+        reportAccepted(index)
     }
 
     /// Whether a new connection may stay.
-    fileprivate mutating func letIn(_ index: Int, through listener: ListenerIndex) -> Bool {
+    fileprivate mutating func letIn(_ index: ConnectionIndex, through listener: ListenerIndex) -> Bool {
         let descriptor = connections[index].descriptor
         if admitsLoopbackOnly, listener != .unix, !SocketAddress.isLoopback(peerOf: descriptor) {
             // Who has gone already (a health check that ends with a reset) comes from nowhere: no warning for that.
@@ -67,12 +66,12 @@ extension CoreState {
         } else if listener == .memcached {
             turnAway(index)
         } else {
-            uncount(slot: index)
+            uncount(index)
             connections[index].flags.insert(.inReserve)
             follow(
                 admin.reserve.enter(connections[index].socket, isLocal: listener == .unix, at: instant), index
             )
-            if let surplus = admin.reserve.surplus { turnAway(Int(surplus.slot)) }
+            if let surplus = admin.reserve.surplus { turnAway(surplus.index) }
         }
         return !connections[index].isLeaving
     }
@@ -80,7 +79,9 @@ extension CoreState {
     // MARK: Beyond maxclients
 
     /// Before a request of a connection in the reserve. False if it has been turned away.
-    mutating func passesReserve(_ index: Int, _ command: CommandID?, _ arguments: Arguments) -> Bool {
+    mutating func passesReserve(_ index: ConnectionIndex, _ command: CommandID?, _ arguments: Arguments)
+        -> Bool
+    {
         let (client, user) = (connections[index].socket, loggedInUser(of: index))
         if !takesFreePlace(index) {
             follow(admin.reserve.judge(command, arguments, of: client, as: user, at: instant), index)
@@ -90,18 +91,18 @@ extension CoreState {
 
     /// Once a second.
     mutating func reviewReserve() {
-        for client in admin.reserve.clients where !connections[Int(client.slot)].isLeaving {
-            let (index, user) = (Int(client.slot), loggedInUser(of: Int(client.slot)))
+        for client in admin.reserve.clients where !connections[client.index].isLeaving {
+            let (index, user) = (client.index, loggedInUser(of: client.index))
             if !takesFreePlace(index) { follow(admin.reserve.review(client, as: user, at: instant), index) }
         }
     }
 
-    private func loggedInUser(of index: Int) -> User? {
+    private func loggedInUser(of index: ConnectionIndex) -> User? {
         connections[index].flags.contains(.authenticated) ? user(of: index) : nil
     }
 
     /// Makes it an ordinary client if the node is no longer full.
-    private mutating func takesFreePlace(_ index: Int) -> Bool {
+    private mutating func takesFreePlace(_ index: ConnectionIndex) -> Bool {
         let isCounted = connections[index].flags.contains(.counted)
         guard node.connections + (isCounted ? 0 : 1) <= tuning.maxClients else { return false }
         follow(.holds(displaced: nil), index)
@@ -109,16 +110,16 @@ extension CoreState {
         return true
     }
 
-    mutating func leaveReserve(_ index: Int) {
+    mutating func leaveReserve(_ index: ConnectionIndex) {
         if connections[index].flags.remove(.inReserve) != nil {
             admin.reserve.remove(connections[index].socket)
         }
     }
 
-    private mutating func follow(_ verdict: ClientReserve.Verdict, _ index: Int) {
+    private mutating func follow(_ verdict: ClientReserve.Verdict, _ index: ConnectionIndex) {
         if verdict == .refused { turnAway(index) }
         guard case .holds(let displaced) = verdict else { return }
-        if let displaced { turnAway(Int(displaced.slot)) }
+        if let displaced { turnAway(displaced.index) }
         guard connections[index].flags.insert(.counted).inserted else { return }
         connectionCount += 1
         node.clientCount.value.add(1, ordering: .relaxed)
@@ -126,136 +127,136 @@ extension CoreState {
     }
 
     private mutating func turnAway(
-        _ index: Int, with error: StaticString = "ERR max number of clients reached"
+        _ index: ConnectionIndex, with error: StaticString = "ERR max number of clients reached"
     ) {
         statistics.counters.connectionsRejected += 1
         leaveReserve(index)
-        uncount(slot: index)
+        uncount(index)
         // One that is busy, or does not read, would keep its descriptor.
         guard connections[index].flags.isDisjoint(with: [.refusing, .executing]),
             connections[index].outputBytes < OutputSize.worthChecking
         else { return requestClose(connections[index].socket) }
-        let start = beginReply(slot: index)
+        let start = beginReply(index)
         connections[index].reply.error(error)
-        endReply(slot: index, since: start)
-        closeAfterReply(slot: index)
+        endReply(index, since: start)
+        closeAfterReply(index)
     }
 
     // MARK: The end of the input
 
     /// Answers a protocol error and closes behind the answer.
-    mutating func refuse(slot: Int, _ error: ProtocolError) {
+    mutating func refuse(_ index: ConnectionIndex, _ error: ProtocolError) {
         statistics.counters.protocolErrors += 1
         statistics.noteError("ERR")
-        let start = beginReply(slot: slot)
-        connections[slot].reply.error(error)
-        endReply(slot: slot, since: start)
-        closeAfterReply(slot: slot)
+        let start = beginReply(index)
+        connections[index].reply.error(error)
+        endReply(index, since: start)
+        closeAfterReply(index)
     }
 
     /// The peer sends no more. What it asked is still answered; then the connection is closed.
     @inline(never)
     mutating func peerClosed(_ socket: SocketID) {
-        let slot = Int(socket.slot)
+        let index = socket.index
         guard isCurrent(socket) else { return }
-        connections[slot].flags.insert(.peerClosed)
-        if connections[slot].flags.contains(.openEnded) { return giveUp(slot: slot) }
-        addToFlushList(slot: slot)
+        connections[index].flags.insert(.peerClosed)
+        if connections[index].flags.contains(.openEnded) { return giveUp(index) }
+        addToFlushList(index)
     }
 
     /// The connection is broken: a client that sends, reads nothing and leaves ends like that. Every command that arrived
     /// whole is still executed, up to one that may block for ever; then the connection is closed.
     @inline(never)
     mutating func lost(_ socket: SocketID, whileSending: Bool, errno code: Int32 = 0) {
-        let slot = Int(socket.slot)
+        let index = socket.index
         guard isCurrent(socket),
-            connections[slot].flags.isDisjoint(with: [
+            connections[index].flags.isDisjoint(with: [
                 .openEnded, .closing, .closingAfterReply, .replicationLink,
             ])
         else { return requestClose(socket) }
         if whileSending {
-            connections[slot].flags.remove(.sending)
-            recycleBuffer(slot: slot)
+            connections[index].flags.remove(.sending)
+            recycleBuffer(index)
         }
         // After a reset the kernel still delivers what it had received, and then reports the end of the stream.
         let mayReceiveMore = whileSending && (code == EPIPE || code == ECONNRESET)
-        if !mayReceiveMore { connections[slot].flags.insert(.peerClosed) }
-        stopReplying(slot)
+        if !mayReceiveMore { connections[index].flags.insert(.peerClosed) }
+        stopReplying(index)
     }
 
     /// The client has been silent for longer than `timeout`. Commands that waited for it to read run before it is closed.
-    mutating func closeForTimeout(_ index: Int) {
+    mutating func closeForTimeout(_ index: ConnectionIndex) {
         guard connections[index].flags.contains(anyOf: [.throttled, .resuming]), !connections[index].isLeaving
         else {
             return requestClose(connections[index].socket)
         }
-        hearNoMore(slot: index)
+        hearNoMore(index)
         stopReplying(index)
     }
 
-    private mutating func stopReplying(_ index: Int) {
+    private mutating func stopReplying(_ index: ConnectionIndex) {
         connections[index].dropOutput()
-        if connections[index].flags.contains(.throttled) { endThrottle(slot: index) }
-        addToFlushList(slot: index)
+        if connections[index].flags.contains(.throttled) { endThrottle(index) }
+        addToFlushList(index)
     }
 
     /// Blocks a connection until something happens that may never come. If the client leaves, it waits no longer.
-    mutating func blockOpenEnded(slot: Int) {
-        block(slot: slot)
-        connections[slot].flags.insert(.openEnded)
-        if connections[slot].flags.contains(.receivePaused) { limitCarry(slot) }
-        if connections[slot].flags.contains(.peerClosed) { giveUp(slot: slot) }
+    mutating func blockOpenEnded(_ index: ConnectionIndex) {
+        block(index)
+        connections[index].flags.insert(.openEnded)
+        if connections[index].flags.contains(.receivePaused) { limitCarry(index) }
+        if connections[index].flags.contains(.peerClosed) { giveUp(index) }
     }
 
     /// What CLIENT PAUSE holds back is forgotten: the same client may have said something newer elsewhere.
     @inline(never)
-    private mutating func giveUp(slot: Int) {
-        if endWait(of: connections[slot].socket, .clientLeft) { return }
-        if cutLeaseWaitShort(slot) { return }
-        if replication.cutWaitShort(of: connections[slot].socket) { return }
-        if !cutAOFWaitShort(of: connections[slot].socket) { closeAfterReply(slot: slot) }
+    private mutating func giveUp(_ index: ConnectionIndex) {
+        if endWait(of: connections[index].socket, .clientLeft) { return }
+        if cutLeaseWaitShort(index) { return }
+        if replication.cutWaitShort(of: connections[index].socket) { return }
+        if !cutAOFWaitShort(of: connections[index].socket) { closeAfterReply(index) }
     }
 
     // MARK: Closing
 
     /// Executes nothing more, sends what is to be said, then closes.
-    mutating func closeAfterReply(slot: Int) {
+    mutating func closeAfterReply(_ index: ConnectionIndex) {
         // All of a transaction, or nothing.
-        if connections[slot].flags.contains(.executing) {
-            connections[slot].flags.insert(.closingAfterExecuting)
+        if connections[index].flags.contains(.executing) {
+            connections[index].flags.insert(.closingAfterExecuting)
             return
         }
-        connections[slot].flags.insert(.closingAfterReply)
-        connections[slot].carry.removeAll()
-        addToFlushList(slot: slot)
+        connections[index].flags.insert(.closingAfterReply)
+        connections[index].carry.removeAll()
+        addToFlushList(index)
     }
 
     /// Everything said, nothing awaited: close those that were to go then.
-    mutating func closeIfDone(slot: Int) {
-        let flags = connections[slot].flags
+    mutating func closeIfDone(_ index: ConnectionIndex) {
+        let flags = connections[index].flags
         guard !flags.isDisjoint(with: [.closingAfterReply, .peerClosed]) else { return }
-        let isSent = connections[slot].reply.buffer.isEmpty && !flags.contains(.sending)
-        let isSilent = (isSent || connections[slot].dropsOutput) && connections[slot].order.isEmpty
+        let isSent = connections[index].reply.buffer.isEmpty && !flags.contains(.sending)
+        let isSilent = (isSent || connections[index].dropsOutput) && connections[index].order.isEmpty
         let isBusy = flags.contains(anyOf: .waiting) && !flags.contains(.closingAfterReply)
-        if isSilent && !isBusy { requestClose(connections[slot].socket) }
+        if isSilent && !isBusy { requestClose(connections[index].socket) }
     }
 
     /// Closes at the end of this turn, whatever is still to be said.
     @inline(never)
     mutating func requestClose(_ socket: SocketID) {
-        guard isCurrent(socket), !connections[Int(socket.slot)].flags.contains(.closing) else { return }
-        if isPrimaryLink(Int(socket.slot)) { return withReplication { $0.dropPrimaryLink(&$1) } }
+        guard isCurrent(socket), !connections[socket.index].flags.contains(.closing) else { return }
+        if isPrimaryLink(socket.index) { return withReplication { $0.dropPrimaryLink(&$1) } }
         // All of a transaction, or nothing; but nobody hears of it any more.
-        if connections[Int(socket.slot)].flags.contains(.executing) {
-            connections[Int(socket.slot)].flags.formUnion([.lostWhileExecuting, .replyOff])
+        if connections[socket.index].flags.contains(.executing) {
+            connections[socket.index].flags.formUnion([.lostWhileExecuting, .replyOff])
             return
         }
-        if connections[Int(socket.slot)].flags.contains(.replicaLink) {
+        if connections[socket.index].flags.contains(.replicaLink) {
             withReplication { replication, _ in replication.closeFeed(on: socket) }
         }
-        reportClosed(slot: Int(socket.slot))
-        connections[Int(socket.slot)].flags.insert(.closing)
-        uncount(slot: Int(socket.slot))
+        reportClosed(socket.index)
+        connections[socket.index].flags.insert(.closing)
+        uncount(socket.index)
         closeList.append(socket)
         abandonWait(of: socket)
     }
@@ -263,46 +264,41 @@ extension CoreState {
     /// The ring is done with the socket: the slot is free.
     @inline(never)
     mutating func closed(_ socket: SocketID) {
-        let slot = Int(socket.slot)
+        let index = socket.index
         guard isCurrent(socket) else { return }
-        if connections[slot].flags.contains(.monitor) { forgetMonitor(socket) }
+        if connections[index].flags.contains(.monitor) { forgetMonitor(socket) }
         abandonWait(of: socket)
         aof.clientClosed(socket)
-        placement.clientClosed(slot)
-        endSubscriptions(of: slot)
-        endCaching(slot, isClosed: true)
+        placement.clientClosed(index.offset)
+        endSubscriptions(of: index)
+        endCaching(index, isClosed: true)
         if replication.isInUse { replication.clientClosed(socket) }
-        leaveReserve(slot)
-        uncount(slot: slot)
-        clientBudget.bytes -= connections[slot].countedBytes
-        if connections[slot].countedBytes > 0 { publishClientBytes() }
-        forgetTransaction(slot)
-        holdZeroCopyBuffer(slot)
-        endLoans(slot, isClosed: true)
-        connections[slot] = Connection(socket: .none, id: 0, now: 0)
+        leaveReserve(index)
+        uncount(index)
+        clientBudget.bytes -= connections[index].countedBytes
+        if connections[index].countedBytes > 0 { publishClientBytes() }
+        forgetTransaction(index)
+        holdZeroCopyBuffer(index)
+        endLoans(index, isClosed: true)
+        connections[index] = Connection(socket: .none, id: 0, now: 0)
         memory.clientClosed()
     }
 
     /// Gives up the places behind the last connection when most places are free: they count toward `maxmemory`.
     mutating func trimConnections() {
-        guard connections.count > Self.placesKept, connectionCount < connections.count / 2 else { return }
-        var used = Self.placesKept
+        guard connections.count > ConnectionTable.placesKept, connectionCount < connections.count / 2 else {
+            return
+        }
         // Who has gone in this very turn is looked at once more.
-        for index in flushList.indices { used = max(used, Int(flushList[index]) + 1) }
-        while connections.count > used, connections[connections.count - 1].socket == .none {
-            connections.removeLast()
-        }
-        if connections.capacity > 2 * connections.count {
-            connections.reallocate(capacity: connections.count)
-        }
+        var used = ConnectionTable.placesKept
+        for position in flushList.indices { used = max(used, flushList[position].offset + 1) }
+        connections.trim(keeping: used)
     }
 
-    private static var placesKept: Int { 1024 }
-
     /// The connection makes room for another client: it was refused, or is on its way out.
-    mutating func uncount(slot: Int) {
-        guard connections[slot].flags.contains(.counted) else { return }
-        connections[slot].flags.remove(.counted)
+    mutating func uncount(_ index: ConnectionIndex) {
+        guard connections[index].flags.contains(.counted) else { return }
+        connections[index].flags.remove(.counted)
         connectionCount -= 1
         node.clientCount.value.subtract(1, ordering: .relaxed)
     }
@@ -311,34 +307,34 @@ extension CoreState {
     /// client that asks again with each of them would else never be idle; one that waits is not heard any more. Who is
     /// paused goes too: behind the last snapshot no write comes.
     mutating func closeIdleConnections() {
-        for slot in 0..<connections.count where connections[slot].flags.contains(.open) {
-            let flags = connections[slot].flags
+        for index in connections.indices where connections[index].flags.contains(.open) {
+            let flags = connections[index].flags
             // Replicas stay until they have the last write.
-            if flags.contains(.replicaLink) { uncount(slot: slot) }
+            if flags.contains(.replicaLink) { uncount(index) }
             guard flags.isDisjoint(with: [.throttled, .closingAfterReply, .replicationLink]) else { continue }
             guard !flags.contains(anyOf: [.blocked, .executing, .resuming]) || flags.contains(.paused) else {
-                hearNoMore(slot: slot)
+                hearNoMore(index)
                 continue
             }
             let isSilent =
-                connections[slot].order.isEmpty && connections[slot].reply.buffer.isEmpty
-                && !connections[slot].flags.contains(.sending)
-            if isSilent { requestClose(connections[slot].socket) } else { closeAfterReply(slot: slot) }
+                connections[index].order.isEmpty && connections[index].reply.buffer.isEmpty
+                && !connections[index].flags.contains(.sending)
+            if isSilent { requestClose(connections[index].socket) } else { closeAfterReply(index) }
         }
     }
 
     /// As if the peer had closed its side: what it has asked is answered, and then it goes.
-    private mutating func hearNoMore(slot: Int) {
-        guard !connections[slot].flags.contains(.peerClosed) else { return }
-        connections[slot].flags.formUnion([.peerClosed, .receivePaused])
-        receiveList.append(ReceiveChange(socket: connections[slot].socket, isPause: true))
+    private mutating func hearNoMore(_ index: ConnectionIndex) {
+        guard !connections[index].flags.contains(.peerClosed) else { return }
+        connections[index].flags.formUnion([.peerClosed, .receivePaused])
+        receiveList.append(ReceiveChange(socket: connections[index].socket, isPause: true))
     }
 
     /// Whether the slot still belongs to this very connection.
     @inline(__always)
     func isCurrent(_ socket: SocketID) -> Bool {
-        let slot = Int(socket.slot)
-        return slot < connections.count && connections[slot].socket == socket
+        let index = socket.index
+        return index.offset < connections.count && connections[index].socket == socket
     }
 
     mutating func acceptFailed(errno code: Int32) {
@@ -351,57 +347,57 @@ extension CoreState {
     /// The client reads a long reply: so much of it has left.
     mutating func sentPart(_ socket: SocketID, byteCount: Int) {
         guard isCurrent(socket) else { return }
-        connections[Int(socket.slot)].takenKiB += UInt32(byteCount >> 10)
+        connections[socket.index].takenKiB += UInt32(byteCount >> 10)
         statistics.counters.bytesSent &+= UInt64(byteCount & ~1023)
-        enforceLimits(Int(socket.slot))
-        connections[Int(socket.slot)].lastActiveAt = now.rawValue
+        enforceLimits(socket.index)
+        connections[socket.index].lastActiveAt = now.rawValue
     }
 
     /// The kernel has taken the replies that were in flight.
     @inline(__always)
     mutating func sent(_ socket: SocketID) {
         guard isCurrent(socket) else { return }
-        let slot = Int(socket.slot)
-        connections[slot].flags.remove(.sending)
-        connections[slot].lastActiveAt = now.rawValue
-        let rest = connections[slot].sendingBytes - Int(connections[slot].takenKiB) << 10
+        let index = socket.index
+        connections[index].flags.remove(.sending)
+        connections[index].lastActiveAt = now.rawValue
+        let rest = connections[index].sendingBytes - Int(connections[index].takenKiB) << 10
         statistics.counters.bytesSent &+= UInt64(rest)
-        recycleBuffer(slot: slot)
-        enforceLimits(slot)
-        if connections[slot].flags.contains(.throttled),
-            connections[slot].outputBytes < OutputSize.throttled
+        recycleBuffer(index)
+        enforceLimits(index)
+        if connections[index].flags.contains(.throttled),
+            connections[index].outputBytes < OutputSize.throttled
         {
-            endThrottle(slot: slot)
+            endThrottle(index)
         }
-        let hasMore = !connections[slot].reply.buffer.isEmpty
-        if hasMore || !connections[slot].flags.isDisjoint(with: [.closingAfterReply, .peerClosed]) {
-            addToFlushList(slot: slot)
+        let hasMore = !connections[index].reply.buffer.isEmpty
+        if hasMore || !connections[index].flags.isDisjoint(with: [.closingAfterReply, .peerClosed]) {
+            addToFlushList(index)
         }
     }
 
     /// Puts a connection on the flush list once.
     @inline(__always)
-    mutating func addToFlushList(slot: Int) {
-        guard !connections[slot].flags.contains(.inFlushList) else { return }
-        connections[slot].flags.insert(.inFlushList)
-        flushList.append(UInt32(truncatingIfNeeded: slot))
+    mutating func addToFlushList(_ index: ConnectionIndex) {
+        guard !connections[index].flags.contains(.inFlushList) else { return }
+        connections[index].flags.insert(.inFlushList)
+        flushList.append(index)
     }
 
     /// The sent buffer goes to the pool.
     @inline(__always)
-    private mutating func recycleBuffer(slot: Int) {
-        connections[slot].takenKiB = 0
-        if connections[slot].loans.sendingBytes > 0 { endLoans(slot, isClosed: false) }
-        if connections[slot].inFlight.isMarked, holdZeroCopyBuffer(slot) { return }
+    private mutating func recycleBuffer(_ index: ConnectionIndex) {
+        connections[index].takenKiB = 0
+        if connections[index].loans.sendingBytes > 0 { endLoans(index, isClosed: false) }
+        if connections[index].inFlight.isMarked, holdZeroCopyBuffer(index) { return }
         var buffer = ByteBuffer()
-        swap(&buffer, &connections[slot].inFlight)
+        swap(&buffer, &connections[index].inFlight)
         bufferPool.takeBack(buffer, bytesMax: tuning.pooledBytesMax)
     }
 
     /// Lends a reply buffer from the pool to a connection that has none.
     @inline(__always)
-    mutating func lendBuffer(slot: Int) {
-        guard connections[slot].reply.buffer.capacity == 0, var buffer = bufferPool.lend() else { return }
-        swap(&buffer, &connections[slot].reply.buffer)
+    mutating func lendBuffer(_ index: ConnectionIndex) {
+        guard connections[index].reply.buffer.capacity == 0, var buffer = bufferPool.lend() else { return }
+        swap(&buffer, &connections[index].reply.buffer)
     }
 }

@@ -1,6 +1,8 @@
+import Buffers
 import CacheTables
 import Caching
 import Commands
+import Coordination
 import Hooks
 import MemoryBudget
 import Reactor
@@ -8,58 +10,62 @@ import Reactor
 extension CoreState {
     /// Where the next reply of this connection begins in its reply buffer.
     @inline(__always)
-    mutating func beginReply(slot: Int) -> Int {
-        lendBuffer(slot: slot)
-        return connections[slot].reply.buffer.count
+    mutating func beginReply(_ index: ConnectionIndex) -> Int {
+        lendBuffer(index)
+        return connections[index].reply.buffer.count
     }
 
     /// A reply has been written since `start`: drops it if the client wants none, parks it if others come first,
     /// counts it if it is an error, and sees to it that it is sent.
     @inline(__always)
-    mutating func endReply(slot: Int, since start: Int) {
-        if connections[slot].flags.contains(anyOf: [.silenced, .shared]) {
-            dropReply(slot: slot, since: start)
+    mutating func endReply(_ index: ConnectionIndex, since start: Int) {
+        if connections[index].flags.contains(anyOf: [.silenced, .shared]) {
+            dropReply(index, since: start)
         }
-        if !connections[slot].order.isEmpty {
-            connections[slot].park(since: start)
+        if !connections[index].order.isEmpty {
+            connections[index].park(since: start)
         }
-        if connections[slot].queuedBytes &+ connections[slot].order.parkedBytes >= OutputSize.worthChecking {
-            weighOutput(slot: slot)
+        if connections[index].queuedBytes &+ connections[index].order.parkedBytes >= OutputSize.worthChecking
+        {
+            weighOutput(index)
         }
-        addToFlushList(slot: slot)
+        addToFlushList(index)
     }
 
-    private mutating func dropReply(slot: Int, since start: Int) {
-        if connections[slot].flags.contains(.shared) { connections[slot].replaceReplyOverLimit(since: start) }
-        guard connections[slot].flags.contains(anyOf: .silenced) else { return }
-        if connections[slot].takeSilence() { connections[slot].reply.buffer.truncate(to: start) }
+    private mutating func dropReply(_ index: ConnectionIndex, since start: Int) {
+        if connections[index].flags.contains(.shared) {
+            connections[index].replaceReplyOverLimit(since: start)
+        }
+        guard connections[index].flags.contains(anyOf: .silenced) else { return }
+        if connections[index].takeSilence() { connections[index].reply.buffer.truncate(to: start) }
     }
 
     /// Takes the place of the reply to a request that others keep until they have answered it.
-    mutating func awaitPlace(slot: Int, for call: borrowing Call) -> UInt32 {
-        awaitPlace(slot: slot, requestBytes: call.arguments.bytes.byteCount)
+    mutating func awaitPlace(_ index: ConnectionIndex, for call: borrowing Call) -> UInt32 {
+        awaitPlace(index, requestBytes: call.arguments.bytes.byteCount)
     }
 
     /// Takes the place of a reply that is to come later, to a request that keeps so many bytes until then.
-    mutating func awaitPlace(slot: Int, requestBytes: Int = 0) -> UInt32 {
-        let isSilenced = connections[slot].flags.contains(anyOf: .silenced) && connections[slot].takeSilence()
-        return connections[slot].order.await(requestBytes: requestBytes, isWanted: !isSilenced)
+    mutating func awaitPlace(_ index: ConnectionIndex, requestBytes: Int = 0) -> UInt32 {
+        let isSilenced =
+            connections[index].flags.contains(anyOf: .silenced) && connections[index].takeSilence()
+        return connections[index].order.await(requestBytes: requestBytes, isWanted: !isSilenced)
     }
 
     /// A reply of another core has come for the place `ticket` of a connection.
     mutating func fulfil(_ socket: SocketID, ticket: UInt32, with reply: RawSpan) {
         // Whoever is being closed for the output it does not read gets no more of it.
         guard isCurrent(socket) else { return }
-        if connections[Int(socket.slot)].flags.contains(.tracking) {
+        if connections[socket.index].flags.contains(.tracking) {
             sendInvalidationsBeforeReply(to: socket)
         }
-        guard connections[Int(socket.slot)].flags.isDisjoint(with: [.closing, .attempting]) else {
+        guard connections[socket.index].flags.isDisjoint(with: [.closing, .attempting]) else {
             return concludeAttempt(socket, ticket: ticket, with: reply, or: nil)
         }
-        let slot = Int(socket.slot)
-        lendBuffer(slot: slot)
-        connections[slot].fulfil(ticket, with: reply)
-        settleReplies(slot)
+        let index = socket.index
+        lendBuffer(index)
+        connections[index].fulfil(ticket, with: reply)
+        settleReplies(index)
     }
 
     /// The same for a command that may block, and then has no reply.
@@ -69,12 +75,12 @@ extension CoreState {
     }
 
     @inline(__always)
-    mutating func settleReplies(_ slot: Int) {
-        if connections[slot].flags.contains(.hasWaitingReads) { placeMisses(slot) }
-        enforceLimits(slot)
-        if connections[slot].order.isEmpty { connections[slot].flags.subtract([.spread, .awaitsWatch]) }
-        if connections[slot].outputBytes >= OutputSize.worthChecking { weighOutput(slot: slot) }
-        addToFlushList(slot: slot)
+    mutating func settleReplies(_ index: ConnectionIndex) {
+        if connections[index].flags.contains(.hasWaitingReads) { placeMisses(index) }
+        enforceLimits(index)
+        if connections[index].order.isEmpty { connections[index].flags.subtract([.spread, .awaitsWatch]) }
+        if connections[index].outputBytes >= OutputSize.worthChecking { weighOutput(index) }
+        addToFlushList(index)
     }
 
     /// Whether the replies that are there wait for those that other cores are about to give: a send costs as much as a dozen
@@ -82,69 +88,69 @@ extension CoreState {
     /// it has executed all that it received.) Not while replies wait for a disk:
     /// what is held back would begin to wait when they have come.
     @inline(__always)
-    mutating func holdsBack(slot: Int) -> Bool {
-        let awaitsExec = connections[slot].flags.isSuperset(of: [.inTransaction, .awaitsAnswers])
-        guard !connections[slot].order.isEmpty || awaitsExec, !holdsReadsForAOF,
-            connections[slot].queuedBytes < CoreTuning.heldBackMax,
-            connections[slot].flags.isDisjoint(with: [.resuming, .waitingForSend]),
-            connections[slot].flags.intersection([.blocked, .awaitsAnswers]) != .blocked
+    mutating func holdsBack(_ index: ConnectionIndex) -> Bool {
+        let awaitsExec = connections[index].flags.isSuperset(of: [.inTransaction, .awaitsAnswers])
+        guard !connections[index].order.isEmpty || awaitsExec, !holdsReadsForAOF,
+            connections[index].queuedBytes < CoreTuning.heldBackMax,
+            connections[index].flags.isDisjoint(with: [.resuming, .waitingForSend]),
+            connections[index].flags.intersection([.blocked, .awaitsAnswers]) != .blocked
         else { return false }
-        return connections[slot].order.isEmpty || connections[slot].order.holdsBack()
+        return connections[index].order.isEmpty || connections[index].order.holdsBack()
     }
 
     /// Writes what is no reply (monitor lines, pushes) where it does not break into awaited replies.
     mutating func push(_ socket: SocketID, _ bytes: RawSpan) {
         guard isCurrent(socket) else { return }
-        let slot = Int(socket.slot)
-        guard connections[slot].flags.isDisjoint(with: [.closing, .closingAfterReply, .replyOff])
+        let index = socket.index
+        guard connections[index].flags.isDisjoint(with: [.closing, .closingAfterReply, .replyOff])
         else { return }
         // One that reads gets a line of any length.
-        if connections[slot].outputBytes >= OutputSize.worthChecking {
-            limitOutput(slot: slot)
-            guard !connections[slot].flags.contains(.closing) else { return }
+        if connections[index].outputBytes >= OutputSize.worthChecking {
+            limitOutput(index)
+            guard !connections[index].flags.contains(.closing) else { return }
         }
-        lendBuffer(slot: slot)
-        let start = connections[slot].reply.buffer.count
-        connections[slot].reply.buffer.append(bytes)
-        if !connections[slot].order.isEmpty {
-            connections[slot].park(since: start)
+        lendBuffer(index)
+        let start = connections[index].reply.buffer.count
+        connections[index].reply.buffer.append(bytes)
+        if !connections[index].order.isEmpty {
+            connections[index].park(since: start)
         }
-        enforceLimits(slot)
-        addToFlushList(slot: slot)
+        enforceLimits(index)
+        addToFlushList(index)
     }
 
     /// Output has grown large: either its class has a limit, or the client is made to read before it may ask on.
-    private mutating func weighOutput(slot: Int) {
-        if connections[slot].flags.contains(anyOf: .unlimited) { return }
-        if connections[slot].dropsOutput { return connections[slot].dropOutput() }
-        limitOutput(slot: slot)
-        let limit = tuning.outputLimit(of: connections[slot].flags)
-        let isShared = connections[slot].flags.contains(.shared)
+    private mutating func weighOutput(_ index: ConnectionIndex) {
+        if connections[index].flags.contains(anyOf: .unlimited) { return }
+        if connections[index].dropsOutput { return connections[index].dropOutput() }
+        limitOutput(index)
+        let limit = tuning.outputLimit(of: connections[index].flags)
+        let isShared = connections[index].flags.contains(.shared)
         guard isShared || (limit.hardBytes == 0 && limit.softBytes == 0) else { return }
-        let held = connections[slot].flags.contains(.hasWaitingReads) ? WaitingReads<Never>.heldBytesMax : 0
-        let patience = Int(connections[slot].patience) << 10 + held
-        if connections[slot].outputBytes >= OutputSize.throttled + patience { throttle(slot: slot) }
+        let held = connections[index].flags.contains(.hasWaitingReads) ? WaitingReads<Never>.heldBytesMax : 0
+        let patience = Int(connections[index].patience) << 10 + held
+        if connections[index].outputBytes >= OutputSize.throttled + patience { throttle(index) }
     }
 
     /// A connection may have so much output standing: beyond its class's limit it is closed.
-    mutating func limitOutput(slot: Int) {
-        if connections[slot].flags.contains(anyOf: .unlimited) { return }
-        if connections[slot].flags.contains(.shared) { updateAccount(slot) }
-        if connections[slot].isOutputExempt(at: now.rawValue) { return }
-        let bytes = UInt64(connections[slot].outputBytes)
-        let limit = tuning.outputLimit(of: connections[slot].flags)
+    mutating func limitOutput(_ index: ConnectionIndex) {
+        if connections[index].flags.contains(anyOf: .unlimited) { return }
+        if connections[index].flags.contains(.shared) { updateAccount(index) }
+        if connections[index].isOutputExempt(at: now.rawValue) { return }
+        let bytes = UInt64(connections[index].outputBytes)
+        let limit = tuning.outputLimit(of: connections[index].flags)
         if limit.hardBytes > 0, bytes >= limit.hardBytes {
-            return disconnect(slot, over: .outputBuffer)
+            return disconnect(index, over: .outputBuffer)
         }
         guard limit.softBytes > 0, bytes >= limit.softBytes else {
-            connections[slot].softLimitSince = 0
+            connections[index].softLimitSince = 0
             return
         }
         let seconds = UInt32(clamping: now.rawValue / 1000)
-        if connections[slot].softLimitSince == 0 {
-            connections[slot].softLimitSince = seconds
-        } else if Int64(seconds) - Int64(connections[slot].softLimitSince) >= limit.softSeconds {
-            disconnect(slot, over: .outputBuffer)
+        if connections[index].softLimitSince == 0 {
+            connections[index].softLimitSince = seconds
+        } else if Int64(seconds) - Int64(connections[index].softLimitSince) >= limit.softSeconds {
+            disconnect(index, over: .outputBuffer)
         }
     }
 
@@ -153,7 +159,7 @@ extension CoreState {
     mutating func takeMissReport(
         _ position: Int, of body: borrowing HopBatch.Body, for client: SocketID, ticket: UInt32
     ) -> Bool {
-        let (request, index) = (body.requests[position], Int(client.slot))
+        let (request, index) = (body.requests[position], client.index)
         guard request.command == .get || request.command == .mcread, isCurrent(client),
             connections[index].flags.isDisjoint(with: [.takesMissReports, .closing]),
             let report = MissReport(body.reply(position))
@@ -162,14 +168,14 @@ extension CoreState {
         let read = MissedRead(call, version: request.version, owner: owner(of: call.arguments[1]))
         caching.noteMiss(read, report, in: body.reply(position), of: client, ticket: ticket)
         connections[index].flags.insert(.hasWaitingReads)
-        lendBuffer(slot: index)
+        lendBuffer(index)
         settleReplies(index)
         return true
     }
 
     /// Writes the misses whose turn has come among the client's replies.
     @inline(never)
-    mutating func placeMisses(_ index: Int) {
+    mutating func placeMisses(_ index: ConnectionIndex) {
         while let miss = caching.placeMiss(
             of: connections[index].socket, ticket: connections[index].order.headTicket,
             offset: connections[index].reply.buffer.count, at: instant)
@@ -180,7 +186,7 @@ extension CoreState {
 
     /// Sends the client's output as far as no read of it waits. False if nothing is sent.
     @inline(never)
-    mutating func beginSendAheadOfWaitingReads(_ index: Int) -> Bool {
+    mutating func beginSendAheadOfWaitingReads(_ index: ConnectionIndex) -> Bool {
         let client = connections[index].socket
         // A throttled client's write would not be read, and one that has left must not inherit a lease.
         if connections[index].flags.contains(anyOf: [.throttled, .peerClosed]) || isStopping {
@@ -197,7 +203,7 @@ extension CoreState {
         }
         performCachingActions()
         let count = caching.takeSendable(
-            feedsAOF ? releasable(slot: index) : connections[index].reply.buffer.count, of: client)
+            feedsAOF ? releasable(index) : connections[index].reply.buffer.count, of: client)
         if !caching.hasWaitingReads(client) { connections[index].flags.remove(.hasWaitingReads) }
         if count > 0 { connections[index].beginSend(count) }
         return count > 0

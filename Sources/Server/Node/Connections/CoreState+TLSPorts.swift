@@ -1,18 +1,20 @@
+import Hooks
+
 extension Connection.Flags {
     /// It came through a TLS port.
-    static let tls = Self(rawValue: 1 << 34)
+    static var tls: Self { Self(.tls) }
 }
 
 extension CoreState {
     /// The core ports that a client is told of: those of its own transport, if there are any.
-    func corePorts(for connection: Int) -> [UInt16] {
+    func corePorts(for connection: ConnectionIndex) -> [UInt16] {
         let base = tuning.tls.corePortBase
         guard base != 0, connections[connection].flags.contains(.tls) else { return node.corePorts }
         return (0..<coreCount).map { base + UInt16($0) }
     }
 
     /// Whether a client uses TLS and the cluster bus does not, or the reverse.
-    func usesOtherPort(_ connection: Int) -> Bool {
+    func usesOtherPort(_ connection: ConnectionIndex) -> Bool {
         connections[connection].flags.contains(.tls) != tuning.tls.coversCluster
     }
 }

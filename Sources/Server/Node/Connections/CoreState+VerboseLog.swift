@@ -1,4 +1,5 @@
 import Configuration
+import Hooks
 import Logging
 
 // What `loglevel` says beyond notice. Verbose: who comes and goes. Debug: what each core has, every five seconds.
@@ -9,14 +10,14 @@ extension CoreState {
     }
 
     /// A client has come.
-    func reportAccepted(slot: Int) {
+    func reportAccepted(_ index: ConnectionIndex) {
         logger(at: .verbose)?.info(
-            "client accepted", metadata: ["id": "\(connections[slot].id)", "addr": "\(peerAddress(slot))"])
+            "client accepted", metadata: ["id": "\(connections[index].id)", "addr": "\(peerAddress(index))"])
     }
 
     /// A client goes, whoever wanted that.
-    func reportClosed(slot: Int) {
-        logger(at: .verbose)?.info("client closed", metadata: ["id": "\(connections[slot].id)"])
+    func reportClosed(_ index: ConnectionIndex) {
+        logger(at: .verbose)?.info("client closed", metadata: ["id": "\(connections[index].id)"])
     }
 
     /// Once a second.

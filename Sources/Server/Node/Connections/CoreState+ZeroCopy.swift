@@ -1,4 +1,5 @@
 import Buffers
+import Coordination
 import Hooks
 import Keyspace
 import Reactor
@@ -6,7 +7,7 @@ import Wire
 
 extension CoreState {
     /// The connection's reply buffer ends with the frame of a value that this shard has lent. Returns the bytes not copied.
-    @inline(never) mutating func attach(_ loan: ValueLoan, to index: Int) -> Int {
+    @inline(never) mutating func attach(_ loan: ValueLoan, to index: ConnectionIndex) -> Int {
         let value = LentValue(loan, from: id)
         if connections[index].order.isEmpty, attach(value, to: index, frameBytes: 0) { return loan.byteCount }
         value.fillFrame(endingIn: &connections[index].reply.buffer)
@@ -19,7 +20,7 @@ extension CoreState {
         _ request: Int, of body: borrowing HopBatch.Body, to socket: SocketID, _ ticket: UInt32
     ) -> Bool {
         guard let value = body.loans[request] else { return false }
-        let (index, frame) = (Int(socket.slot), body.reply(request))
+        let (index, frame) = (socket.index, body.reply(request))
         let isNext = isCurrent(socket) && connections[index].order.isNext(ticket)
         if isNext, attach(value, to: index, frameBytes: frame.byteCount) {
             connections[index].order.narrowWindow(for: value.loan.byteCount)
@@ -33,7 +34,7 @@ extension CoreState {
     }
 
     /// False if the value has to be copied: the reply may yet be read, moved, replaced or dropped, or is sent in another way.
-    private mutating func attach(_ value: LentValue, to index: Int, frameBytes: Int) -> Bool {
+    private mutating func attach(_ value: LentValue, to index: ConnectionIndex, frameBytes: Int) -> Bool {
         let copies = connections[index].flags.contains(anyOf: [
             .tls, .memcached, .scriptClient, .replicationLink, .silenced, .executing, .attempting, .tracking,
             .hasWaitingReads, .awaitsReplicas, .dropsOutput, .closing,
@@ -43,7 +44,7 @@ extension CoreState {
         return true
     }
 
-    @inline(never) mutating func endLoans(_ index: Int, isClosed: Bool) {
+    @inline(never) mutating func endLoans(_ index: ConnectionIndex, isClosed: Bool) {
         for value in connections[index].loans.endSend(isClosed: isClosed) { endLoan(of: value) }
     }
 
@@ -54,7 +55,7 @@ extension CoreState {
 
     /// Prepares a zero-copy send of the connection's replies in flight. Returns false if they have to be copied.
     @inline(never)
-    mutating func offerZeroCopy(_ index: Int) -> Bool {
+    mutating func offerZeroCopy(_ index: ConnectionIndex) -> Bool {
         guard let zeroCopy, connections[index].flags.isDisjoint(with: [.tls, .unixSocket]) else {
             return false
         }
@@ -64,7 +65,7 @@ extension CoreState {
 
     /// Call before the connection's buffer in flight is reused or freed. Returns whether the buffer was taken.
     @inline(never) @discardableResult
-    mutating func holdZeroCopyBuffer(_ index: Int) -> Bool {
+    mutating func holdZeroCopyBuffer(_ index: ConnectionIndex) -> Bool {
         zeroCopy?.holdIfInUse(&connections[index].inFlight) ?? false
     }
 
@@ -75,7 +76,7 @@ extension CoreState {
     /// Call when the event loop has ended.
     mutating func abandonZeroCopyBuffers() {
         guard let zeroCopy else { return }
-        for index in 0..<connections.count { holdZeroCopyBuffer(index) }
+        for index in connections.indices { holdZeroCopyBuffer(index) }
         zeroCopy.keepUntilExit()
     }
 }

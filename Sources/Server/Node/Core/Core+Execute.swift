@@ -1,3 +1,4 @@
+import Buffers
 import Commands
 import Hooks
 import Keyspace
@@ -30,32 +31,32 @@ extension Core where Ring: ~Copyable {
     }
 
     private mutating func execute(_ source: BatchSource) {
-        let slot = Int(source.slot)
+        let index = source.connection
         let requests = Int(source.firstRequest)..<Int(source.requestsEnd)
         let bytes = ring.bytes(of: source.buffer, count: Int(source.count))
-        if state.connections[slot].flags.contains(anyOf: .waiting) {
+        if state.connections[index].flags.contains(anyOf: .waiting) {
             // Blocked by an earlier buffer of this batch, which has begun the carry.
-            state.carry(bytes.extracting(Int(source.parsedStart)..<Int(source.parsedEnd)), slot: slot)
+            state.carry(bytes.extracting(Int(source.parsedStart)..<Int(source.parsedEnd)), for: index)
             return
         }
         guard !requests.isEmpty else { return }
         let stop = Self.run(requests, of: batch, in: bytes, on: &state)
-        if stop == nil, state.connections[slot].flags.isDisjoint(with: .waiting) {
-            if state.connections[slot].flags.contains(.stepping) {
-                state.connections[slot].flags.remove(.stepping)
+        if stop == nil, state.connections[index].flags.isDisjoint(with: .waiting) {
+            if state.connections[index].flags.contains(.stepping) {
+                state.connections[index].flags.remove(.stepping)
             }
             return
         }
         // Its last reply may have made it wait (for the client to read) without any request left to be stopped.
         let stopped = stop ?? requests.upperBound
-        guard !state.connections[slot].isLeaving else { return }
+        guard !state.connections[index].isLeaving else { return }
         let base =
             stopped < requests.upperBound
             ? Int(batch.requests[stopped].base) : batch.endOfRequests(of: source)
         // What was parsed ahead of the stop, the incomplete tail included, is parsed again later.
-        state.connections[slot].parser = RequestParser()
-        state.connections[slot].carry.removeAll()
-        state.carry(bytes.extracting(base..<Int(source.parsedEnd)), slot: slot)
+        state.connections[index].parser = RequestParser()
+        state.connections[index].carry.removeAll()
+        state.carry(bytes.extracting(base..<Int(source.parsedEnd)), for: index)
     }
 
     /// Executes requests of one connection. Returns the first that must not be executed now, because the
@@ -65,7 +66,7 @@ extension Core where Ring: ~Copyable {
     ) -> Int? {
         let began = Cycles.now()
         if !state.slice.takeMore(at: began), let first = requests.first {
-            state.putOff(Int(batch.requests[first].slot))
+            state.putOff(batch.requests[first].connection)
             return first
         }
         state.statistics.cyclesMark = began
@@ -95,13 +96,13 @@ extension Core where Ring: ~Copyable {
 
     /// Executes the inline request that the connection's parser has just put into canonical form.
     /// Returns false if it has to wait: it is parsed again later.
-    mutating func executeInline(slot: Int) -> Bool {
+    mutating func executeInline(_ index: ConnectionIndex) -> Bool {
         var form = ByteBuffer()
-        swap(&form, &state.connections[slot].parser.inlineForm)
-        state.admitInline(slot, form.bytes, into: &batch)
+        swap(&form, &state.connections[index].parser.inlineForm)
+        state.admitInline(index, form.bytes, into: &batch)
         let stopped = Self.run(0..<batch.requests.count, of: batch, in: form.bytes, on: &state)
         batch.removeAllRequests()
-        swap(&form, &state.connections[slot].parser.inlineForm)
+        swap(&form, &state.connections[index].parser.inlineForm)
         return stopped != 0
     }
 }

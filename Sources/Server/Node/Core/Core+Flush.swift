@@ -12,7 +12,7 @@ extension Core where Ring: ~Copyable {
         if state.feedsAOF { state.followAOF() }
         // No client may see an effect of this turn before its fence.
         if state.office.needsFence { wakePeers() }
-        for index in state.flushList.indices { flush(slot: Int(state.flushList[index])) }
+        for index in state.flushList.indices { flush(state.flushList[index]) }
         state.flushList.removeAll(keepingCapacity: true)
         closeAsked()
         if !state.links.queued.isEmpty { flushLinks() }
@@ -20,44 +20,46 @@ extension Core where Ring: ~Copyable {
         wakePeers()
     }
 
-    private mutating func flush(slot: Int) {
-        state.connections[slot].flags.remove(.inFlushList)
-        if state.feedsAOF { state.settleWrittenEnd(slot: slot) }
-        if state.connections[slot].dropsOutput {
-            state.connections[slot].dropOutput()
-            return state.closeIfDone(slot: slot)
+    private mutating func flush(_ index: ConnectionIndex) {
+        state.connections[index].flags.remove(.inFlushList)
+        if state.feedsAOF { state.settleWrittenEnd(index) }
+        if state.connections[index].dropsOutput {
+            state.connections[index].dropOutput()
+            return state.closeIfDone(index)
         }
-        let flags = state.connections[slot].flags
+        let flags = state.connections[index].flags
         guard flags.isDisjoint(with: [.sending, .closing, .primaryLink, .awaitsReplicas]),
             flags.contains(.open)
         else { return }
-        guard !state.connections[slot].reply.buffer.isEmpty else {
-            state.closeIfDone(slot: slot)
+        guard !state.connections[index].reply.buffer.isEmpty else {
+            state.closeIfDone(index)
             return
         }
-        if state.holdsBack(slot: slot) { return }
+        if state.holdsBack(index) { return }
         // No part of EXEC's reply leaves before the transaction is in the journal.
         if state.effects.isOn, flags.contains(.executing) { return }
         if flags.contains(.hasWaitingReads) {
-            guard state.beginSendAheadOfWaitingReads(slot) else { return }
+            guard state.beginSendAheadOfWaitingReads(index) else { return }
         } else if state.feedsAOF {
-            let count = state.releasable(slot: slot)
+            let count = state.releasable(index)
             guard count > 0 else { return }
-            state.connections[slot].beginSend(count)
+            state.connections[index].beginSend(count)
         } else {
-            state.connections[slot].beginSend()
+            state.connections[index].beginSend()
         }
-        if flags.contains(.memcached), !state.translateMemcachedReplies(slot) { return }
+        if flags.contains(.memcached), !state.translateMemcachedReplies(index) { return }
         state.statistics.counters.sends &+= 1
-        if state.connections[slot].loans.queuedBytes > 0, let parts = unsafe state.connections[slot].parts() {
-            return unsafe ring.send(state.connections[slot].socket, parts: parts)
+        if state.connections[index].loans.queuedBytes > 0, let parts = unsafe state.connections[index].parts()
+        {
+            return unsafe ring.send(state.connections[index].socket, parts: parts)
         }
         // The buffer belongs to the connection and is not touched before `.sent`, `.sendFailed` or `.closed`.
         let isZeroCopy =
-            state.connections[slot].inFlight.count >= state.zeroCopyBytesMin && state.offerZeroCopy(slot)
+            state.connections[index].inFlight.count >= state.zeroCopyBytesMin && state.offerZeroCopy(index)
         let isAwaited = isZeroCopy || state.isStopping || flags.contains(anyOf: .waitingForSend)
         unsafe ring.send(
-            state.connections[slot].socket, state.connections[slot].inFlight.unsafeBytes, isAwaited: isAwaited
+            state.connections[index].socket, state.connections[index].inFlight.unsafeBytes,
+            isAwaited: isAwaited
         )
     }
 
@@ -72,7 +74,7 @@ extension Core where Ring: ~Copyable {
         // Who is being closed receives nothing more, and the ring knows nothing of it any more.
         for change in state.receiveList
         where state.isCurrent(change.socket)
-            && !state.connections[Int(change.socket.slot)].flags.contains(.closing)
+            && !state.connections[change.socket.index].flags.contains(.closing)
         {
             if change.isPause {
                 ring.pauseReceiving(change.socket)

@@ -1,5 +1,6 @@
 import Buffers
 import Hooks
+import Links
 import Reactor
 import Wire
 

@@ -1,5 +1,6 @@
 import Buffers
 import Commands
+import Coordination
 import Hooks
 import Reactor
 import Wire
@@ -18,7 +19,7 @@ extension Core where Ring: ~Copyable {
             case .accepted: accepted(event)
             case .peerClosed:
                 if state.isCurrent(event.socket),
-                    state.connections[Int(event.socket.slot)].flags.contains(.resuming)
+                    state.connections[event.socket.index].flags.contains(.resuming)
                 {
                     acceptPacing.noteDeparture(at: state.instant)
                 }
@@ -40,27 +41,27 @@ extension Core where Ring: ~Copyable {
     }
 
     private mutating func received(_ event: Event) {
-        let slot = Int(event.socket.slot)
+        let index = event.socket.index
         guard state.noteReceived(event.socket, bytes: Int(event.count)) else {
             ring.recycle(event.buffer)
             return
         }
-        if state.connections[slot].flags.contains(.mayMigrate), migrate(at: event) { return }
-        if state.connections[slot].flags.contains(.memcached) {
+        if state.connections[index].flags.contains(.mayMigrate), migrate(at: event) { return }
+        if state.connections[index].flags.contains(.memcached) {
             return receiveMemcached(event)
-        } else if state.connections[slot].mustCarry {
+        } else if state.connections[index].mustCarry {
             carry(event)
         } else {
             parse(event, from: 0)
         }
-        if !state.connections[slot].carry.isEmpty { receiveLargeArguments(event.socket) }
+        if !state.connections[index].carry.isEmpty { receiveLargeArguments(event.socket) }
     }
 
     /// While a connection is in the middle of a large argument, receives the rest straight into its query buffer and runs the request.
     /// So a pipeline of large requests passes through one warm buffer, and what cannot run yet stays in the socket.
     @inline(never)
     private mutating func receiveLargeArguments(_ socket: SocketID) {
-        let index = Int(socket.slot)
+        let index = socket.index
         guard state.connections[index].awaitsLargeArgument else { return }
         executeBatch()
         var total = 0
@@ -70,7 +71,7 @@ extension Core where Ring: ~Copyable {
             if count < 0 { state.lost(socket, whileSending: false, errno: Int32(-count)) }
             guard count > 0, state.noteReceived(socket, bytes: count) else { return }
             state.connections[index].flags.insert(.receivesBulk)
-            executeCarried(slot: index)
+            executeCarried(index)
             if count < wanted || state.slice.isOver { return }
             total += count
         }
@@ -78,59 +79,59 @@ extension Core where Ring: ~Copyable {
 
     /// Bytes for a connection that is in the middle of a request, or has to wait: they join what it carries.
     private mutating func carry(_ event: Event) {
-        let slot = Int(event.socket.slot)
+        let index = event.socket.index
         // What it asked before, in this turn, comes first; that may also block it or send it away. Blocked, it
         // begins its carry anew with what was not executed: only then may these bytes follow.
         executeBatch()
-        let (count, head) = (Int(event.count), state.connections[slot].bytesToEndRequest)
+        let (count, head) = (Int(event.count), state.connections[index].bytesToEndRequest)
         var taken = 0
         if head < count - CoreTuning.carryWorthPooling {
             // Only the end of the request is copied. What follows is parsed in place, unless the connection has to wait.
-            state.carry(ring.bytes(of: event.buffer, count: head), slot: slot)
-            executeCarried(slot: slot)
-            if let unparsed = state.dropCarry(ifEndOf: ring.bytes(of: event.buffer, count: head), slot: slot)
+            state.carry(ring.bytes(of: event.buffer, count: head), for: index)
+            executeCarried(index)
+            if let unparsed = state.dropCarry(ifEndOf: ring.bytes(of: event.buffer, count: head), for: index)
             {
                 return parse(event, from: head - unparsed)
             }
             taken = head
         }
-        if !state.connections[slot].isLeaving {
-            state.carry(ring.bytes(of: event.buffer, count: count).from(taken), slot: slot)
+        if !state.connections[index].isLeaving {
+            state.carry(ring.bytes(of: event.buffer, count: count).from(taken), for: index)
         }
         ring.recycle(event.buffer)
-        executeCarried(slot: slot)
+        executeCarried(index)
     }
 
     /// Parses a receive buffer in place. When the batch is full in the middle of it, the batch is executed and
     /// parsing goes on behind it.
     private mutating func parse(_ event: Event, from start: Int) {
-        let (slot, buffer, count) = (Int(event.socket.slot), event.buffer, Int(event.count))
+        let (index, buffer, count) = (event.socket.index, event.buffer, Int(event.count))
         batch.sources.append(BatchSource(event, from: start, firstRequest: batch.requests.count))
         var base = start
         while base < count {
             let outcome = state.parseOne(
-                slot: slot, ring.bytes(of: buffer, count: count).from(base), base: base, into: &batch)
+                index, ring.bytes(of: buffer, count: count).from(base), base: base, into: &batch)
             switch outcome {
             case .request(let length):
                 base += length
-                guard batch.isFull || state.mustParseSingly(slot: slot) else { continue }
+                guard batch.isFull || state.mustParseSingly(index) else { continue }
                 executeBatch(parsedTo: base)
             case .inlineRequest(let length):
                 executeBatch(parsedTo: base)
-                if !state.connections[slot].mustCarry, executeInline(slot: slot) {
+                if !state.connections[index].mustCarry, executeInline(index) {
                     base += length
                     // Where it blocks the connection and nothing follows, the source must not hold it any more.
                     batch.sources[batch.sources.count - 1].parsedStart = Int32(base)
                 }
             case .incomplete:
-                state.carry(ring.bytes(of: buffer, count: count).from(base), slot: slot)
+                state.carry(ring.bytes(of: buffer, count: count).from(base), for: index)
                 base = count
             case .failure(let error):
                 executeBatch(parsedTo: base)
-                if !state.connections[slot].mustCarry { state.refuse(slot: slot, error) }
+                if !state.connections[index].mustCarry { state.refuse(index, error) }
             }
-            if base < count, state.connections[slot].mustCarry {
-                leaveUnparsed(slot: slot, buffer: buffer, from: base, count: count)
+            if base < count, state.connections[index].mustCarry {
+                leaveUnparsed(index, buffer: buffer, from: base, count: count)
                 base = count
             }
         }
@@ -138,35 +139,37 @@ extension Core where Ring: ~Copyable {
     }
 
     /// The connection was blocked or sent away in the middle of a buffer: what was not parsed waits, or is dropped.
-    private mutating func leaveUnparsed(slot: Int, buffer: BufferID, from base: Int, count: Int) {
+    private mutating func leaveUnparsed(
+        _ index: ConnectionIndex, buffer: BufferID, from base: Int, count: Int
+    ) {
         batch.leaveSource()
-        guard !state.connections[slot].isLeaving else { return }
-        state.carry(ring.bytes(of: buffer, count: count).from(base), slot: slot)
+        guard !state.connections[index].isLeaving else { return }
+        state.carry(ring.bytes(of: buffer, count: count).from(base), for: index)
     }
 
     /// Executes what a connection carries, as far as it is complete and the connection is not blocked.
     /// The batch must be empty: carried bytes have a batch of their own.
-    mutating func executeCarried(slot: Int) {
+    mutating func executeCarried(_ index: ConnectionIndex) {
         precondition(batch.requests.isEmpty, "carried requests would overtake parsed ones")
-        guard state.connections[slot].flags.isDisjoint(with: .waiting) else {
-            return state.limitCarry(slot)
+        guard state.connections[index].flags.isDisjoint(with: .waiting) else {
+            return state.limitCarry(index)
         }
         // Taken out of the connection while its requests are executed, which may change the connection.
         var carried = ByteBuffer()
-        var base = state.connections[slot].carry.moveOut(to: &carried)
+        var base = state.connections[index].carry.moveOut(to: &carried)
         var isComplete = true
         while isComplete, base < carried.count {
-            let outcome = state.parseOne(slot: slot, carried.bytes.from(base), base: base, into: &batch)
+            let outcome = state.parseOne(index, carried.bytes.from(base), base: base, into: &batch)
             switch outcome {
             case .request(let length):
                 base += length
                 let isLarge = length >= max(HopBatch.adoptedBytesMin, carried.count - base)
-                guard batch.isFull || isLarge || state.mustParseSingly(slot: slot) else { continue }
+                guard batch.isFull || isLarge || state.mustParseSingly(index) else { continue }
                 let request = base - length..<base
                 if isLarge, carried.capacity <= min(4 * length, HopBatch.bytesMax) {
                     state.outbox.offered = BytesIdentity(carried.bytes.extracting(request))
                 }
-                isComplete = executeCarriedBatch(slot: slot, carried, parsedTo: &base)
+                isComplete = executeCarriedBatch(index, carried, parsedTo: &base)
                 if state.outbox.endOffer(of: request, in: &carried) { base = 0 }
                 if isComplete, isLarge, length >= ByteBuffer.mappedMin {
                     // Before the next request, which may be the EXEC that makes another copy.
@@ -175,51 +178,53 @@ extension Core where Ring: ~Copyable {
                     if state.tuning.maxMemory > 0 { state.countClientBytes() }
                 }
             case .inlineRequest(let length):
-                isComplete = executeCarriedBatch(slot: slot, carried, parsedTo: &base)
+                isComplete = executeCarriedBatch(index, carried, parsedTo: &base)
                 guard isComplete else { continue }
-                if executeInline(slot: slot) { base += length }
-                isComplete = state.connections[slot].flags.isDisjoint(with: .refusing)
+                if executeInline(index) { base += length }
+                isComplete = state.connections[index].flags.isDisjoint(with: .refusing)
             case .incomplete: isComplete = false
             case .failure(let error):
-                if executeCarriedBatch(slot: slot, carried, parsedTo: &base),
-                    state.connections[slot].flags.isDisjoint(with: .refusing)
+                if executeCarriedBatch(index, carried, parsedTo: &base),
+                    state.connections[index].flags.isDisjoint(with: .refusing)
                 {
-                    state.refuse(slot: slot, error)
+                    state.refuse(index, error)
                 }
-                state.connections[slot].parser = RequestParser()
+                state.connections[index].parser = RequestParser()
                 isComplete = false
             }
         }
-        _ = executeCarriedBatch(slot: slot, carried, parsedTo: &base)
-        keepCarried(slot: slot, carried, from: base)
+        _ = executeCarriedBatch(index, carried, parsedTo: &base)
+        keepCarried(index, carried, from: base)
     }
 
     /// Executes the requests parsed from carried bytes. Returns false, with `base` set back to the first request
     /// that was not executed, if the connection was blocked or sent away.
     private mutating func executeCarriedBatch(
-        slot: Int, _ carried: borrowing ByteBuffer, parsedTo base: inout Int
+        _ index: ConnectionIndex, _ carried: borrowing ByteBuffer, parsedTo base: inout Int
     ) -> Bool {
         defer { batch.removeAll() }
         state.beginPrefetch(of: batch)
         let all = 0..<batch.requests.count
         let stop = Self.run(all, of: batch, in: carried.bytes, on: &state)
         guard let stopped = stop else {
-            if !all.isEmpty { state.connections[slot].flags.remove(.stepping) }
+            if !all.isEmpty { state.connections[index].flags.remove(.stepping) }
             return true
         }
         if stopped < all.upperBound { base = Int(batch.requests[stopped].base) }
         // What was parsed ahead of the stop is parsed again later.
-        state.connections[slot].parser = RequestParser()
+        state.connections[index].parser = RequestParser()
         return false
     }
 
     /// Puts back what is left of the carried bytes.
-    private mutating func keepCarried(slot: Int, _ carried: consuming ByteBuffer, from base: Int) {
-        if state.connections[slot].isLeaving || base == carried.count {
+    private mutating func keepCarried(
+        _ index: ConnectionIndex, _ carried: consuming ByteBuffer, from base: Int
+    ) {
+        if state.connections[index].isLeaving || base == carried.count {
             state.recycle(carried: carried)
         } else {
-            state.connections[slot].carry = QueryBuffer(carried, from: base)
+            state.connections[index].carry = QueryBuffer(carried, from: base)
         }
-        state.limitCarry(slot)
+        state.limitCarry(index)
     }
 }

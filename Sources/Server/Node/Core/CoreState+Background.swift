@@ -1,3 +1,4 @@
+import Buffers
 import Hooks
 import Keyspace
 import MemoryBudget
@@ -116,25 +117,25 @@ extension CoreState {
 
     /// Looks at each connection: idle for too long, or too much unread output.
     private mutating func visitConnections() {
-        for slot in 0..<connections.count where connections[slot].flags.contains(.open) {
-            limitOutput(slot: slot)
-            if connections[slot].outputBytes < OutputSize.throttled { connections[slot].patience = 0 }
-            if tuning.timeoutSeconds > 0, isIdle(slot: slot) { closeForTimeout(slot) }
+        for index in connections.indices where connections[index].flags.contains(.open) {
+            limitOutput(index)
+            if connections[index].outputBytes < OutputSize.throttled { connections[index].patience = 0 }
+            if tuning.timeoutSeconds > 0, isIdle(index) { closeForTimeout(index) }
         }
     }
 
     /// Whether a client has been silent for longer than `timeout`: not while it waits for us, nor while it reads a long reply at
     /// any reasonable speed.
-    private func isIdle(slot: Int) -> Bool {
+    private func isIdle(_ index: ConnectionIndex) -> Bool {
         guard
-            connections[slot].flags.isDisjoint(with: [
+            connections[index].flags.isDisjoint(with: [
                 .monitor, .blocked, .paused, .replicationLink, .awaitsReplicas, .subscribed, .hasWaitingReads,
             ]),
-            connections[slot].order.isEmpty
+            connections[index].order.isEmpty
         else { return false }
-        let awaited = min(connections[slot].sendingBytes, Self.sentPartBytes)
+        let awaited = min(connections[index].sendingBytes, Self.sentPartBytes)
         let readingSeconds = Int64(awaited / Self.readerBytesPerSecondMin)
-        let silence = now.rawValue - connections[slot].lastActiveAt
+        let silence = now.rawValue - connections[index].lastActiveAt
         return silence > (tuning.timeoutSeconds + readingSeconds) * 1000
     }
 
@@ -154,7 +155,7 @@ extension CoreState {
         if !handOver.isHome || scripting.suspended != nil && mayContinueScript { return true }
         if exclusive.isLocked, !exclusive.isKept, !isStepInUse { return true }
         for socket in resumeWhenAnswered
-        where isCurrent(socket) && connections[Int(socket.slot)].order.isEmpty {
+        where isCurrent(socket) && connections[socket.index].order.isEmpty {
             return true
         }
         return false

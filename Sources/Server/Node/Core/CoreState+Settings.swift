@@ -1,6 +1,7 @@
 import Admin
 import Commands
 import Configuration
+import Hooks
 import Logging
 import Persistence
 import Reactor
@@ -9,7 +10,7 @@ import Wire
 
 extension CoreState {
     /// CONFIG SET directive value [directive value ...]: all or none, on every core before the client hears of it.
-    mutating func configSet(_ index: Int, _ call: borrowing Call) -> Progress {
+    mutating func configSet(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         do throws(ConfigChange.Failure) {
             return applySettings(index, try changeSettings(index, call.arguments))
         } catch {
@@ -18,7 +19,7 @@ extension CoreState {
         }
     }
 
-    private func changeSettings(_ index: Int, _ arguments: Arguments) throws(ConfigChange.Failure)
+    private func changeSettings(_ index: ConnectionIndex, _ arguments: Arguments) throws(ConfigChange.Failure)
         -> ConfigChange
     {
         let mayChangeGuarded = isAdmitted(index, by: tuning.admitsToProtectedConfigs)
@@ -41,18 +42,18 @@ extension CoreState {
 
     /// Each core takes the settings that are in force when it gets the message, so all cores end with the same even if two changes
     /// overtake each other.
-    private mutating func applySettings(_ index: Int, _ change: ConfigChange) -> Progress {
+    private mutating func applySettings(_ index: ConnectionIndex, _ change: ConfigChange) -> Progress {
         node.sink.level = admin.currentSettings().parsed.logLevel
         if change.endsAOF {
             // The AOF ends after the writes that are under way.
-            return performAsOneStep(slot: index) {
+            return performAsOneStep(for: index) {
                 $0.take(CoreTuning($0.node.settings))
             } finish: { state, reply in
                 change.log(to: state.logger, usedBytes: state.node.usedBytes)
                 reply.ok()
             }
         }
-        return askAllCores(slot: index) { state -> Bool in
+        return askAllCores(for: index) { state -> Bool in
             state.take(CoreTuning(state.node.settings))
             guard change.beginsAOF else { return true }
             do throws(DiskError) {
@@ -91,7 +92,7 @@ extension CoreState {
         // No key has to go for buffers that nobody needs.
         bufferPool.limit(to: new.pooledBytesMax)
         countClientBytes()
-        for socket in blocking.waiters.keys where isCurrent(socket) { updateAccount(Int(socket.slot)) }
+        for socket in blocking.waiters.keys where isCurrent(socket) { updateAccount(socket.index) }
         shard.setEvictionRules(new.eviction)
         shard.sharesNumbers = new.sharesNumbers
         shard.packingLimits = new.values.packing

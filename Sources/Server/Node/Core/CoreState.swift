@@ -1,20 +1,22 @@
+import Admin
+import BasicContainers
 import Buffers
 import CacheTables
 import Caching
-import Persistence
-import Admin
-import BasicContainers
 import Cluster
 import Commands
+import Coordination
 import Hooks
 import Keyspace
+import Links
 import MemoryBudget
 import Migration
+import Persistence
 import Placement
 import PubSub
 import Reactor
-import Replication
 import Regions
+import Replication
 import Scripting
 import Service
 import Wire
@@ -35,8 +37,7 @@ struct CoreState: ~Copyable {
 
     let commands: CommandIndex
     var shard: Shard
-    /// Indexed by the socket's slot.
-    var connections = UniqueArray<Connection>()
+    var connections = ConnectionTable()
     var connectionCount = 0
     /// Connections to other servers.
     var links: Links
@@ -66,7 +67,7 @@ struct CoreState: ~Copyable {
     var statistics: CoreStatistics
 
     /// Connections with replies to send.
-    var flushList = UniqueArray<UInt32>()
+    var flushList = UniqueArray<ConnectionIndex>()
     /// Connections that the ring has to close.
     var closeList: [SocketID] = []
     /// Connections whose receiving the ring has to stop or start.

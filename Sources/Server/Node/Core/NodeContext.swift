@@ -1,14 +1,16 @@
 import Admin
+import Buffers
 import Caching
 import Cluster
 import Commands
 import Configuration
+import Coordination
 import Durability
 import Glibc
 import Hooks
 import Journal
 import Keyspace
-import Locking
+import Links
 import Logging
 import MemoryBudget
 import Persistence

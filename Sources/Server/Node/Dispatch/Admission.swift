@@ -29,7 +29,7 @@ extension CoreState {
 
     /// Makes a client wait, or tells it why its request does not run. Nil if it was admitted.
     mutating func report(
-        _ admission: Admission, to index: Int, _ command: CommandID, as name: StatIndex? = nil
+        _ admission: Admission, to index: ConnectionIndex, _ command: CommandID, as name: StatIndex? = nil
     )
         -> Progress?
     {

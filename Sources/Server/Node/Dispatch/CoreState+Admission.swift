@@ -9,7 +9,7 @@ extension CoreState {
     /// Admits a client's command, to run or to be queued. Nil if it may go on.
     @inline(__always)
     mutating func admit(
-        _ slot: Int, _ command: CommandID, _ profile: CommandProfile, _ arguments: Arguments,
+        _ index: ConnectionIndex, _ command: CommandID, _ profile: CommandProfile, _ arguments: Arguments,
         isQueued: Bool = false
     ) -> Progress? {
         // As in Redis, a full node queues no command at all.
@@ -18,14 +18,15 @@ extension CoreState {
             ? isOverMemory(with: command, arguments) : isQueued && isOverMemory
         guard
             isOverLimit || !conditions.isEmpty || pause.isActive || snapshots.isWalking
-                || connections[slot].flags.intersection([.authenticated, .monitor]) != .authenticated
+                || connections[index].flags.intersection([.authenticated, .monitor]) != .authenticated
         else { return nil }
-        return admit(slot, command, profile, arguments, isQueued: isQueued, isOverLimit: isOverLimit)
+        return admit(index, command, profile, arguments, isQueued: isQueued, isOverLimit: isOverLimit)
     }
 
     @inline(never)
     private mutating func admit(
-        _ slot: Int, _ command: CommandID, _ profile: CommandProfile, _ arguments: Arguments, isQueued: Bool,
+        _ index: ConnectionIndex, _ command: CommandID, _ profile: CommandProfile, _ arguments: Arguments,
+        isQueued: Bool,
         isOverLimit: Bool
     ) -> Progress? {
         let subcommand =
@@ -33,19 +34,21 @@ extension CoreState {
             ? CommandTable.namedSubcommand(of: command, arguments) : nil
         let flags = flags(of: command, profile, arguments)
         let name = subcommand.map { StatIndex($0) } ?? StatIndex(command)
-        if let flags, let error = refusalOfClient(slot, flags) { return refuse(slot, name, with: "\(error)") }
-        // Writes that no pause holds add to a snapshot's backlog too.
-        if snapshots.isWalking, profile.flags.contains(.write), !isPausable(slot, command) { weighHeld() }
-        // A transaction has been admitted as a whole.
-        if connections[slot].flags.contains(.executing) { return nil }
-        if connections[slot].flags.contains(.followsRedirects), conditions.contains(.readOnlyReplica),
-            let flags,
-            let error = admin.redirection(of: flags, readsHere: connections[slot].flags.contains(.readOnly))
-        {
-            return refuse(slot, name, with: error)
+        if let flags, let error = refusalOfClient(index, flags) {
+            return refuse(index, name, with: "\(error)")
         }
-        var demand = flags.map { self.demand(of: slot, command, $0, arguments) } ?? Demand(flags: .unrefused)
-        if isQueued, command.runsScript, !isPrimaryLink(slot),
+        // Writes that no pause holds add to a snapshot's backlog too.
+        if snapshots.isWalking, profile.flags.contains(.write), !isPausable(index, command) { weighHeld() }
+        // A transaction has been admitted as a whole.
+        if connections[index].flags.contains(.executing) { return nil }
+        if connections[index].flags.contains(.followsRedirects), conditions.contains(.readOnlyReplica),
+            let flags,
+            let error = admin.redirection(of: flags, readsHere: connections[index].flags.contains(.readOnly))
+        {
+            return refuse(index, name, with: error)
+        }
+        var demand = flags.map { self.demand(of: index, command, $0, arguments) } ?? Demand(flags: .unrefused)
+        if isQueued, command.runsScript, !isPrimaryLink(index),
             let declared = scripting.code.declaredFlags(of: command, arguments)
         {
             demand.flags = demand.flags.including(declared)
@@ -66,8 +69,8 @@ extension CoreState {
         var admission = admit(demand)
         switch admission {
         case .admitted where isTooLarge, .lacksMemory:
-            return removeOverwrittenItem(slot, command, arguments)
-                ?? report(.lacksMemory, to: slot, command)
+            return removeOverwrittenItem(index, command, arguments)
+                ?? report(.lacksMemory, to: index, command)
         // As in Redis, a lack of memory is named before a failed snapshot.
         case .refused
         where demand.flags.contains(.denyOOM) && isOverMemory && !mayEvict
@@ -75,13 +78,13 @@ extension CoreState {
             admission = .refused("\(Refusal.outOfMemory)")
         default: break
         }
-        return report(admission, to: slot, command, as: name)
+        return report(admission, to: index, command, as: name)
     }
 
     /// What a client may not do because of who it is.
-    private func refusalOfClient(_ slot: Int, _ flags: CommandFlags) -> StaticString? {
-        let client = connections[slot].flags
-        if client.intersection([.authenticated, .monitor]) == .authenticated || isPrimaryLink(slot) {
+    private func refusalOfClient(_ index: ConnectionIndex, _ flags: CommandFlags) -> StaticString? {
+        let client = connections[index].flags
+        if client.intersection([.authenticated, .monitor]) == .authenticated || isPrimaryLink(index) {
             return nil
         }
         if !client.contains(.authenticated) {
@@ -91,11 +94,14 @@ extension CoreState {
     }
 
     /// A command's demand, with the exceptions that its flags do not express.
-    private func demand(of slot: Int, _ command: CommandID, _ flags: CommandFlags, _ arguments: Arguments)
+    private func demand(
+        of index: ConnectionIndex, _ command: CommandID, _ flags: CommandFlags, _ arguments: Arguments
+    )
         -> Demand
     {
-        var demand = Demand(flags: .unrefused, pausesAs: isPausable(slot, command) ? flags : nil)
-        guard !conditions.isEmpty, !isPrimaryLink(slot), !lacksOnlyNeedlessReplicas(slot, command, arguments)
+        var demand = Demand(flags: .unrefused, pausesAs: isPausable(index, command) ? flags : nil)
+        guard !conditions.isEmpty, !isPrimaryLink(index),
+            !lacksOnlyNeedlessReplicas(index, command, arguments)
         else { return demand }
         // A primary that stalls during a full sync must not keep its replica from being redirected.
         let redirects = conditions.contains(.fullSync) && (command == .replicaof || command == .slaveof)
@@ -103,7 +109,7 @@ extension CoreState {
         // PING fails as in Redis, so that health checks notice.
         demand.refusal =
             command == .ping && conditions.contains(.cannotPersist)
-            ? "\(Refusal.cannotPersist)" : regionRefusal(slot, command, flags, arguments)
+            ? "\(Refusal.cannotPersist)" : regionRefusal(index, command, flags, arguments)
         return demand
     }
 
@@ -143,70 +149,70 @@ extension CoreState {
     }
 
     /// Replies with a refusal. A refused EXEC ends its transaction.
-    mutating func refuse(_ slot: Int, _ index: StatIndex, with error: String) -> Progress {
-        guard index == StatIndex(.exec) else { return reject(slot, index) { $0.error(error) } }
-        forgetTransaction(slot)
-        return reject(slot, index) { $0.error(Refusal.discarded(error)) }
+    mutating func refuse(_ connection: ConnectionIndex, _ index: StatIndex, with error: String) -> Progress {
+        guard index == StatIndex(.exec) else { return reject(connection, index) { $0.error(error) } }
+        forgetTransaction(connection)
+        return reject(connection, index) { $0.error(Refusal.discarded(error)) }
     }
 
     /// An empty line, or a request of no words: nothing but what CLIENT REPLY SKIP silences.
-    mutating func passEmpty(_ slot: Int) -> Progress {
-        if connections[slot].flags.contains(.replicaLink) {
-            replication.noteSignOfLife(on: connections[slot].socket, at: instant)
+    mutating func passEmpty(_ index: ConnectionIndex) -> Progress {
+        if connections[index].flags.contains(.replicaLink) {
+            replication.noteSignOfLife(on: connections[index].socket, at: instant)
         }
-        if connections[slot].flags.contains(anyOf: .silenced) { connections[slot].passSilence() }
+        if connections[index].flags.contains(anyOf: .silenced) { connections[index].passSilence() }
         return .goOn
     }
 
     /// There is no such command.
-    mutating func rejectUnknown(_ slot: Int, _ arguments: Arguments) -> Progress {
+    mutating func rejectUnknown(_ index: ConnectionIndex, _ arguments: Arguments) -> Progress {
         // A browser lured into posting here speaks HTTP: none of its lines may run as a command.
         if arguments[0].spells("post") || arguments[0].spells("host:") {
-            requestClose(connections[slot].socket)
+            requestClose(connections[index].socket)
             return .stopAfter
         }
-        let start = beginReply(slot: slot)
-        CommandTable.unknownCommand(arguments, reply: &connections[slot].reply)
-        connections[slot].lastCommand = .unknown
-        noteError(slot: slot, at: start)
-        endReply(slot: slot, since: start)
+        let start = beginReply(index)
+        CommandTable.unknownCommand(arguments, reply: &connections[index].reply)
+        connections[index].lastCommand = .unknown
+        noteError(index, at: start)
+        endReply(index, since: start)
         return .goOn
     }
 
     /// The command takes another number of arguments.
-    mutating func rejectCount(_ slot: Int, _ command: CommandID) -> Progress {
+    mutating func rejectCount(_ index: ConnectionIndex, _ command: CommandID) -> Progress {
         // As in Redis: whoever gets EXEC wrong has nothing to execute any more, and watches nothing.
-        if command == .exec { forgetTransaction(slot) }
-        return reject(slot, StatIndex(command)) {
+        if command == .exec { forgetTransaction(index) }
+        return reject(index, StatIndex(command)) {
             CommandTable.wrongArgumentCount(CommandTable.spec(of: command), reply: &$0)
         }
     }
 
     /// Whether the request names a subcommand that is none or has another number of arguments; if so, says so.
-    mutating func refusesSubcommand(_ slot: Int, _ call: borrowing Call) -> Bool {
-        let start = beginReply(slot: slot)
+    mutating func refusesSubcommand(_ index: ConnectionIndex, _ call: borrowing Call) -> Bool {
+        let start = beginReply(index)
         guard
             case .refused = CommandTable.resolve(
-                call.arguments, of: call.command, reply: &connections[slot].reply)
+                call.arguments, of: call.command, reply: &connections[index].reply)
         else {
             return false
         }
-        noteRefused(slot, call)
-        noteError(slot: slot, at: start)
-        endReply(slot: slot, since: start)
+        noteRefused(index, call)
+        noteError(index, at: start)
+        endReply(index, since: start)
         return true
     }
 
     /// Answers with an error instead of executing.
     mutating func reject(
-        _ slot: Int, _ index: StatIndex, _ write: (inout ReplyWriter) -> Void
+        _ connection: ConnectionIndex, _ index: StatIndex, _ write: (inout ReplyWriter) -> Void
     ) -> Progress {
-        let start = beginReply(slot: slot)
-        write(&connections[slot].reply)
-        connections[slot].lastCommand = index
+        let start = beginReply(connection)
+        write(&connections[connection].reply)
+        connections[connection].lastCommand = index
         if index != .unknown { statistics.byCommand[Int(index.rawValue)].rejected += 1 }
-        noteError(slot: slot, at: start)
-        endReply(slot: slot, since: start)
+        noteError(connection, at: start)
+        endReply(connection, since: start)
         return .goOn
     }
 }

@@ -1,4 +1,6 @@
+import Buffers
 import Commands
+import Coordination
 import Hooks
 import Keyspace
 import Reactor
@@ -13,14 +15,14 @@ extension CoreState {
     mutating func advancePrimaryLink() {
         guard replication.hasLink else { return }
         var outcome: ApplyOutcome?
-        if let applier = replication.busyApplier { outcome = takeOutcome(ofApplier: Int(applier.slot)) }
+        if let applier = replication.busyApplier { outcome = takeOutcome(ofApplier: applier.index) }
         withReplication { $0.advanceLink(applied: outcome, &$1) }
         while replication.canContinueBatch { withReplication { $0.continueBatch(&$1) } }
         withReplication { $0.concludeLink(&$1) }
     }
 
     /// Nil while the applier has commands left. Otherwise discards its replies.
-    private mutating func takeOutcome(ofApplier index: Int) -> ApplyOutcome? {
+    private mutating func takeOutcome(ofApplier index: ConnectionIndex) -> ApplyOutcome? {
         guard connections[index].flags.isDisjoint(with: [.waiting, .executing]),
             connections[index].carry.isEmpty,
             connections[index].order.isEmpty
@@ -32,13 +34,13 @@ extension CoreState {
     }
 
     /// Runs commands of a plain stream like a client's pipeline.
-    mutating func apply(_ commands: [Range<Int>], of input: borrowing ByteBuffer, _ index: Int) {
-        for range in commands { carry(input.bytes.extracting(range), slot: index) }
-        goOn(slot: index)
+    mutating func apply(_ commands: [Range<Int>], of input: borrowing ByteBuffer, _ index: ConnectionIndex) {
+        for range in commands { carry(input.bytes.extracting(range), for: index) }
+        goOn(index)
     }
 
     /// Valkey's CLUSTER FLUSHSLOT, which the primary has sent, runs on all shards as TRIMSLOTS does.
-    mutating func flushSlot(_ index: Int, _ call: borrowing Call) -> Progress {
+    mutating func flushSlot(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
         let trim = Call(
             .trimslots, call.arguments, hash: .none, database: call.database, now: call.now, flags: call.flags
@@ -49,7 +51,7 @@ extension CoreState {
     // MARK: Frames
 
     /// Executes this core's records of a round straight from their frames.
-    mutating func apply(_ round: ApplyRound, _ index: Int) {
+    mutating func apply(_ round: ApplyRound, _ index: ConnectionIndex) {
         // What cannot be executed at once, and everything behind it, runs like a client's pipeline.
         var queuedDatabase = round.isSerial ? connections[index].database.number : nil
         for part in round.parts {
@@ -61,12 +63,14 @@ extension CoreState {
                 queuedDatabase = queue(records, of: part, in: database, index)
             }
         }
-        if queuedDatabase != nil { goOn(slot: index) }
+        if queuedDatabase != nil { goOn(index) }
         if let outcome = takeOutcome(ofApplier: index) { withReplication { $0.roundApplied(outcome, &$1) } }
     }
 
     /// Executes records and removes them. Returns false if the applier has to wait.
-    private mutating func execute(_ records: inout ArraySlice<Int>, of part: ApplyRound.Part, _ index: Int)
+    private mutating func execute(
+        _ records: inout ArraySlice<Int>, of part: ApplyRound.Part, _ index: ConnectionIndex
+    )
         -> Bool
     {
         let (bytes, ranges) = (part.frame.bytes, part.frame.arguments)
@@ -101,7 +105,8 @@ extension CoreState {
     private static var prefetchedRecords: Int { 16 }
 
     /// Looks the command up, hashes the first key and starts to fetch its bucket.
-    private func prepare(_ arguments: Arguments, in database: Int, _ index: Int) -> PendingRequest {
+    private func prepare(_ arguments: Arguments, in database: Int, _ index: ConnectionIndex) -> PendingRequest
+    {
         let command = commands.find(arguments[0])
         var hash = KeyHash.none
         if let command {
@@ -112,13 +117,13 @@ extension CoreState {
             }
         }
         return PendingRequest(
-            slot: UInt32(index), base: 0, length: UInt32(truncatingIfNeeded: arguments.bytes.byteCount),
+            connection: index, base: 0, length: UInt32(truncatingIfNeeded: arguments.bytes.byteCount),
             firstRange: 0, rangeCount: UInt32(arguments.count), command: command, hash: hash)
     }
 
     /// Adds records to the applier's query buffer, which ends in `first`. Returns the database that it ends in then.
     private mutating func queue(
-        _ records: ArraySlice<Int>, of part: ApplyRound.Part, in first: Int, _ index: Int
+        _ records: ArraySlice<Int>, of part: ApplyRound.Part, in first: Int, _ index: ConnectionIndex
     ) -> Int {
         let array = part.frame.bytes
         let bytes = array.span.raw
@@ -128,16 +133,16 @@ extension CoreState {
             let database = record.database ?? part.database
             if database != selected { carrySelect(database, index) }
             selected = database
-            carry(bytes.extracting(record.bytes), slot: index)
+            carry(bytes.extracting(record.bytes), for: index)
         }
         return selected
     }
 
-    private mutating func carrySelect(_ database: Int, _ index: Int) {
+    private mutating func carrySelect(_ database: Int, _ index: ConnectionIndex) {
         var select = ReplyWriter(version: .v2)
         select.array(2)
         select.bulk("SELECT" as StaticString)
         select.bulk(integer: Int64(database))
-        carry(select.buffer.bytes, slot: index)
+        carry(select.buffer.bytes, for: index)
     }
 }

@@ -1,4 +1,6 @@
+import Buffers
 import Commands
+import Coordination
 import Hooks
 import Service
 import Wire
@@ -18,236 +20,244 @@ extension CoreState {
     /// The short form of `execute` for a command with one key on a core that `isPlain`. Nil for any other request.
     @inline(__always)
     mutating func executePlain(_ request: PendingRequest, _ arguments: Arguments) -> Progress? {
-        let slot = Int(request.slot)
-        guard connections[slot].flags.intersection(.diverting) == .authenticated,
+        let index = request.connection
+        guard connections[index].flags.intersection(.diverting) == .authenticated,
             let command = request.command,
             case let profile = commands.profile(of: command), case .firstKey = profile.route,
             profile.accepts(argumentCount: arguments.count), command != .leaseGet,
             !caching.stampedePrefixes.isOn || !caching.protects(command, arguments),
             !profile.flags.contains(.denyOOM) || !isOverMemory(with: command, arguments)
         else { return nil }
-        if profile.flags.contains(.write), !connections[slot].order.isEmpty { requestFence() }
+        if profile.flags.contains(.write), !connections[index].order.isEmpty { requestFence() }
         let call = Call(
-            command, arguments, hash: request.hash, database: connections[slot].database, now: now,
+            command, arguments, hash: request.hash, database: connections[index].database, now: now,
             flags: tuning.callFlags, stringLengthMax: tuning.parserLimits.maxBulkLength,
             databaseCount: tuning.databases, random: statistics.chance, maxMemory: tuning.maxMemory)
-        return routeByKey(slot, call, profile)
+        return routeByKey(index, call, profile)
     }
 
     /// Executes one request of a connection, or sends it where it belongs.
     mutating func execute(_ request: PendingRequest, _ arguments: Arguments) -> Progress {
-        let slot = Int(request.slot)
+        let index = request.connection
         if request.command == nil, let progress = executeRenamed(request, arguments) { return progress }
-        if request.command == .command, isPrimaryLink(slot), TagRequest.isRecord(arguments) {
+        if request.command == .command, isPrimaryLink(index), TagRequest.isRecord(arguments) {
             var record = request
             record.command = .tagApply
             return execute(record, arguments)
         }
-        if tuning.hasStrictOrder || !connections[slot].order.isEmpty, !keepsOrder(slot, request, arguments) {
-            return stopUntilAnswered(slot)
+        if tuning.hasStrictOrder || !connections[index].order.isEmpty, !keepsOrder(index, request, arguments)
+        {
+            return stopUntilAnswered(index)
         }
-        if connections[slot].flags.contains(anyOf: .hindering),
-            let progress = hinder(slot, request, arguments)
+        if connections[index].flags.contains(anyOf: .hindering),
+            let progress = hinder(index, request, arguments)
         {
             return progress
         }
         guard let command = request.command else {
-            return arguments.count > 0 ? rejectUnknown(slot, arguments) : passEmpty(slot)
+            return arguments.count > 0 ? rejectUnknown(index, arguments) : passEmpty(index)
         }
         let profile = commands.profile(of: command)
         guard profile.accepts(argumentCount: arguments.count) else {
-            return rejectCount(slot, command)
+            return rejectCount(index, command)
         }
-        if cluster.isOn, let progress = checkSlot(slot, command, profile, arguments) { return progress }
-        if let progress = admit(slot, command, profile, arguments) { return progress }
+        if cluster.isOn, let progress = checkSlot(index, command, profile, arguments) { return progress }
+        if let progress = admit(index, command, profile, arguments) { return progress }
         if conditions.contains(.synchronous), profile.flags.contains(.write),
-            let progress = holdReplyForReplicas(slot, for: command)
+            let progress = holdReplyForReplicas(index, for: command)
         {
             return progress
         }
         let call = Call(
-            command, arguments, hash: request.hash, database: connections[slot].database, now: now,
-            flags: connections[slot].flags.isDisjoint(with: [.noTouch, .executing, .primaryLink])
-                ? tuning.callFlags : callFlags(slot),
+            command, arguments, hash: request.hash, database: connections[index].database, now: now,
+            flags: connections[index].flags.isDisjoint(with: [.noTouch, .executing, .primaryLink])
+                ? tuning.callFlags : callFlags(index),
             stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
             random: statistics.chance, maxMemory: tuning.maxMemory)
         let progress =
-            if command == .leaseGet || connections[slot].flags.contains(.tracking)
+            if command == .leaseGet || connections[index].flags.contains(.tracking)
                 || caching.stampedePrefixes.isOn && caching.protects(command, arguments)
             {
-                routeCaching(slot, call, profile)
-            } else if let account = replyAccount(slot) {
-                routeLimited(slot, call, profile, account)
+                routeCaching(index, call, profile)
+            } else if let account = replyAccount(index) {
+                routeLimited(index, call, profile, account)
             } else {
-                route(slot, call, profile)
+                route(index, call, profile)
             }
         // Afterwards, as Redis: SELECT shows the database it has selected; and what has to wait is not shown twice.
-        if !monitors.isEmpty, progress != .stopBefore { showMonitors(slot, command, arguments) }
+        if !monitors.isEmpty, progress != .stopBefore { showMonitors(index, command, arguments) }
         return progress
     }
 
     /// Executes an admitted command, or sends it to the cores that own its keys.
     @inline(__always)
-    mutating func route(_ slot: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Progress {
-        if cluster.isOn, let routed = routeInCluster(slot, call, profile) { return routed }
+    mutating func route(_ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile)
+        -> Progress
+    {
+        if cluster.isOn, let routed = routeInCluster(index, call, profile) { return routed }
         return switch profile.route {
-        case .connection: performHere(slot, call, profile)
-        case .firstKey: routeByKey(slot, call, profile)
-        default: routeSpread(slot, call, profile)
+        case .connection: performHere(index, call, profile)
+        case .firstKey: routeByKey(index, call, profile)
+        default: routeSpread(index, call, profile)
         }
     }
 
     @inline(__always)
-    private mutating func routeSpread(_ slot: Int, _ call: borrowing Call, _ profile: CommandProfile)
+    private mutating func routeSpread(
+        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile
+    )
         -> Progress
     {
-        if !caching.copies.table.isEmpty { prepareCopies(slot, forSpread: call) }
-        return routeMany(slot, call, profile)
+        if !caching.copies.table.isEmpty { prepareCopies(index, forSpread: call) }
+        return routeMany(index, call, profile)
     }
 
     /// The common case: one key, one shard.
     @inline(__always)
-    private mutating func routeByKey(_ slot: Int, _ call: borrowing Call, _ profile: CommandProfile)
+    private mutating func routeByKey(
+        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile
+    )
         -> Progress
     {
         // Behind a subcommand (OBJECT), whose number of arguments the profile does not know.
-        if profile.keys.first > 1, refusesSubcommand(slot, call) { return .goOn }
+        if profile.keys.first > 1, refusesSubcommand(index, call) { return .goOn }
         if coreCount > 1, Int(profile.keys.first) < call.arguments.count {
             let owner = owner(of: call.arguments[Int(profile.keys.first)])
-            notePlace(slot, owner, isWrite: profile.flags.contains(.write))
-            if owner != id { return hop(slot, call, to: owner) }
+            notePlace(index, owner, isWrite: profile.flags.contains(.write))
+            if owner != id { return hop(index, call, to: owner) }
         }
-        return executeInTurn(slot, call)
+        return executeInTurn(index, call)
     }
 
     /// Runs a data command on this core's shard, after the steps that hold its keys.
     @inline(__always)
-    mutating func executeInTurn(_ slot: Int, _ call: borrowing Call) -> Progress {
-        if !ordering.locks.isIdle, let progress = waitForLock(slot, call) { return progress }
-        executeHere(slot, call)
+    mutating func executeInTurn(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
+        if !ordering.locks.isIdle, let progress = waitForLock(index, call) { return progress }
+        executeHere(index, call)
         return .goOn
     }
 
     /// Runs a data command on this core's shard and answers.
     @inline(__always)
-    mutating func executeHere(_ slot: Int, _ call: borrowing Call) {
+    mutating func executeHere(_ connection: ConnectionIndex, _ call: borrowing Call) {
         chooseExpiryView(for: call.flags)
-        let start = beginReply(slot: slot)
+        let start = beginReply(connection)
         var lentBytes = 0
         if call.isPlainGet {
-            let loan = Executor.get(call, on: &shard, reply: &connections[slot].reply)
-            if let loan { lentBytes = attach(loan, to: slot) }
+            let loan = Executor.get(call, on: &shard, reply: &connections[connection].reply)
+            if let loan { lentBytes = attach(loan, to: connection) }
         } else if effects.isOn {
-            executeLogged(slot, call)
+            executeLogged(connection, call)
         } else {
-            Executor.execute(call, on: &shard, reply: &connections[slot].reply)
+            Executor.execute(call, on: &shard, reply: &connections[connection].reply)
         }
         let index = StatIndex(call)
-        connections[slot].lastCommand = index
-        noteExecution(slot, of: index, replySince: start, call, lentBytes: lentBytes)
-        endReply(slot: slot, since: start)
+        connections[connection].lastCommand = index
+        noteExecution(connection, of: index, replySince: start, call, lentBytes: lentBytes)
+        endReply(connection, since: start)
         if shard.awaited.hasWritten, !call.flags.contains(.holdsKeys) { serveWaiters() }
     }
 
     /// The same with a log: the connection's replies wait for what this one changes.
-    private mutating func executeLogged(_ slot: Int, _ call: borrowing Call) {
+    private mutating func executeLogged(_ index: ConnectionIndex, _ call: borrowing Call) {
         let holder = call.flags.contains(.holdsKeys) ? beginCollecting(forTransactionOf: call) : nil
         let before = effects.count
-        Executor.execute(call, on: &shard, reply: &connections[slot].reply, effects: &effects)
-        if effects.count != before { noteWrite(slot: slot) }
+        Executor.execute(call, on: &shard, reply: &connections[index].reply, effects: &effects)
+        if effects.count != before { noteWrite(index) }
         if let holder { endCollecting(for: holder) }
     }
 
     /// Asks the owner of the key; the reply takes its place among the connection's replies when it comes.
-    mutating func hop(_ slot: Int, _ call: borrowing Call, to owner: CoreID) -> Progress {
-        if handOver.isHolding, executeOnLoan(slot, call, of: owner) { return .goOn }
-        guard mayAwaitMore(slot) else { return stopUntilAnswered(slot) }
-        if !caching.copies.table.isEmpty, let done = consultCopies(slot, call, owner: owner) { return done }
+    mutating func hop(_ index: ConnectionIndex, _ call: borrowing Call, to owner: CoreID) -> Progress {
+        if handOver.isHolding, executeOnLoan(index, call, of: owner) { return .goOn }
+        guard mayAwaitMore(index) else { return stopUntilAnswered(index) }
+        if !caching.copies.table.isEmpty, let done = consultCopies(index, call, owner: owner) { return done }
         statistics.counters.hops &+= 1
-        connections[slot].lastCommand = StatIndex(call)
-        let account = replyAccount(slot)
-        let asker = Asker.connection(connections[slot].socket, ticket: awaitPlace(slot: slot, for: call))
-        outbox.request(call, of: asker, version: connections[slot].reply.version, from: owner)
+        connections[index].lastCommand = StatIndex(call)
+        let account = replyAccount(index)
+        let asker = Asker.connection(connections[index].socket, ticket: awaitPlace(index, for: call))
+        outbox.request(call, of: asker, version: connections[index].reply.version, from: owner)
         if caching.tracksHop { outbox.changeLast(from: owner) { $0.isTracked = true } }
         outbox.chargeLast(from: owner, to: account)
         return .goOn
     }
 
     /// Sets a request aside if a step holds a key of it at the moment; nil if none does.
-    private mutating func waitForLock(_ slot: Int, _ call: borrowing Call) -> Progress? {
+    private mutating func waitForLock(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress? {
         guard !call.flags.contains(.holdsKeys) else { return nil }
         let keys = lockKeys(of: call)
         guard ordering.locks.areLocked(keys) else { return nil }
-        guard mayAwaitMore(slot) else { return stopUntilAnswered(slot) }
-        let account = replyAccount(slot)
-        let asker = Asker.connection(connections[slot].socket, ticket: awaitPlace(slot: slot, for: call))
-        setAside(call, keys, from: asker, version: connections[slot].reply.version, of: id, account: account)
+        guard mayAwaitMore(index) else { return stopUntilAnswered(index) }
+        let account = replyAccount(index)
+        let asker = Asker.connection(connections[index].socket, ticket: awaitPlace(index, for: call))
+        setAside(call, keys, from: asker, version: connections[index].reply.version, of: id, account: account)
         return .goOn
     }
 
     /// Whether another request of the connection may wait for its reply.
-    func mayAwaitMore(_ slot: Int) -> Bool {
-        !connections[slot].order.isFull(repliesTaking: hopReplyBytes, requestBytes: tuning.blockedCarryLimit)
+    func mayAwaitMore(_ index: ConnectionIndex) -> Bool {
+        !connections[index].order.isFull(repliesTaking: hopReplyBytes, requestBytes: tuning.blockedCarryLimit)
     }
 
     /// Something is in the way of a connection's next request. Returns nil if it is not in the way of this one.
     @inline(never)
     private mutating func hinder(
-        _ slot: Int, _ request: PendingRequest, _ arguments: Arguments
+        _ index: ConnectionIndex, _ request: PendingRequest, _ arguments: Arguments
     ) -> Progress? {
-        let flags = connections[slot].flags
+        let flags = connections[index].flags
         guard flags.isDisjoint(with: .refusing) else { return .stopBefore }
-        if flags.contains(.inReserve), !passesReserve(slot, request.command, arguments) { return .stopAfter }
-        if flags.contains(.awaitsReplicas), waitsBehindHeldWrites(slot, request.command) {
+        if flags.contains(.inReserve), !passesReserve(index, request.command, arguments) { return .stopAfter }
+        if flags.contains(.awaitsReplicas), waitsBehindHeldWrites(index, request.command) {
             return .stopBefore
         }
-        if flags.contains(.restricted), let progress = refuseIfDenied(slot, request.command, arguments) {
+        if flags.contains(.restricted), let progress = refuseIfDenied(index, request.command, arguments) {
             return progress
         }
-        if flags.contains(.subscribed), let progress = refuseWhileSubscribed(slot, request.command, arguments)
+        if flags.contains(.subscribed),
+            let progress = refuseWhileSubscribed(index, request.command, arguments)
         {
             return progress
         }
         if flags.contains(.inTransaction) {
-            if request.command == .exec, !caching.copies.table.isEmpty { prepareCopiesForExec(slot) }
-            return queue(slot, request, arguments)
+            if request.command == .exec, !caching.copies.table.isEmpty { prepareCopiesForExec(index) }
+            return queue(index, request, arguments)
         }
-        if flags.contains(.awaitsWatch), !staysBehindWatches(slot, request.command, arguments) {
-            return stopUntilAnswered(slot)
+        if flags.contains(.awaitsWatch), !staysBehindWatches(index, request.command, arguments) {
+            return stopUntilAnswered(index)
         }
         guard flags.contains(anyOf: .spread) else { return nil }
         // MULTI touches no shard, and EXEC decides for itself whether it may follow (`mayExecute`).
-        if request.command == .multi, isOrdered(slot), !isPrimaryLink(slot) { return nil }
-        guard let command = request.command, !mayFollow(commands.profile(of: command), slot) else {
+        if request.command == .multi, isOrdered(index), !isPrimaryLink(index) { return nil }
+        guard let command = request.command, !mayFollow(commands.profile(of: command), index) else {
             return nil
         }
-        return stopUntilAnswered(slot)
+        return stopUntilAnswered(index)
     }
 
-    func callFlags(_ slot: Int) -> CallFlags {
+    func callFlags(_ index: ConnectionIndex) -> CallFlags {
         var flags = tuning.callFlags
-        if connections[slot].flags.contains(.noTouch) { flags.insert(.noTouch) }
-        if connections[slot].flags.contains(.executing) { flags.insert(.holdsKeys) }
-        if isPrimaryLink(slot) { flags.insert(.replays) }
+        if connections[index].flags.contains(.noTouch) { flags.insert(.noTouch) }
+        if connections[index].flags.contains(.executing) { flags.insert(.holdsKeys) }
+        if isPrimaryLink(index) { flags.insert(.replays) }
         return flags
     }
 
     /// Whether a command goes the way of those that the connection has sent to several shards.
-    private func mayFollow(_ profile: CommandProfile, _ slot: Int) -> Bool {
+    private func mayFollow(_ profile: CommandProfile, _ index: ConnectionIndex) -> Bool {
         // Inside a transaction no locks keep them in order.
-        if connections[slot].flags.contains(.executing) { return false }
-        if connections[slot].flags.contains(.sampling) { return profile.isShardByShard }
+        if connections[index].flags.contains(.executing) { return false }
+        if connections[index].flags.contains(.sampling) { return profile.isShardByShard }
         return switch profile.route {
         case .connection, .firstKey: false
         default:
-            connections[slot].flags.contains(.ordering) ? isOrdered(slot) : !profile.needsStep
+            connections[index].flags.contains(.ordering) ? isOrdered(index) : !profile.needsStep
         }
     }
 
     /// Whether all that the connection has under way is steps. Not while a read may yet have to be done again: it
     /// would come behind what was asked after it.
-    func isOrdered(_ slot: Int) -> Bool {
-        connections[slot].flags.contains(.ordering)
-            && gatherings.underWay[connections[slot].lastGathering] == nil
+    func isOrdered(_ index: ConnectionIndex) -> Bool {
+        connections[index].flags.contains(.ordering)
+            && gatherings.underWay[connections[index].lastGathering] == nil
     }
 }

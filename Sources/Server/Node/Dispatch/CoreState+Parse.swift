@@ -1,4 +1,6 @@
+import Buffers
 import Commands
+import Coordination
 import Hooks
 import Keyspace
 import Wire
@@ -11,16 +13,16 @@ extension CoreState {
     ///   - base: where `rest` starts in the source.
     @inline(__always)
     mutating func parseOne(
-        slot: Int, _ rest: RawSpan, base: Int, into batch: inout RequestBatch
+        _ index: ConnectionIndex, _ rest: RawSpan, base: Int, into batch: inout RequestBatch
     ) -> RequestParser.Outcome {
         let firstRange = batch.ranges.count
         let isOrdinary =
-            connections[slot].flags.intersection([.authenticated, .primaryLink]) == .authenticated
-        let limits = isOrdinary ? tuning.parserLimits : specialLimits(slot)
-        let outcome = connections[slot].parser.next(rest, limits: limits, appendingTo: &batch.ranges)
+            connections[index].flags.intersection([.authenticated, .primaryLink]) == .authenticated
+        let limits = isOrdinary ? tuning.parserLimits : specialLimits(index)
+        let outcome = connections[index].parser.next(rest, limits: limits, appendingTo: &batch.ranges)
         switch outcome {
         case .request(let length):
-            append(slot, rest.extracting(0..<length), base, firstRange, &batch)
+            append(index, rest.extracting(0..<length), base, firstRange, &batch)
         case .inlineRequest:
             // Its ranges lie in the parser's canonical form, not in these bytes: it stays out of the batch until
             // what came before it is executed.
@@ -34,29 +36,30 @@ extension CoreState {
     }
 
     /// Before a client has authenticated; and for what a primary has accepted, whatever the limits are here.
-    private func specialLimits(_ slot: Int) -> RequestParser.Limits {
-        connections[slot].flags.contains(.primaryLink)
+    private func specialLimits(_ index: ConnectionIndex) -> RequestParser.Limits {
+        connections[index].flags.contains(.primaryLink)
             ? RequestParser.Limits(maxBulkLength: 512 << 20) : .unauthenticated
     }
 
     /// Before a client has authenticated, the next request is parsed when this one has been executed: it may lift
     /// the limits that the next one would break. And where this one is likely to block the connection.
     @inline(__always)
-    func mustParseSingly(slot: Int) -> Bool {
-        connections[slot].flags.intersection([.authenticated, .stepping]) != .authenticated
+    func mustParseSingly(_ index: ConnectionIndex) -> Bool {
+        connections[index].flags.intersection([.authenticated, .stepping]) != .authenticated
     }
 
     /// Puts the inline request that was parsed last into the batch, which holds no other; its bytes are `form`.
-    mutating func admitInline(_ slot: Int, _ form: RawSpan, into batch: inout RequestBatch) {
+    mutating func admitInline(_ index: ConnectionIndex, _ form: RawSpan, into batch: inout RequestBatch) {
         precondition(batch.requests.isEmpty, "an inline request shares a batch with requests of other bytes")
         batch.ranges.append(contentsOf: inlineRanges)
-        append(slot, form, 0, batch.ranges.count - inlineRanges.count, &batch)
+        append(index, form, 0, batch.ranges.count - inlineRanges.count, &batch)
     }
 
     /// Looks the command up, hashes the first key and starts to fetch its bucket.
     @inline(__always)
     private mutating func append(
-        _ slot: Int, _ bytes: RawSpan, _ base: Int, _ firstRange: Int, _ batch: inout RequestBatch
+        _ index: ConnectionIndex, _ bytes: RawSpan, _ base: Int, _ firstRange: Int,
+        _ batch: inout RequestBatch
     ) {
         let count = batch.ranges.count - firstRange
         let command = count > 0 ? commands.find(batch.argument(firstRange, in: bytes)) : nil
@@ -65,12 +68,12 @@ extension CoreState {
             let first = Int(commands.profile(of: command).keys.first)
             if first > 0, first < count {
                 hash = shard.hash(batch.argument(firstRange + first, in: bytes))
-                shard.prefetchBucket(hash, in: connections[slot].database)
+                shard.prefetchBucket(hash, in: connections[index].database)
             }
         }
         batch.requests.append(
             PendingRequest(
-                slot: UInt32(truncatingIfNeeded: slot), base: UInt32(truncatingIfNeeded: base),
+                connection: index, base: UInt32(truncatingIfNeeded: base),
                 length: UInt32(truncatingIfNeeded: bytes.byteCount),
                 firstRange: UInt32(truncatingIfNeeded: firstRange),
                 rangeCount: UInt32(truncatingIfNeeded: count), command: command, hash: hash))
@@ -101,12 +104,12 @@ extension CoreState {
     @inline(__always)
     private func prefetchEntry(of request: PendingRequest) {
         guard request.hash != .none else { return }
-        shard.prefetchEntry(request.hash, in: connections[Int(request.slot)].database)
+        shard.prefetchEntry(request.hash, in: connections[request.connection].database)
     }
 
     @inline(__always)
     private func prefetchValue(of request: PendingRequest) {
         guard request.hash != .none else { return }
-        shard.prefetchValue(request.hash, in: connections[Int(request.slot)].database)
+        shard.prefetchValue(request.hash, in: connections[request.connection].database)
     }
 }

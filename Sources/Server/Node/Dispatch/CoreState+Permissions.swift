@@ -2,7 +2,9 @@ import Access
 import BasicContainers
 import Commands
 import Configuration
+import Coordination
 import Hooks
+import Links
 import PubSub
 import Reactor
 import Service
@@ -10,9 +12,9 @@ import Wire
 
 extension Connection.Flags {
     /// Its user may not do everything, so each request is checked.
-    static var restricted: Self { Self(rawValue: 1 << 32) }
+    static var restricted: Self { Self(.restricted) }
     /// The users changed while its transaction was executing; it takes the change at the end.
-    static var staleUser: Self { Self(rawValue: 1 << 33) }
+    static var staleUser: Self { Self(.staleUser) }
 }
 
 // Which user a connection has, and the check of its requests. On the connection's core.
@@ -20,7 +22,7 @@ extension Connection.Flags {
 // `restricted` is one of the flags that the dispatcher tests anyway, so an unrestricted user pays nothing.
 extension CoreState {
     /// The user whose permissions hold for a connection.
-    func user(of index: Int) -> User {
+    func user(of index: ConnectionIndex) -> User {
         isPrimaryLink(index) ? .unrestricted : connections[index].user ?? tuning.access.users.defaultUser
     }
 
@@ -30,14 +32,14 @@ extension CoreState {
     // MARK: Logging in
 
     /// For a new or reset connection: the default user, logged in if that needs no password.
-    mutating func logOut(_ index: Int) {
+    mutating func logOut(_ index: ConnectionIndex) {
         assign(tuning.access.users.defaultUser, to: index)
         connections[index].flags.remove(.authenticated)
         if tuning.access.users.anonymousUser != nil { connections[index].flags.insert(.authenticated) }
     }
 
     /// AUTH, and HELLO's option. Returns false if the login failed; that has been answered and logged.
-    mutating func logIn(_ index: Int, name: [UInt8], password: [UInt8]) -> Bool {
+    mutating func logIn(_ index: ConnectionIndex, name: [UInt8], password: [UInt8]) -> Bool {
         let guest =
             connections[index].flags.contains(.memcached) ? tuning.access.users.guest(named: name) : nil
         guard let user = guest ?? tuning.access.users.authenticate(name: name, password: password) else {
@@ -52,7 +54,7 @@ extension CoreState {
         return true
     }
 
-    private mutating func assign(_ user: User, to index: Int) {
+    private mutating func assign(_ user: User, to index: ConnectionIndex) {
         // The default user is not retained, nor a restricted one: all cores would count references on one cache line.
         connections[index].user = !user.isUnrestricted ? User(copying: user) : user.isDefault ? nil : user
         connections[index].flags.subtract([.restricted, .staleUser])
@@ -62,7 +64,9 @@ extension CoreState {
     // MARK: Checking
 
     /// Answers a request that the connection's user may not make; nil if it may.
-    mutating func refuseIfDenied(_ index: Int, _ command: CommandID?, _ arguments: Arguments) -> Progress? {
+    mutating func refuseIfDenied(_ index: ConnectionIndex, _ command: CommandID?, _ arguments: Arguments)
+        -> Progress?
+    {
         let flags = connections[index].flags
         // The Memcached port turns what it answers itself into PING, and ignores the reply.
         guard flags.contains(.authenticated), let command, command != .ping || !flags.contains(.memcached)
@@ -94,7 +98,7 @@ extension CoreState {
     }
 
     /// Whether a queued command has been forbidden since, or may be by a SELECT. EXEC then takes the path that checks each command again.
-    func hasLostPermissions(_ index: Int, for transaction: Transaction) -> Bool {
+    func hasLostPermissions(_ index: ConnectionIndex, for transaction: Transaction) -> Bool {
         connections[index].flags.contains(.restricted)
             && (user(of: index).limitsDatabases || Self.denies(user(of: index), transaction.commands.body))
     }
@@ -114,7 +118,7 @@ extension CoreState {
     }
 
     /// Whether `enable-debug-command` or `enable-protected-configs` admits this client.
-    func isAdmitted(_ index: Int, by admission: Settings.Admission) -> Bool {
+    func isAdmitted(_ index: ConnectionIndex, by admission: Settings.Admission) -> Bool {
         switch admission {
         case .no: false
         case .yes: true
@@ -124,7 +128,7 @@ extension CoreState {
         }
     }
 
-    private func logContext(_ index: Int) -> AccessLog.Context {
+    private func logContext(_ index: ConnectionIndex) -> AccessLog.Context {
         connections[index].flags.contains(anyOf: [.inTransaction, .executing]) ? .multi : .toplevel
     }
 
@@ -141,7 +145,7 @@ extension CoreState {
     /// Applies the core's users to its connections, if they are newer than `old`.
     mutating func applyUsers(after old: UserTable, asker: SocketID = .none) {
         guard tuning.access.users.version != old.version else { return }
-        for index in 0..<connections.count
+        for index in connections.indices
         where connections[index].flags.contains(.open) && !isPrimaryLink(index) {
             let isAsker = connections[index].socket == asker
             if connections[index].flags.contains(.executing), !isAsker {
@@ -155,7 +159,7 @@ extension CoreState {
     }
 
     /// Gives a connection its user's current permissions. Closes it if the user is gone or may not keep a subscription.
-    mutating func refreshUser(_ index: Int, awaitsReply: Bool) {
+    mutating func refreshUser(_ index: ConnectionIndex, awaitsReply: Bool) {
         let users = tuning.access.users
         guard let user = users.current(connections[index].user ?? users.defaultUser) else {
             return closeForAccess(index, afterReply: awaitsReply)
@@ -174,22 +178,22 @@ extension CoreState {
 
     /// The error that ends a blocking command which its user may no longer run.
     func revocation(of waiter: Waiter) -> String? {
-        let index = Int(waiter.socket.slot)
+        let index = waiter.socket.index
         guard connections[index].flags.contains(.restricted) else { return nil }
         let request = waiter.request
         return user(of: index).check(waiter.command, request.arguments, database: waiter.database.number)?
             .error
     }
 
-    private mutating func closeForAccess(_ index: Int, afterReply: Bool) {
+    private mutating func closeForAccess(_ index: ConnectionIndex, afterReply: Bool) {
         if afterReply {
-            closeAfterReply(slot: index)
+            closeAfterReply(index)
         } else {
             requestClose(connections[index].socket)
         }
     }
 
-    private func maySubscribe(_ user: User, _ index: Int) -> Bool {
+    private func maySubscribe(_ user: User, _ index: ConnectionIndex) -> Bool {
         for kind in SubscriptionKind.allCases {
             for name in pubsub.subscriptions.names(kind, of: index)
             where !user.mayAccess(channel: name.span.raw, isPattern: kind == .pattern) {

@@ -1,4 +1,5 @@
 import BasicContainers
+import Buffers
 import Commands
 import Hooks
 import Wire
@@ -7,7 +8,9 @@ import Wire
 extension CoreState {
     /// Whether a request may be dispatched while earlier ones of its connection may still be running on other cores.
     @inline(__always)
-    mutating func keepsOrder(_ index: Int, _ request: PendingRequest, _ arguments: Arguments) -> Bool {
+    mutating func keepsOrder(_ index: ConnectionIndex, _ request: PendingRequest, _ arguments: Arguments)
+        -> Bool
+    {
         guard let command = request.command else { return true }
         let profile = commands.profile(of: command)
         if tuning.hasStrictOrder { return keepsStrictOrder(index, profile, arguments) }
@@ -23,7 +26,9 @@ extension CoreState {
 
     /// Only single-key commands for one and the same core may be outstanding together: that core keeps their order.
     @inline(never)
-    private mutating func keepsStrictOrder(_ index: Int, _ profile: CommandProfile, _ arguments: Arguments)
+    private mutating func keepsStrictOrder(
+        _ index: ConnectionIndex, _ profile: CommandProfile, _ arguments: Arguments
+    )
         -> Bool
     {
         let flags = connections[index].flags

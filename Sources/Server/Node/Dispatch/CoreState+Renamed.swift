@@ -1,4 +1,5 @@
 import BasicContainers
+import Buffers
 import Commands
 import Hooks
 import Wire
@@ -12,7 +13,7 @@ extension CoreState {
     mutating func executeRenamed(_ request: PendingRequest, _ arguments: Arguments) -> Progress? {
         guard !node.renames.hidden.isEmpty, arguments.count > 0 else { return nil }
         // A primary has checked and rewritten its commands.
-        let original = isPrimaryLink(Int(request.slot)) ? CommandTable.find(arguments[0]) : nil
+        let original = isPrimaryLink(request.connection) ? CommandTable.find(arguments[0]) : nil
         guard let command = original ?? node.renames.find(arguments[0]) else { return nil }
         var resolved = request
         resolved.command = command

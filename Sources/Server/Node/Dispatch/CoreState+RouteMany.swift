@@ -1,4 +1,5 @@
 import Commands
+import Coordination
 import Hooks
 import Service
 import Wire
@@ -6,62 +7,64 @@ import Wire
 extension CoreState {
     /// A command with several keys, or for every shard. If all its keys belong to one core it goes there as if it had one;
     /// otherwise it becomes a gathering (reads) or a step (writes).
-    mutating func routeMany(_ slot: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Progress {
-        if mayBlock(call, profile) { return attempt(slot, call, profile) }
-        if coreCount == 1, connections[slot].flags.isDisjoint(with: .spread),
+    mutating func routeMany(_ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile)
+        -> Progress
+    {
+        if mayBlock(call, profile) { return attempt(index, call, profile) }
+        if coreCount == 1, connections[index].flags.isDisjoint(with: .spread),
             ordering.locks.isIdle || call.flags.contains(.holdsKeys) || profile.keys.first > 0
         {
-            return executeInTurn(slot, call)
+            return executeInTurn(index, call)
         }
         // Clients of a cluster ask all of its endpoints, each for its own keys.
         if case .everyShard = profile.route, !profile.flags.contains(.write),
-            connections[slot].flags.contains(.corePort)
+            connections[index].flags.contains(.corePort)
         {
-            guard connections[slot].flags.isDisjoint(with: .spread) else { return stopUntilAnswered(slot) }
-            return executeInTurn(slot, call)
+            guard connections[index].flags.isDisjoint(with: .spread) else { return stopUntilAnswered(index) }
+            return executeInTurn(index, call)
         }
-        connections[slot].lastCommand = StatIndex(call.command)
+        connections[index].lastCommand = StatIndex(call.command)
         // MSET with a key and no value cannot be split by key, nor a call with a bad number of keys; any core refuses them.
         if !profile.pairsUp(argumentCount: call.arguments.count)
             || profile.route == .multiKey && call.keyIndices.isEmpty
         {
-            executeHere(slot, call)
+            executeHere(index, call)
             return .goOn
         }
-        if connections[slot].flags.isDisjoint(with: .spread), let owner = soleOwner(of: call, profile) {
-            notePlace(slot, owner, isWrite: profile.flags.contains(.write))
-            return owner == id ? executeInTurn(slot, call) : hop(slot, call, to: owner)
+        if connections[index].flags.isDisjoint(with: .spread), let owner = soleOwner(of: call, profile) {
+            notePlace(index, owner, isWrite: profile.flags.contains(.write))
+            return owner == id ? executeInTurn(index, call) : hop(index, call, to: owner)
         }
-        if call.command.readsUndeclaredKeys(call.arguments), let progress = sortInStep(slot, call, profile) {
+        if call.command.readsUndeclaredKeys(call.arguments), let progress = sortInStep(index, call, profile) {
             return progress
         }
-        let isOnLoan = hasShards(slot, for: call, profile)
-        guard mayGoNow(slot, profile) else { return stopUntilAnswered(slot) }
+        let isOnLoan = hasShards(index, for: call, profile)
+        guard mayGoNow(index, profile) else { return stopUntilAnswered(index) }
         switch profile.route {
-        case .everyShard(.cursor): return scan(slot, call)
-        case .everyShard(.draw): return draw(slot, call)
+        case .everyShard(.cursor): return scan(index, call)
+        case .everyShard(.draw): return draw(index, call)
         default: break
         }
-        if joinSplitBatch(slot, call, profile) || joinPairBatch(slot, call, profile) { return .goOn }
+        if joinSplitBatch(index, call, profile) || joinPairBatch(index, call, profile) { return .goOn }
         splitKeys(of: call, profile)
         defer { ordering.split.trim() }
         let locksReads = tuning.hasStrictOrder && !call.flags.contains(.holdsKeys)
-        if profile.needsStep || locksReads || isOnLoan || connections[slot].flags.contains(.ordering) {
-            return beginStep(slot: slot, call, profile)
+        if profile.needsStep || locksReads || isOnLoan || connections[index].flags.contains(.ordering) {
+            return beginStep(index, call, profile)
         }
-        beginGathering(slot: slot, call, profile)
+        beginGathering(index, call, profile)
         return .goOn
     }
 
     /// Whether a command for several shards may be sent while earlier ones of the connection are on their way. A gathering
     /// travels behind them; a step takes several steps, and stays in order only with its like.
-    private func mayGoNow(_ slot: Int, _ profile: CommandProfile) -> Bool {
-        if connections[slot].flags.contains(.sampling) { return mayAwaitMore(slot) }
+    private func mayGoNow(_ index: ConnectionIndex, _ profile: CommandProfile) -> Bool {
+        if connections[index].flags.contains(.sampling) { return mayAwaitMore(index) }
         let isGathering = !profile.needsStep && !profile.isShardByShard
-        guard isGathering || connections[slot].flags.contains(.ordering) && !profile.isShardByShard else {
-            return connections[slot].order.isEmpty
+        guard isGathering || connections[index].flags.contains(.ordering) && !profile.isShardByShard else {
+            return connections[index].order.isEmpty
         }
-        return mayAwaitMore(slot)
+        return mayAwaitMore(index)
     }
 
     /// The core that can execute a command by itself, as one of a transaction; nil if there is none.

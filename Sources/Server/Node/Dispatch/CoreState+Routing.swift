@@ -2,6 +2,7 @@ import Caching
 import Cluster
 import ClusterProtocol
 import Commands
+import Coordination
 import Hooks
 import Keyspace
 import Service
@@ -20,7 +21,7 @@ extension CoreState {
     /// Refuses or postpones a request; or returns nil and sets `cluster.target`.
     @inline(__always)
     mutating func checkSlot(
-        _ connection: Int, _ command: CommandID, _ profile: CommandProfile, _ arguments: Arguments
+        _ connection: ConnectionIndex, _ command: CommandID, _ profile: CommandProfile, _ arguments: Arguments
     ) -> Progress? {
         guard profile.keys.first == 1, profile.keys.last == 1, !profile.flags.contains(.movableKeys) else {
             return checkKeys(connection, command, profile, arguments)
@@ -34,7 +35,7 @@ extension CoreState {
     }
 
     @inline(__always)
-    private func isServed(_ slot: Slot, _ connection: Int, _ profile: CommandProfile) -> Bool {
+    private func isServed(_ slot: Slot, _ connection: ConnectionIndex, _ profile: CommandProfile) -> Bool {
         let (word, bit) = (Int(slot.rawValue >> 6), UInt64(1) &<< UInt64(slot.rawValue & 63))
         if cluster.servedWords[word] & bit != 0 {
             return instant.nanoseconds < cluster.routes.leaseEnd.nanoseconds
@@ -44,7 +45,7 @@ extension CoreState {
     }
 
     /// Other refusals come first, and what has been admitted as a whole, or comes from the primary, is not checked again.
-    private func isExempt(_ connection: Int) -> Bool {
+    private func isExempt(_ connection: ConnectionIndex) -> Bool {
         connections[connection].flags.intersection([.authenticated, .executing]) != .authenticated
             || isPrimaryLink(connection) || connections[connection].id == cluster.routes.importClient
     }
@@ -65,7 +66,7 @@ extension CoreState {
     /// For any number of keys but exactly one.
     @inline(never)
     private mutating func checkKeys(
-        _ connection: Int, _ command: CommandID, _ profile: CommandProfile, _ arguments: Arguments
+        _ connection: ConnectionIndex, _ command: CommandID, _ profile: CommandProfile, _ arguments: Arguments
     ) -> Progress? {
         cluster.target = .ordinary
         if isExempt(connection) { return nil }
@@ -88,7 +89,7 @@ extension CoreState {
 
     @inline(never)
     private mutating func checkRoute(
-        _ connection: Int, _ slot: Slot, _ command: CommandID, _ profile: CommandProfile
+        _ connection: ConnectionIndex, _ slot: Slot, _ command: CommandID, _ profile: CommandProfile
     ) -> Progress? {
         cluster.target = .ordinary
         if isExempt(connection) { return nil }
@@ -109,7 +110,9 @@ extension CoreState {
     }
 
     /// In a slot that is migrating or importing, MIGRATE runs here whether or not the keys exist.
-    mutating func checkSlot(_ connection: Int, ofMigrating keys: Range<Int>, _ arguments: Arguments)
+    mutating func checkSlot(
+        _ connection: ConnectionIndex, ofMigrating keys: Range<Int>, _ arguments: Arguments
+    )
         -> Progress?
     {
         let slot = Slot.of(key: arguments[keys.lowerBound])
@@ -126,7 +129,7 @@ extension CoreState {
         }
     }
 
-    func request(_ connection: Int, _ slot: Slot, isWrite: Bool) -> RoutingTable.Request {
+    func request(_ connection: ConnectionIndex, _ slot: Slot, isWrite: Bool) -> RoutingTable.Request {
         let flags = connections[connection].flags
         var request = RoutingTable.Request(slot: Int(slot.rawValue))
         request.isWrite = isWrite
@@ -147,7 +150,9 @@ extension CoreState {
             ? nil : verdict
     }
 
-    private mutating func redirect(_ connection: Int, _ command: CommandID, _ error: String) -> Progress {
+    private mutating func redirect(_ connection: ConnectionIndex, _ command: CommandID, _ error: String)
+        -> Progress
+    {
         connections[connection].flags.remove(.asking)
         return reject(connection, StatIndex(command)) { $0.error(error) }
     }
@@ -156,7 +161,9 @@ extension CoreState {
 
     /// Sends an admitted call to the core that `checkSlot` has found; nil leaves it to ordinary dispatch.
     @inline(__always)
-    mutating func routeInCluster(_ connection: Int, _ call: borrowing Call, _ profile: CommandProfile)
+    mutating func routeInCluster(
+        _ connection: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile
+    )
         -> Progress?
     {
         guard case .core(let owner) = cluster.target, case .firstKey = profile.route,
@@ -167,7 +174,7 @@ extension CoreState {
     }
 
     @inline(never)
-    private mutating func routeSpecially(_ connection: Int, _ call: borrowing Call) -> Progress? {
+    private mutating func routeSpecially(_ connection: ConnectionIndex, _ call: borrowing Call) -> Progress? {
         if call.command.runsScript { return nil }
         guard case .checkedCore(let owner) = cluster.target else {
             if connections[connection].flags.remove(.asking) != nil, call.command == .multi {
@@ -221,7 +228,7 @@ extension CoreState {
     // MARK: Transactions
 
     /// EXEC is routed like one command with the keys of all that are queued. A refusal discards the transaction.
-    mutating func checkSlot(_ connection: Int, of transaction: Transaction) -> Progress? {
+    mutating func checkSlot(_ connection: ConnectionIndex, of transaction: Transaction) -> Progress? {
         if isExempt(connection) { return nil }
         var (last, crossesSlots) = (Slot?.none, false)
         forEachKey(of: transaction.commands.body) {

@@ -1,9 +1,10 @@
 import CacheTables
 import Commands
+import Coordination
 import Hooks
-import Service
 import Keyspace
 import Reactor
+import Service
 import Synchronization
 import Wire
 
@@ -11,34 +12,34 @@ import Wire
 extension CoreState {
     /// SCAN. The cursor a client sees is the shard's own times the number of cores, plus the number of the core, so
     /// that 0 begins with the first shard and the last shard ends with 0.
-    mutating func scan(_ slot: Int, _ call: borrowing Call) -> Progress {
-        let start = beginReply(slot: slot)
-        guard let request = ScanRequest(call, reply: &connections[slot].reply) else {
-            noteExecution(slot, of: StatIndex(call.command), replySince: start, call)
-            endReply(slot: slot, since: start)
+    mutating func scan(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
+        let start = beginReply(index)
+        guard let request = ScanRequest(call, reply: &connections[index].reply) else {
+            noteExecution(index, of: StatIndex(call.command), replySince: start, call)
+            endReply(index, since: start)
             return .goOn
         }
         let shardIndex = UInt16(request.cursor % UInt64(coreCount))
-        let account = replyAccount(slot)
+        let account = replyAccount(index)
         var cursor = ordering.borrowWriter(version: .v2)
         defer { ordering.giveBack(&cursor) }
         Decimal.append(request.cursor / UInt64(coreCount), to: &cursor.buffer)
         outbox.request(
-            call, replacingFirst: cursor.buffer.bytes, of: scanner(slot: slot, shardIndex),
-            version: connections[slot].reply.version, from: CoreID(rawValue: shardIndex))
+            call, replacingFirst: cursor.buffer.bytes, of: scanner(index, shardIndex),
+            version: connections[index].reply.version, from: CoreID(rawValue: shardIndex))
         outbox.chargeLast(from: CoreID(rawValue: shardIndex), to: account)
-        return waitForAnswer(slot)
+        return waitForAnswer(index)
     }
 
     /// The next shard may be asked later: the connection's other commands must not be done before.
-    private mutating func waitForAnswer(_ slot: Int) -> Progress {
-        connections[slot].flags.insert(.sampling)
+    private mutating func waitForAnswer(_ index: ConnectionIndex) -> Progress {
+        connections[index].flags.insert(.sampling)
         return .goOn
     }
 
-    private mutating func scanner(slot: Int, _ shard: UInt16) -> Asker {
+    private mutating func scanner(_ index: ConnectionIndex, _ shard: UInt16) -> Asker {
         .scanning(
-            connections[slot].socket, ticket: awaitPlace(slot: slot), shard: shard, goesOn: false,
+            connections[index].socket, ticket: awaitPlace(index), shard: shard, goesOn: false,
             isInSlowLog: false)
     }
 
@@ -86,17 +87,17 @@ extension CoreState {
     }
 
     /// RANDOMKEY: begins with a shard drawn by chance, and goes on to the next while a shard is empty.
-    mutating func draw(_ slot: Int, _ call: borrowing Call) -> Progress {
-        let ticket = awaitPlace(slot: slot)
+    mutating func draw(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
+        let ticket = awaitPlace(index)
         let bits = (statistics.chance ^ UInt64(ticket)) &* 0x9E37_79B9_7F4A_7C15
         let first = UInt16(((bits >> 32) * UInt64(coreCount)) >> 32)
         outbox.request(
             call,
             of: .drawing(
-                connections[slot].socket, ticket: ticket,
+                connections[index].socket, ticket: ticket,
                 next: (first + 1) % UInt16(coreCount), empty: 0, isInSlowLog: false),
-            version: connections[slot].reply.version, from: CoreID(rawValue: first))
-        return waitForAnswer(slot)
+            version: connections[index].reply.version, from: CoreID(rawValue: first))
+        return waitForAnswer(index)
     }
 
     /// A shard has answered RANDOMKEY.

@@ -1,4 +1,5 @@
 import BasicContainers
+import Buffers
 import Commands
 import Hooks
 import Wire

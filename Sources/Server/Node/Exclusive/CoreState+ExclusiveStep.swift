@@ -1,5 +1,6 @@
 import CacheTables
 import Commands
+import Coordination
 import Hooks
 import Reactor
 import Scripting
@@ -21,9 +22,9 @@ extension CoreState {
     }
 
     /// The request at hand is dispatched again inside a step.
-    mutating func awaitExclusiveStep(_ index: Int, needing shards: ShardSet) -> Progress {
+    mutating func awaitExclusiveStep(_ index: ConnectionIndex, needing shards: ShardSet) -> Progress {
         exclusive.wanted = shards.union(exclusive.wanted ?? shards, coreCount: coreCount)
-        block(slot: index)
+        block(index)
         connections[index].flags.insert(.awaitsAnswers)
         exclusive.enqueue(connections[index].socket)
         if exclusive.stage == .idle { beginExclusiveStep() }
@@ -32,7 +33,8 @@ extension CoreState {
 
     /// Makes a connection the active client of a step whose shards are all here, and returns `.goOn`; or has it wait for that.
     /// Nil if an owner keeps its shard.
-    private mutating func enterExclusiveStep(_ index: Int, needing shards: ShardSet) -> Progress? {
+    private mutating func enterExclusiveStep(_ index: ConnectionIndex, needing shards: ShardSet) -> Progress?
+    {
         guard coreCount > 1, mayLendShard, tracker(of: index)?.isKnownToAllCores != false else { return nil }
         guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
         guard let held = joinExclusiveStep(needing: shards)?.shards else {
@@ -44,7 +46,7 @@ extension CoreState {
         }
         guard handOver.borrower == .idle, handOver.loans.declined.isEmpty else { return nil }
         askForShards(held)
-        block(slot: index)
+        block(index)
         exclusive.enqueueFirst(connections[index].socket)
         return .stopBefore
     }
@@ -61,7 +63,9 @@ extension CoreState {
 
     /// SORT with a pattern, on all shards directly. Nil if it has to be an ordered step.
     @inline(never)
-    mutating func sortInStep(_ index: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Progress? {
+    mutating func sortInStep(_ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile)
+        -> Progress?
+    {
         guard mayRunInPlace, !cluster.isOn, call.flags.isDisjoint(with: [.holdsKeys, .replays]) else {
             return nil
         }
@@ -74,7 +78,7 @@ extension CoreState {
         }
         if call.keyIndices.count > 1 || replication.isReplica {
             splitKeys(of: call, profile)
-            return beginStep(slot: index, call, profile)
+            return beginStep(index, call, profile)
         }
         let (loans, source) = (handOver.loans, owner(of: call.arguments[1]))
         answer(index, call) { loans.sort(call, of: source, own: &$0, reply: &$1) }
@@ -83,7 +87,7 @@ extension CoreState {
     }
 
     /// An admitted EXEC with scripts: runs its commands where they are queued. Nil if it has to wait for locks of its own.
-    mutating func execInPlace(_ index: Int, _ transaction: Transaction) -> Progress? {
+    mutating func execInPlace(_ index: ConnectionIndex, _ transaction: Transaction) -> Progress? {
         guard mayRunInPlace, !transaction.wantsAllKeys, transaction.routing.check == nil else { return nil }
         var (shards, watched) = (
             chooseShards(of: transaction, for: transaction.commands.body), transaction.watched
@@ -106,11 +110,11 @@ extension CoreState {
             (hold.step, hold.time, connections[index].hold) = (held.step, held.time, hold)
         }
         _ = statistics.noteCall(StatIndex(.exec), tracksLatency: tuning.tracksLatency)
-        let start = beginReply(slot: index)
+        let start = beginReply(index)
         connections[index].reply.array(transaction.count)
         connections[index].flags.remove(.inTransaction)
         connections[index].flags.insert(.executing)
-        endReply(slot: index, since: start)
+        endReply(index, since: start)
         return continueExecuting(index, isInPlace: true)
     }
 

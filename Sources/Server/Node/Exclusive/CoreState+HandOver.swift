@@ -1,4 +1,5 @@
 import Commands
+import Coordination
 import Hooks
 import Keyspace
 import Reactor
@@ -39,7 +40,7 @@ extension CoreState {
 
     /// Runs a command of a script on another core's shard. False if that shard is not here.
     @inline(never)
-    mutating func executeOnLoan(_ index: Int, _ call: borrowing Call, of core: CoreID) -> Bool {
+    mutating func executeOnLoan(_ index: ConnectionIndex, _ call: borrowing Call, of core: CoreID) -> Bool {
         guard usesLoans(index), let loan = handOver.loans[core] else { return false }
         if shard.observation.isActive { loan.shard.observation.author = shard.observation.author }
         if effects.isOn || replication.isReplica {
@@ -53,16 +54,16 @@ extension CoreState {
 
     /// Answers and counts a command that needs no journal record. `write` gets this core's shard.
     mutating func answer(
-        _ index: Int, _ call: borrowing Call, write: (inout Shard, inout ReplyWriter) -> Void
+        _ index: ConnectionIndex, _ call: borrowing Call, write: (inout Shard, inout ReplyWriter) -> Void
     ) {
-        let start = beginReply(slot: index)
+        let start = beginReply(index)
         write(&shard, &connections[index].reply)
         connections[index].lastCommand = StatIndex(call)
         noteExecution(index, of: StatIndex(call), replySince: start, call)
-        endReply(slot: index, since: start)
+        endReply(index, since: start)
     }
 
-    func usesLoans(_ index: Int) -> Bool {
+    func usesLoans(_ index: ConnectionIndex) -> Bool {
         index == scripting.client
             ? handOver.isAllowed : index == exclusive.activeClient && exclusive.activeClientHasShards
     }
@@ -108,7 +109,7 @@ extension CoreState {
     }
 
     /// Whether a command is a script's or the active client's, and the shards of all its keys are here.
-    func hasShards(_ index: Int, for call: borrowing Call, _ profile: CommandProfile) -> Bool {
+    func hasShards(_ index: ConnectionIndex, for call: borrowing Call, _ profile: CommandProfile) -> Bool {
         guard handOver.isHolding, usesLoans(index) else { return false }
         if call.command.readsUndeclaredKeys(call.arguments) { return handOver.loans.count == coreCount - 1 }
         return call.usesOnlyItsKeys(profile)

@@ -39,7 +39,7 @@ extension Core where Ring: ~Copyable {
     }
 
     private mutating func sendStream(on socket: SocketID, isAwaited: Bool) {
-        let index = Int(socket.slot)
+        let index = socket.index
         state.node.replication.noteSent(bytes: state.connections[index].reply.buffer.count)
         state.connections[index].beginSend()
         // The buffer belongs to the connection and is not touched before `.sent`, `.sendFailed` or `.closed`.
@@ -49,8 +49,8 @@ extension Core where Ring: ~Copyable {
 
 extension CoreState {
     private func isFreeToSend(_ client: ClientID) -> Bool {
-        !connections[Int(client.slot)].flags.contains(.sending)
-            && connections[Int(client.slot)].reply.buffer.isEmpty
+        !connections[client.index].flags.contains(.sending)
+            && connections[client.index].reply.buffer.isEmpty
     }
 
     var canSendFrames: Bool {
@@ -62,15 +62,15 @@ extension CoreState {
     fileprivate mutating func fill(_ feed: ReplicaFeed) -> Bool {
         defer { performReplicationActions() }
         guard !replication.dropIfOverLimit(feed), isFreeToSend(feed.client) else { return false }
-        let index = Int(feed.client.slot)
-        lendBuffer(slot: index)
+        let index = feed.client.index
+        lendBuffer(index)
         return replication.fill(feed, into: &connections[index].reply.buffer)
     }
 
     fileprivate mutating func fill(_ sender: FlowSender, upTo offset: Int64) -> Bool {
         guard sender.hasMore(before: offset), isFreeToSend(sender.client) else { return false }
-        let index = Int(sender.client.slot)
-        lendBuffer(slot: index)
+        let index = sender.client.index
+        lendBuffer(index)
         return replication.fill(sender, upTo: offset, into: &connections[index].reply.buffer)
     }
 }

@@ -1,4 +1,5 @@
 import Commands
+import Coordination
 import Hooks
 import Persistence
 import Reactor
@@ -130,7 +131,7 @@ extension CoreState {
     }
 
     /// BGREWRITEAOF
-    mutating func bgrewriteaof(_ index: Int) -> Progress {
+    mutating func bgrewriteaof(_ index: ConnectionIndex) -> Progress {
         let pending = deferReply(index)
         aof.askForRewrite(pending)
         performAOFActions()
@@ -170,7 +171,7 @@ extension CoreState {
 
     // MARK: WAITAOF
 
-    mutating func waitaof(_ index: Int, _ call: borrowing Call) -> Progress {
+    mutating func waitaof(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         let (isFeeding, isReplica) = (feedsAOF, replication.isReplica)
         let parsed = aof.parseWait(
             call.arguments, isFeeding: isFeeding, isReplica: isReplica, reply: &connections[index].reply)
@@ -180,7 +181,7 @@ extension CoreState {
         publishEffects()
         let (offset, end) = (node.journal.offset, node.journal.endForAOF)
         guard wanted.waits, !connections[index].flags.contains(.executing) else {
-            return askAllCores(slot: index) { state -> Bool in
+            return askAllCores(for: index) { state -> Bool in
                 guard state.id == .first else { return false }
                 state.readJournalForAOF()
                 return state.aof.hasSynced(upTo: end)
@@ -194,7 +195,7 @@ extension CoreState {
         aof.beginWait(wanted, for: pending, offset: offset, at: instant)
         if wanted.replicas > 0 {
             replication.askForAcks()
-            blockOpenEnded(slot: index)
+            blockOpenEnded(index)
         }
         performAOFActions()
         return .stopAfter

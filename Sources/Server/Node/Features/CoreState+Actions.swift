@@ -1,3 +1,4 @@
+import Coordination
 import Hooks
 import Logging
 
@@ -8,10 +9,10 @@ extension CoreState {
     var moment: Moment { Moment(now: now, instant: instant) }
 
     /// Takes the place of a reply that a feature writes later, and blocks the client until then. The command returns `.stopAfter`.
-    mutating func deferReply(_ index: Int) -> PendingReply {
-        block(slot: index)
+    mutating func deferReply(_ index: ConnectionIndex) -> PendingReply {
+        block(index)
         return PendingReply(
-            client: connections[index].socket, ticket: awaitPlace(slot: index),
+            client: connections[index].socket, ticket: awaitPlace(index),
             version: connections[index].reply.version)
     }
 

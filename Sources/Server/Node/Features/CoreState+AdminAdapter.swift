@@ -1,6 +1,7 @@
 import Admin
-import Commands
 import CShims
+import Commands
+import Coordination
 import Glibc
 import Hooks
 import Logging
@@ -24,7 +25,7 @@ extension CoreState {
         performAdminActions()
     }
 
-    mutating func beginFileCommand(_ index: Int, _ command: FileCommand) -> Progress {
+    mutating func beginFileCommand(_ index: ConnectionIndex, _ command: FileCommand) -> Progress {
         let (pending, logger) = (deferReply(index), logger)
         admin.begin(command, for: pending, logger: logger)
         performAdminActions()
@@ -37,7 +38,9 @@ extension CoreState {
         for line in lines { logger.warning("\(line)") }
     }
 
-    mutating func performACL(_ index: Int, _ subcommand: SubcommandID, _ call: borrowing Call) -> Progress {
+    mutating func performACL(_ index: ConnectionIndex, _ subcommand: SubcommandID, _ call: borrowing Call)
+        -> Progress
+    {
         let command = ACLCommand(
             shared: node.admin, users: tuning.access.users, caller: user(of: index),
             database: call.database.number, renames: node.renames,
@@ -48,7 +51,7 @@ extension CoreState {
         case .changed(let confirmation):
             // Each core takes the node's latest users, so concurrent changes converge.
             adoptUsers(asker: connections[index].socket)
-            return askAllCores(slot: index) {
+            return askAllCores(for: index) {
                 $0.adoptUsers()
             } finish: { _, _, reply in
                 confirmation.write(to: &reply)
@@ -56,18 +59,20 @@ extension CoreState {
         }
     }
 
-    mutating func performLatency(_ index: Int, _ subcommand: SubcommandID, _ call: borrowing Call) -> Progress
+    mutating func performLatency(_ index: ConnectionIndex, _ subcommand: SubcommandID, _ call: borrowing Call)
+        -> Progress
     {
         let command = LatencyCommand(
             subcommand, call.arguments, settings: admin.currentSettings().parsed, now: now)
-        return askAllCores(slot: index) {
+        return askAllCores(for: index) {
             $0.admin.answer(command, $0.statistics)
         } finish: { _, answers, reply in
             command.write(answers, to: &reply)
         }
     }
 
-    mutating func performSlowLog(_ index: Int, _ subcommand: SubcommandID, _ call: borrowing Call) -> Progress
+    mutating func performSlowLog(_ index: ConnectionIndex, _ subcommand: SubcommandID, _ call: borrowing Call)
+        -> Progress
     {
         // The client's earlier commands have to be in the log, and may still be running on other cores.
         guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
@@ -75,13 +80,14 @@ extension CoreState {
         let parsed = SlowLogCommand.parse(
             subcommand, call.arguments, settings: settings, reply: &connections[index].reply)
         guard let (command, log) = parsed else { return .goOn }
-        return askAllCores(slot: index, { $0.admin.answer(command, from: log) }) {
+        return askAllCores(for: index, { $0.admin.answer(command, from: log) }) {
             command.write($1, to: &$2)
         }
     }
 
     /// HOTKEYS START, STOP, GET and RESET
-    mutating func performProfile(_ index: Int, _ subcommand: SubcommandID, _ call: borrowing Call) -> Progress
+    mutating func performProfile(_ index: ConnectionIndex, _ subcommand: SubcommandID, _ call: borrowing Call)
+        -> Progress
     {
         guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
         let (user, slots) = (user(of: index), cluster.shardSlots)
@@ -89,7 +95,7 @@ extension CoreState {
             subcommand, call.arguments, shared: node.admin, served: slots, at: now,
             reply: &connections[index].reply)
         guard let command else { return .goOn }
-        return askAllCores(slot: index) { state -> KeyProfile? in
+        return askAllCores(for: index) { state -> KeyProfile? in
             defer { state.tuning.noteworthyBytes = state.admin.noteworthyBytes(state.tuning.traffic) }
             return state.admin.followProfileSession(at: state.now)
         } finish: {
@@ -100,7 +106,7 @@ extension CoreState {
     // MARK: MEMORY
 
     /// MEMORY USAGE key [SAMPLES count]: a data command, but for its name and where its key stands.
-    mutating func memoryUsage(_ index: Int, _ call: borrowing Call) -> Progress {
+    mutating func memoryUsage(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         let key = call.arguments[2]
         let keyed = Call(
             call.command, call.arguments, hash: shard.hash(key), database: call.database, now: call.now,
@@ -110,8 +116,8 @@ extension CoreState {
     }
 
     /// MEMORY PURGE
-    mutating func memoryPurge(_ index: Int) -> Progress {
-        askAllCores(slot: index) {
+    mutating func memoryPurge(_ index: ConnectionIndex) -> Progress {
+        askAllCores(for: index) {
             $0.shard.purge()
             $0.purgeSnapshotMemory()
         } finish: { _, _, reply in
@@ -123,7 +129,7 @@ extension CoreState {
 
     // MARK: DEBUG
 
-    mutating func debug(_ index: Int, _ call: borrowing Call) -> Progress {
+    mutating func debug(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         let isAllowed = isAdmitted(index, by: tuning.allowsDebug)
         switch DebugCommand(call.arguments, isAllowed: isAllowed, reply: &connections[index].reply) {
         case nil: return .goOn
@@ -146,7 +152,7 @@ extension CoreState {
             let database = call.database
             var owners: [CoreID] = []
             for key in inspection.keys { owners.append(owner(of: key.span.raw)) }
-            return askAllCores(slot: index) { [owners] state in
+            return askAllCores(for: index) { [owners] state in
                 let owned = owners.indices.filter { owners[$0] == state.id }
                 return inspection.answer(
                     from: &state.shard, owned: owned, in: database, databaseCount: state.tuning.databases,
@@ -168,8 +174,9 @@ extension CoreState {
 
     /// Runs `change` on every core, and then replies OK.
     mutating func changeAllCores(
-        _ index: Int, settlesWrites: Bool = false, _ change: @escaping @Sendable (inout CoreState) -> Void
+        _ index: ConnectionIndex, settlesWrites: Bool = false,
+        _ change: @escaping @Sendable (inout CoreState) -> Void
     ) -> Progress {
-        askAllCores(slot: index, settlesWrites: settlesWrites, change) { _, _, reply in reply.ok() }
+        askAllCores(for: index, settlesWrites: settlesWrites, change) { _, _, reply in reply.ok() }
     }
 }

@@ -1,6 +1,7 @@
 import Admin
 import Caching
 import Commands
+import Hooks
 import Keyspace
 import Persistence
 import PubSub
@@ -20,7 +21,7 @@ private struct CoreAnswer: Sendable {
 // Gathers what INFO, MEMORY, memcached's `stats` and the metrics port show.
 extension CoreState {
     /// INFO
-    mutating func info(_ index: Int, _ call: borrowing Call) -> Progress {
+    mutating func info(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         let sections = InfoSection.chosen(by: call.arguments)
         let endpoint = connections[index].flags.contains(.corePort) ? id : nil
         let corePorts = corePorts(for: index)
@@ -32,21 +33,21 @@ extension CoreState {
     }
 
     /// MEMORY STATS
-    mutating func memoryStats(_ index: Int) -> Progress {
+    mutating func memoryStats(_ index: ConnectionIndex) -> Progress {
         answerWithReport(index) { MemoryStats($0).write(to: &$1) }
     }
 
     /// MEMORY DOCTOR
-    mutating func memoryDoctor(_ index: Int) -> Progress {
+    mutating func memoryDoctor(_ index: ConnectionIndex) -> Progress {
         answerWithReport(index) { $1.verbatim(MemoryDoctor($0).text) }
     }
 
     /// MCSTATS [settings | items | slabs | reset]
-    mutating func memcachedStats(_ index: Int, _ call: borrowing Call) -> Progress {
+    mutating func memcachedStats(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
         let group = call.arguments.count > 1 ? call.arguments[1].text : ""
         let valueBytesMax = tuning.parserLimits.maxBulkLength
-        return askAllCores(slot: index) { state -> CoreAnswer in
+        return askAllCores(for: index) { state -> CoreAnswer in
             if group == "reset" { state.shard.itemCounts = ItemCounts() }
             return state.coreAnswer(withLatencies: false)
         } finish: { state, cores, reply in
@@ -82,10 +83,10 @@ extension CoreState {
     }
 
     private mutating func answerWithReport(
-        _ index: Int, withLatencies: Bool = false,
+        _ index: ConnectionIndex, withLatencies: Bool = false,
         write: @escaping @Sendable (NodeReport, inout ReplyWriter) -> Void
     ) -> Progress {
-        askAllCores(slot: index) {
+        askAllCores(for: index) {
             $0.coreAnswer(withLatencies: withLatencies)
         } finish: { state, cores, reply in
             write(state.nodeReport(cores), &reply)
@@ -128,14 +129,14 @@ extension CoreState {
         report.clientsTimed = blocking.timed.count + caching.leaseWaitCount
         report.clientsTimed += aof.timedWaitCount
         report.clientsTimed += replication.waitingClients.timed
-        for slot in 0..<connections.count where connections[slot].flags.contains(.open) {
-            report.inputBufferMax = max(report.inputBufferMax, connections[slot].inputCapacity)
-            report.outputBufferMax = max(report.outputBufferMax, connections[slot].outputCapacity)
-            if connections[slot].flags.contains(.monitor) { report.monitors += 1 }
-            if connections[slot].flags.contains(.subscribed) { report.subscribers += 1 }
-            report.watching.clients += min(1, watched(slot).count)
-            report.watching.keys += watched(slot).count
-            if connections[slot].flags.contains(.paused) { report.clientsBlocked += 1 }
+        for index in connections.indices where connections[index].flags.contains(.open) {
+            report.inputBufferMax = max(report.inputBufferMax, connections[index].inputCapacity)
+            report.outputBufferMax = max(report.outputBufferMax, connections[index].outputCapacity)
+            if connections[index].flags.contains(.monitor) { report.monitors += 1 }
+            if connections[index].flags.contains(.subscribed) { report.subscribers += 1 }
+            report.watching.clients += min(1, watched(index).count)
+            report.watching.keys += watched(index).count
+            if connections[index].flags.contains(.paused) { report.clientsBlocked += 1 }
         }
     }
 

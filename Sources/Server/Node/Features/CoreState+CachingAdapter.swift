@@ -2,6 +2,7 @@ import Access
 import CacheTables
 import Caching
 import Commands
+import Coordination
 import Hooks
 import Keyspace
 import PubSub
@@ -51,7 +52,7 @@ extension CoreState {
         performCachingActions()
         for client in caching.clientsWithHeldInvalidations { sendHeldInvalidations(to: client) }
         for client in caching.pacing.takeDue(at: instant) where isCurrent(client) {
-            endPush(Int(client.slot))
+            endPush(client.index)
         }
         caching.endTurn()
         if isCachingInUse { active.insert(.caching) }
@@ -63,7 +64,7 @@ extension CoreState {
     }
 
     /// The connection is closed or reset.
-    mutating func endCaching(_ index: Int, isClosed: Bool = false) {
+    mutating func endCaching(_ index: ConnectionIndex, isClosed: Bool = false) {
         if connections[index].flags.contains(.tracking) { setTracking(nil, target: nil, of: index) }
         dropInvalidations(of: index)
         caching.endReadWaits(of: connections[index].socket, isClosed: isClosed)
@@ -97,12 +98,12 @@ extension CoreState {
                 }
             case .reportBrokenRedirect(let client, let frame, let isRepeated):
                 guard recipient(client)?.wantsBrokenRedirect(isRepeated: isRepeated) == true else { break }
-                sendFrame(frame.span.raw, to: Int(client.slot))
+                sendFrame(frame.span.raw, to: client.index)
             case .park(let waiter, let name): park([waiter], for: name)
             case .answerBusy(let waiter): answerBusy(waiter.batch)
             case .resume(let client):
                 guard isCurrent(client) else { break }
-                connections[Int(client.slot)].flags.remove(.openEnded)
+                connections[client.index].flags.remove(.openEnded)
                 resumeWhenAnswered.append(client)
             case .announce(let news): announce(news)
             case nil: break
@@ -112,7 +113,9 @@ extension CoreState {
 
     /// Takes the place of `route` for `LEASE.GET`, for reads under `stampede-prefix`, and for every command of a tracking client.
     @inline(never)
-    mutating func routeCaching(_ index: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Progress {
+    mutating func routeCaching(_ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile)
+        -> Progress
+    {
         let isTracking = connections[index].flags.contains(.tracking)
         let lastCommand = connections[index].lastCommand
         if isTracking { beginTrackedCommand(index, call, profile) }
@@ -132,7 +135,9 @@ extension CoreState {
         return progress
     }
 
-    private mutating func routeWithinLimit(_ index: Int, _ call: borrowing Call, _ profile: CommandProfile)
+    private mutating func routeWithinLimit(
+        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile
+    )
         -> Progress
     {
         guard let account = replyAccount(index) else { return route(index, call, profile) }
@@ -142,7 +147,7 @@ extension CoreState {
     // MARK: Waiting for leases
 
     /// Nil if the command is to run like any other.
-    private mutating func waitForLease(_ index: Int, _ call: borrowing Call) -> Progress? {
+    private mutating func waitForLease(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress? {
         guard let millis = CoreCaching.waitMillis(of: call) else { return nil }
         let (client, owner) = (connections[index].socket, owner(of: call.arguments[1]))
         if owner == id, ordering.locks.isIdle, Leases.prospect(of: call, on: &shard) == .value { return nil }
@@ -159,20 +164,22 @@ extension CoreState {
         let deadline = instant.advanced(byMillis: millis)
         caching.beginLeaseWait(of: client, request: batch, for: call.leaseName, owner: owner, until: deadline)
         performCachingActions()
-        addToFlushList(slot: index)
-        blockOpenEnded(slot: index)
+        addToFlushList(index)
+        blockOpenEnded(index)
         return .stopAfter
     }
 
     /// A client's current command as a batch of its own.
-    private mutating func singleBatch(_ call: borrowing Call, of index: Int) -> HopBatch {
+    private mutating func singleBatch(_ call: borrowing Call, of index: ConnectionIndex) -> HopBatch {
         connections[index].flags.remove(.asking)
         connections[index].lastCommand = .init(call)
-        let asker = Asker.connection(connections[index].socket, ticket: awaitPlace(slot: index, for: call))
+        let asker = Asker.connection(connections[index].socket, ticket: awaitPlace(index, for: call))
         return singleBatch(call, from: asker, version: connections[index].reply.version, of: index)
     }
 
-    mutating func singleBatch(_ call: borrowing Call, from asker: Asker, version: RESPVersion, of index: Int)
+    mutating func singleBatch(
+        _ call: borrowing Call, from asker: Asker, version: RESPVersion, of index: ConnectionIndex
+    )
         -> HopBatch
     {
         let (batch, flags) = (outbox.emptyBatch(), connections[index].flags)
@@ -188,7 +195,7 @@ extension CoreState {
     }
 
     /// False if the client is not waiting for a lease.
-    mutating func cutLeaseWaitShort(_ index: Int) -> Bool {
+    mutating func cutLeaseWaitShort(_ index: ConnectionIndex) -> Bool {
         defer { performCachingActions() }
         return caching.cancelLeaseWait(of: connections[index].socket)
     }
@@ -225,7 +232,9 @@ extension CoreState {
     }
 
     /// Marks the read, so that its shard answers a miss with a `MissReport`. That has to come as mail, even from this core.
-    private mutating func routeProtected(_ index: Int, _ plain: borrowing Call, _ profile: CommandProfile)
+    private mutating func routeProtected(
+        _ index: ConnectionIndex, _ plain: borrowing Call, _ profile: CommandProfile
+    )
         -> Progress
     {
         let (flags, isHere) = (connections[index].flags, owner(of: plain.arguments[1]) == id)
@@ -252,7 +261,9 @@ extension CoreState {
     }
 
     /// A read of several keys runs as usual, once the place of its reply in the output is known. A proxy protects it by itself.
-    private mutating func routeProtectedKeys(_ index: Int, _ call: borrowing Call, _ profile: CommandProfile)
+    private mutating func routeProtectedKeys(
+        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile
+    )
         -> Progress
     {
         let flags = connections[index].flags
@@ -282,12 +293,12 @@ extension CoreState {
     // MARK: Hot keys
 
     /// HOTKEYS
-    mutating func performHotKeys(_ index: Int, _ call: borrowing Call) -> Progress {
+    mutating func performHotKeys(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         guard let command = HotKeysCommand(call.arguments, reply: &connections[index].reply) else {
             return .goOn
         }
         let client = connections[index].socket
-        return askAllCores(slot: index) {
+        return askAllCores(for: index) {
             $0.caching.hotKeys(of: $0.shard)
         } finish: { state, found, reply in
             command.write(found, visibility: state.visibility(to: client), to: &reply)
@@ -306,48 +317,50 @@ extension CoreState {
 
     /// Before a request is forwarded to the one core that owns its keys. Returns nil if it is to be forwarded.
     @inline(never)
-    mutating func consultCopies(_ index: Int, _ call: borrowing Call, owner: CoreID) -> Progress? {
+    mutating func consultCopies(_ index: ConnectionIndex, _ call: borrowing Call, owner: CoreID) -> Progress?
+    {
         let isAlone = connections[index].order.isEmpty
         guard call.command == .get || call.command == .leaseGet else {
             revokeCopies(writtenBy: call.command, call.arguments)
-            caching.copies.noteForwarded(by: index, to: owner, isAlone: isAlone)
+            caching.copies.noteForwarded(by: index.offset, to: owner, isAlone: isAlone)
             return nil
         }
         let needsOwner = connections[index].flags.contains(.tracking) || call.flags.contains(.checksKeys)
-        switch caching.copies.consult(call, of: index, owner: owner, isAlone: isAlone, needsOwner: needsOwner)
+        switch caching.copies.consult(
+            call, of: index.offset, owner: owner, isAlone: isAlone, needsOwner: needsOwner)
         {
         case .forward: return nil
         case .wait: return stopUntilAnswered(index)
         case .serve(let position):
-            let start = beginReply(slot: index)
+            let start = beginReply(index)
             caching.copies.serve(position, as: call.command, to: &connections[index].reply)
             shard.countHitOfCopy()
             connections[index].lastCommand = StatIndex(call.command)
             noteExecution(index, of: StatIndex(call.command), replySince: start, call)
-            endReply(slot: index, since: start)
+            endReply(index, since: start)
             return .goOn
         }
     }
 
     /// Before a command that may involve several cores is routed.
     @inline(never)
-    mutating func prepareCopies(_ index: Int, forSpread call: borrowing Call) {
-        caching.copies.noteForwarded(by: index, to: nil, isAlone: connections[index].order.isEmpty)
+    mutating func prepareCopies(_ index: ConnectionIndex, forSpread call: borrowing Call) {
+        caching.copies.noteForwarded(by: index.offset, to: nil, isAlone: connections[index].order.isEmpty)
         revokeCopies(writtenBy: call.command, call.arguments)
     }
 
     @inline(never)
-    mutating func prepareCopiesForExec(_ index: Int) {
-        caching.copies.noteForwarded(by: index, to: nil, isAlone: connections[index].order.isEmpty)
+    mutating func prepareCopiesForExec(_ index: ConnectionIndex) {
+        caching.copies.noteForwarded(by: index.offset, to: nil, isAlone: connections[index].order.isEmpty)
         if let queued = connections[index].transaction?.commands { revokeCopies(writtenBy: queued.body) }
     }
 
     /// Before a script is sent to the one core that runs it.
     @inline(never)
     mutating func prepareCopies(
-        _ index: Int, forScript request: ScriptRequest, _ arguments: Arguments, on core: CoreID
+        _ index: ConnectionIndex, forScript request: ScriptRequest, _ arguments: Arguments, on core: CoreID
     ) {
-        caching.copies.noteForwarded(by: index, to: core, isAlone: connections[index].order.isEmpty)
+        caching.copies.noteForwarded(by: index.offset, to: core, isAlone: connections[index].order.isEmpty)
         // A script that takes all shards stops its connection until it has run.
         guard !request.isReadOnly, !request.isExclusive else { return }
         let keys = request.script.reach == .declared ? request.keyCount : nil
@@ -367,11 +380,11 @@ extension CoreState {
 
 extension Connection.Flags {
     /// `CLIENT TRACKING` is on: `CoreCaching.trackers` has its options.
-    static let tracking = Connection.Flags(rawValue: 1 << 36)
+    static var tracking: Self { Self(.tracking) }
     /// `CoreCaching.readWaits` has reads of it, and its output is sent only as far as the first.
-    static var hasWaitingReads: Self { Self(rawValue: 1 << 55) }
+    static var hasWaitingReads: Self { Self(.hasWaitingReads) }
     /// `HELLO STAMPEDE`: a proxy, which does the waiting itself.
-    static var takesMissReports: Self { Self(rawValue: 1 << 56) }
+    static var takesMissReports: Self { Self(.takesMissReports) }
 }
 
 extension LeaseWaiter {

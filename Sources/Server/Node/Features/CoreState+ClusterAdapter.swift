@@ -74,7 +74,8 @@ extension CoreState {
     var hasCluster: Bool { cluster.isOn || !node.corePorts.isEmpty }
 
     /// CLUSTER outside cluster mode.
-    mutating func performCluster(_ index: Int, _ subcommand: SubcommandID, _ call: borrowing Call) {
+    mutating func performCluster(_ index: ConnectionIndex, _ subcommand: SubcommandID, _ call: borrowing Call)
+    {
         guard hasCluster else { return refuseCluster(index) }
         if ClusterQuery.answerAtOnce(subcommand, call.arguments, reply: &connections[index].reply) { return }
         let view = ClusterView(
@@ -84,7 +85,9 @@ extension CoreState {
     }
 
     /// CLUSTER in cluster mode.
-    mutating func performClusterMode(_ index: Int, _ subcommand: SubcommandID, _ call: borrowing Call)
+    mutating func performClusterMode(
+        _ index: ConnectionIndex, _ subcommand: SubcommandID, _ call: borrowing Call
+    )
         -> Progress
     {
         if ClusterQuery.answerAtOnce(subcommand, call.arguments, reply: &connections[index].reply) {
@@ -107,33 +110,35 @@ extension CoreState {
         let pending = awaitClusterReply(index)
         cluster.submit(query, from: client, for: pending)
         if cluster.importConnections[connections[index].id] != nil {
-            connections[index].flags.insert(.pinned)
+            connections[index].flags.insert(.staysOnCore)
         }
         performClusterActions()
         return .stopAfter
     }
 
-    private mutating func slotStatistics(_ index: Int, _ call: borrowing Call) -> Progress {
+    private mutating func slotStatistics(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         let query = SlotStatsQuery(call.arguments, settings: tuning.traffic, reply: &connections[index].reply)
         guard let query else { return .goOn }
-        return askAllCores(slot: index, { $0.cluster.answer(query, from: $0.shard) }) {
+        return askAllCores(for: index, { $0.cluster.answer(query, from: $0.shard) }) {
             query.write($1, slots: $0.cluster.shardSlots, to: &$2)
         }
     }
 
     /// CLUSTERSCAN
-    mutating func clusterScan(_ index: Int, _ call: borrowing Call) -> Progress {
+    mutating func clusterScan(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
         let scan = ClusterScan(
             call.arguments, on: cluster, runID: node.identity.runID, reply: &connections[index].reply)
         guard let scan else { return .goOn }
-        return askAllCores(slot: index, only: [scan.core], { scan.step(on: $0.shard, at: $0.now) }) {
+        return askAllCores(for: index, only: [scan.core], { scan.step(on: $0.shard, at: $0.now) }) {
             scan.write($1[0], served: $0.cluster.shardSlots, to: &$2)
         }
     }
 
     /// Comes before admission, so that a replica takes the command too. Nil if it runs on this node's shards.
-    mutating func routeTags(_ index: Int, _ command: CommandID, _ arguments: Arguments) -> Progress? {
+    mutating func routeTags(_ index: ConnectionIndex, _ command: CommandID, _ arguments: Arguments)
+        -> Progress?
+    {
         refreshRoutes()
         let isQueued = connections[index].flags.contains(.inTransaction)
         switch cluster.route(tags: command, arguments, isQueued: isQueued, at: instant) {
@@ -152,7 +157,7 @@ extension CoreState {
     }
 
     /// READONLY, READWRITE
-    mutating func setReadOnly(_ index: Int, _ isReadOnly: Bool) {
+    mutating func setReadOnly(_ index: ConnectionIndex, _ isReadOnly: Bool) {
         guard hasCluster || connections[index].flags.contains(.followsRedirects) else {
             return refuseCluster(index)
         }
@@ -165,22 +170,22 @@ extension CoreState {
     }
 
     /// ASKING
-    mutating func asking(_ index: Int) {
+    mutating func asking(_ index: ConnectionIndex) {
         guard hasCluster else { return refuseCluster(index) }
         if cluster.isOn { connections[index].flags.insert(.asking) }
         connections[index].reply.ok()
     }
 
-    private mutating func refuseCluster(_ index: Int) {
+    private mutating func refuseCluster(_ index: ConnectionIndex) {
         connections[index].reply.error("ERR This instance has cluster support disabled")
     }
 
-    private func tcpDescriptor(_ index: Int) -> Int32? {
+    private func tcpDescriptor(_ index: ConnectionIndex) -> Int32? {
         connections[index].flags.contains(.unixSocket) ? nil : connections[index].descriptor
     }
 
     /// Blocks the connection until the first core answers. The command is counted then.
-    private mutating func awaitClusterReply(_ index: Int) -> PendingClusterReply {
+    private mutating func awaitClusterReply(_ index: ConnectionIndex) -> PendingClusterReply {
         PendingClusterReply(origin: id, number: awaitCores(index), version: connections[index].reply.version)
     }
 

@@ -1,6 +1,7 @@
 import Cluster
 import ClusterProtocol
 import Commands
+import Coordination
 import Hooks
 import Journal
 import Migration
@@ -24,7 +25,7 @@ extension CoreState {
     }
 
     /// MIGRATE
-    mutating func migrate(_ index: Int, _ call: borrowing Call) -> Progress {
+    mutating func migrate(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
         let command: MigrateCommand
         do throws(MigrateCommand.Failure) { command = try MigrateCommand(call.arguments) } catch {

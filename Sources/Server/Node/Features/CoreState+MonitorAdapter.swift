@@ -2,11 +2,12 @@ import Admin
 import Commands
 import Hooks
 import Keyspace
+import Links
 import Wire
 
 extension CoreState {
     /// MONITOR. A second one has no reply.
-    mutating func monitor(_ index: Int) -> Progress {
+    mutating func monitor(_ index: ConnectionIndex) -> Progress {
         guard !connections[index].flags.contains(.executing) else {
             connections[index].reply.error(
                 "ERR MONITOR isn't allowed for DENY BLOCKING client" as StaticString)
@@ -15,7 +16,7 @@ extension CoreState {
         guard !connections[index].flags.contains(.monitor) else { return .goOn }
         let monitor = Monitor(core: id, client: connections[index].socket)
         connections[index].flags.insert(.monitor)
-        return askAllCores(slot: index) { state in
+        return askAllCores(for: index) { state in
             state.monitors.add(monitor)
         } finish: { state, _, reply in
             if !state.isCurrent(monitor.client) { state.forgetMonitor(monitor.client) }
@@ -29,7 +30,7 @@ extension CoreState {
     }
 
     /// Shows a client's command that has been executed, or is under way on other cores.
-    mutating func showMonitors(_ index: Int, _ command: CommandID, _ arguments: Arguments) {
+    mutating func showMonitors(_ index: ConnectionIndex, _ command: CommandID, _ arguments: Arguments) {
         // EXEC is shown after the commands that it executes.
         guard MonitorState.shows(arguments), connections[index].hold?.step == nil || command != .exec
         else { return }
@@ -46,13 +47,13 @@ extension CoreState {
     }
 
     /// An EXEC is over.
-    mutating func showExec(_ index: Int) {
+    mutating func showExec(_ index: ConnectionIndex) {
         guard !monitors.isEmpty else { return }
         let request = RequestCopy(bytes: Array("EXEC".utf8), ranges: [ArgumentRange(offset: 0, length: 4)])
         showMonitors(index, .exec, request.arguments)
     }
 
-    private mutating func monitorAddress(_ index: Int) -> String {
+    private mutating func monitorAddress(_ index: ConnectionIndex) -> String {
         identify(index)
         if let known = connections[index].identity?.address, !known.isEmpty { return known }
         let isUnix = connections[index].flags.contains(.unixSocket)

@@ -16,11 +16,11 @@ final class MigratingConnection: @unchecked Sendable {
 
 extension Connection.Flags {
     /// It has written to another core's key, and used none of this core's since.
-    static var hasStreak: Self { Self(rawValue: 1 << 44) }
+    static var hasStreak: Self { Self(.hasStreak) }
     /// `CorePlacement` is asked about it when it receives.
-    static var mayMigrate: Self { Self(rawValue: 1 << 45) }
+    static var mayMigrate: Self { Self(.mayMigrate) }
     /// A feature remembers it by its place on this core.
-    static var pinned: Self { Self(rawValue: 1 << 58) }
+    static var staysOnCore: Self { Self(.staysOnCore) }
     /// What no state outside the connection goes with. Any other flag keeps it on its core.
     fileprivate static var portable: Self {
         [
@@ -34,17 +34,18 @@ extension Connection.Flags {
 extension CoreState {
     /// A request of the connection runs best on `core`.
     @inline(__always)
-    mutating func notePlace(_ index: Int, _ core: CoreID, isWrite: @autoclosure () -> Bool) {
+    mutating func notePlace(_ index: ConnectionIndex, _ core: CoreID, isWrite: @autoclosure () -> Bool) {
         guard tuning.migratesConnections else { return }
         guard core != id else { return connections[index].flags.subtract(.hasStreak) }
         let (isWrite, continues) = (isWrite(), connections[index].flags.contains(.hasStreak))
         guard isWrite || continues else { return }
-        let isDrawn = placement.noteRequest(of: index, to: core, isWrite: isWrite, continues: continues)
+        let isDrawn = placement.noteRequest(
+            of: index.offset, to: core, isWrite: isWrite, continues: continues)
         connections[index].flags.formUnion(isDrawn ? [.hasStreak, .mayMigrate] : .hasStreak)
     }
 
     /// Nil unless the connection should migrate and has nothing under way, except perhaps a send.
-    fileprivate mutating func destination(of index: Int) -> CoreID? {
+    fileprivate mutating func destination(of index: ConnectionIndex) -> CoreID? {
         let flags = connections[index].flags
         guard flags.isSubset(of: .portable), connections[index].order.isEmpty,
             connections[index].carry.isEmpty,
@@ -52,8 +53,10 @@ extension CoreState {
             !isStopping
         else { return nil }
         let core = placement.destination(
-            of: index, continues: flags.contains(.hasStreak), isEnabled: tuning.migratesConnections)
-        if core == nil, placement.home(of: index) == id { connections[index].flags.remove(.mayMigrate) }
+            of: index.offset, continues: flags.contains(.hasStreak), isEnabled: tuning.migratesConnections)
+        if core == nil, placement.home(of: index.offset) == id {
+            connections[index].flags.remove(.mayMigrate)
+        }
         return core
     }
 }
@@ -62,7 +65,7 @@ extension Core where Ring: ~Copyable {
     /// Sends a connection to another core, with the bytes of this event. False if it stays.
     @inline(never)
     mutating func migrate(at event: Event) -> Bool {
-        let index = Int(event.socket.slot)
+        let index = event.socket.index
         guard let core = state.destination(of: index), state.node.placement.beginMigration() else {
             return false
         }
@@ -72,13 +75,13 @@ extension Core where Ring: ~Copyable {
         }
         // The ring has no send in flight, so its event comes later in this batch.
         if state.connections[index].flags.contains(.sending) { state.sent(event.socket) }
-        state.carry(ring.bytes(of: event.buffer, count: Int(event.count)), slot: index)
+        state.carry(ring.bytes(of: event.buffer, count: Int(event.count)), for: index)
         ring.recycle(event.buffer)
         var rest = Connection(socket: event.socket, id: 0, now: 0)
         swap(&rest.countedBytes, &state.connections[index].countedBytes)
         let migrating = MigratingConnection(
             exchange(&state.connections[index], with: rest), descriptor: descriptor,
-            home: state.placement.home(of: index))
+            home: state.placement.home(of: index.offset))
         state.closed(event.socket)
         state.connectionCount -= 1
         let usersVersion = state.tuning.access.users.version
@@ -94,20 +97,18 @@ extension Core where Ring: ~Copyable {
     mutating func adoptArrival() {
         guard let arrival = state.arrival.take() else { return }
         let socket = ring.adopt(arrival.descriptor)
-        let index = Int(socket.slot)
-        while state.connections.count <= index {
-            state.connections.append(Connection(socket: .none, id: 0, now: 0))
-        }
+        let index = socket.index
+        state.connections.makePlace(index)
         swap(&state.connections[index], &arrival.connection)
         state.connections[index].socket = socket
         state.connectionCount += 1
         state.statistics.counters.connectionsMigrated += 1
-        state.placement.clientArrived(index, home: arrival.home)
+        state.placement.clientArrived(index.offset, home: arrival.home)
         state.node.placement.endMigration()
         // The other cores may have ended already.
         if state.isStopping { return state.requestClose(socket) }
         ring.startReceiving(socket)
         state.refreshUser(index, awaitsReply: false)
-        state.goOn(slot: index)
+        state.goOn(index)
     }
 }

@@ -1,4 +1,6 @@
+import Buffers
 import Commands
+import Coordination
 import Hooks
 import MemoryBudget
 import PubSub
@@ -9,7 +11,7 @@ extension CoreState {
     // MARK: Subscribing
 
     /// SUBSCRIBE, PSUBSCRIBE, SSUBSCRIBE
-    mutating func subscribe(_ index: Int, _ call: borrowing Call, _ kind: SubscriptionKind) {
+    mutating func subscribe(_ index: ConnectionIndex, _ call: borrowing Call, _ kind: SubscriptionKind) {
         guard connections[index].flags.isDisjoint(with: .replicationLink) else { return }
         pubsub.subscribe(
             index, call.arguments, kind, bytesMax: tuning.queryBufferLimit, reply: &connections[index].reply)
@@ -17,13 +19,13 @@ extension CoreState {
     }
 
     /// UNSUBSCRIBE, PUNSUBSCRIBE, SUNSUBSCRIBE
-    mutating func unsubscribe(_ index: Int, _ call: borrowing Call, _ kind: SubscriptionKind) {
+    mutating func unsubscribe(_ index: ConnectionIndex, _ call: borrowing Call, _ kind: SubscriptionKind) {
         pubsub.unsubscribe(index, call.arguments, kind, reply: &connections[index].reply)
         updateSubscribedFlag(index)
     }
 
     /// Confirmations are pushes, which CLIENT REPLY does not silence. Returns where the rest of a command's output begins.
-    mutating func keepConfirmations(_ index: Int, _ command: CommandID, since start: Int) -> Int {
+    mutating func keepConfirmations(_ index: ConnectionIndex, _ command: CommandID, since start: Int) -> Int {
         let flags = connections[index].flags
         guard flags.contains(anyOf: .silenced), flags.isDisjoint(with: [.replicationLink, .executing]),
             CorePubSub.confirmsByPush(command)
@@ -33,16 +35,18 @@ extension CoreState {
     }
 
     /// The connection is closed or reset.
-    mutating func endSubscriptions(of index: Int) {
+    mutating func endSubscriptions(of index: ConnectionIndex) {
         if connections[index].flags.remove(.subscribed) != nil { pubsub.endSubscriptions(of: index) }
     }
 
-    private mutating func updateSubscribedFlag(_ index: Int) {
+    private mutating func updateSubscribedFlag(_ index: ConnectionIndex) {
         connections[index].flags.remove(.subscribed)
         if pubsub.isSubscriber(index) { connections[index].flags.insert(.subscribed) }
     }
 
-    mutating func refuseWhileSubscribed(_ index: Int, _ command: CommandID?, _ arguments: Arguments)
+    mutating func refuseWhileSubscribed(
+        _ index: ConnectionIndex, _ command: CommandID?, _ arguments: Arguments
+    )
         -> Progress?
     {
         guard connections[index].reply.version == .v2, !connections[index].flags.contains(.executing),
@@ -53,14 +57,16 @@ extension CoreState {
     }
 
     /// PUBSUB
-    mutating func reportSubscriptions(_ index: Int, _ command: SubcommandID, _ call: borrowing Call)
+    mutating func reportSubscriptions(
+        _ index: ConnectionIndex, _ command: SubcommandID, _ call: borrowing Call
+    )
         -> Progress
     {
         let query = SubscriptionQuery.parse(
             command, call.arguments, directory: node.subscriptions, reply: &connections[index].reply)
         guard let query else { return .goOn }
         let cores = node.subscriptions.listeningCores.map { CoreID($0) }
-        return askAllCores(slot: index, only: cores.isEmpty ? [id] : cores) {
+        return askAllCores(for: index, only: cores.isEmpty ? [id] : cores) {
             query.answer(from: $0.pubsub.subscriptions)
         } finish: { _, answers, reply in
             query.write(answers, to: &reply)
@@ -70,7 +76,7 @@ extension CoreState {
     // MARK: Publishing
 
     /// PUBLISH, SPUBLISH. It waits for the connection's earlier writes, so an invalidation cannot overtake its change.
-    mutating func publishMessage(_ index: Int, _ call: borrowing Call) -> Progress {
+    mutating func publishMessage(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         let socket = connections[index].socket
         if !connections[index].order.isEmpty {
             guard connections[index].order.count == pubsub.unansweredCount(of: socket), mayAwaitMore(index)
@@ -93,16 +99,16 @@ extension CoreState {
         holdPushes(of: index)
         defer { releasePushes(of: index) }
         let receivers = deliver(message)
-        let start = beginReply(slot: index)
+        let start = beginReply(index)
         connections[index].lastCommand = StatIndex(call.command)
         noteExecution(index, of: StatIndex(call.command), replySince: start, call)
         let awaitsBus = usesBus && !cluster.takesMessagesAtOnce
         if pubsub.canAnswerAtOnce(socket, for: message, awaitsBus: awaitsBus) {
             connections[index].reply.integer(receivers)
-            endReply(slot: index, since: start)
+            endReply(index, since: start)
         } else {
             let publisher = PendingReply(
-                client: socket, ticket: awaitPlace(slot: index, for: call), version: .v2)
+                client: socket, ticket: awaitPlace(index, for: call), version: .v2)
             pubsub.enqueue(message, receivers: receivers, publisher: publisher, awaitsBus: awaitsBus)
         }
         return .goOn
@@ -119,7 +125,7 @@ extension CoreState {
         for message in notifications { broadcast(message) }
     }
 
-    private mutating func sendToOtherNodes(_ message: Publication, from index: Int) {
+    private mutating func sendToOtherNodes(_ message: Publication, from index: ConnectionIndex) {
         if cluster.isOn { return publishToCluster(message) }
         guard replication.hasStream else { return }
         // A transaction's writes enter the stream at its end.
@@ -132,19 +138,19 @@ extension CoreState {
 
     /// What a subscriber's own command publishes waits until the reply has been written, or has its place in the order.
     @inline(__always)
-    mutating func holdPushes(of index: Int) {
+    mutating func holdPushes(of index: ConnectionIndex) {
         if connections[index].flags.intersection([.subscribed, .executing]) == .subscribed {
             pubsub.caller = index
         }
     }
 
     @inline(__always)
-    mutating func releasePushes(of index: Int) {
+    mutating func releasePushes(of index: ConnectionIndex) {
         if pubsub.caller == index, pubsub.caller.take() != nil { sendDeferredMessages(of: index) }
     }
 
     /// A connection's transaction has ended, or its reply is no longer under way.
-    mutating func sendDeferredMessages(of index: Int) {
+    mutating func sendDeferredMessages(of index: ConnectionIndex) {
         if pubsub.deferredCommands.isEmpty, pubsub.deferredFrames.isEmpty { return }
         if let commands = pubsub.deferredCommands.removeValue(forKey: index) {
             publishEffects()
@@ -166,7 +172,7 @@ extension CoreState {
         return receivers
     }
 
-    mutating func deliver(_ message: Publication, matching pattern: [UInt8]?, to clients: [Int])
+    mutating func deliver(_ message: Publication, matching pattern: [UInt8]?, to clients: [ConnectionIndex])
         -> Int
     {
         guard !clients.isEmpty else { return 0 }
@@ -182,13 +188,13 @@ extension CoreState {
 
     /// Sends a push, given without its first byte. It never lands inside the reply to EXEC, nor ahead of the reply to
     /// the command that caused it.
-    mutating func sendFrame(_ frame: RawSpan, to index: Int) {
+    mutating func sendFrame(_ frame: RawSpan, to index: ConnectionIndex) {
         let mark = connections[index].reply.version == .v2 ? UInt8(ascii: "*") : UInt8(ascii: ">")
         guard !connections[index].flags.contains(.executing), pubsub.caller != index, !isBeingServed(index)
         else {
             return pubsub.deferredFrames[index, default: []] += [mark] + frame.copied()
         }
-        let start = beginReply(slot: index)
+        let start = beginReply(index)
         connections[index].reply.buffer.append(mark)
         connections[index].reply.buffer.append(frame)
         if !connections[index].order.isEmpty { connections[index].park(since: start) }
@@ -196,10 +202,10 @@ extension CoreState {
     }
 
     /// A push has been written to a connection.
-    mutating func endPush(_ index: Int) {
-        if connections[index].outputBytes >= OutputSize.worthChecking { limitOutput(slot: index) }
+    mutating func endPush(_ index: ConnectionIndex) {
+        if connections[index].outputBytes >= OutputSize.worthChecking { limitOutput(index) }
         enforceLimits(index)
-        addToFlushList(slot: index)
+        addToFlushList(index)
     }
 
     // MARK: Other cores

@@ -1,5 +1,6 @@
 import ClusterProtocol
 import Commands
+import Hooks
 import Keyspace
 import Reactor
 import Regions
@@ -7,7 +8,7 @@ import Wire
 
 extension Connection.Flags {
     /// Has passed REGION HELLO.
-    static var regionLink: Connection.Flags { Connection.Flags(rawValue: 1 << 52) }
+    static var regionLink: Self { Self(.regionLink) }
 }
 
 // A core of a region is in use from its start, so it never leaves `active`.
@@ -61,7 +62,9 @@ extension CoreState {
             routesVersion: isIdle ? nil : cluster.routes.version)
     }
 
-    func regionRefusal(_ index: Int, _ command: CommandID, _ flags: CommandFlags, _ arguments: Arguments)
+    func regionRefusal(
+        _ index: ConnectionIndex, _ command: CommandID, _ flags: CommandFlags, _ arguments: Arguments
+    )
         -> String?
     {
         guard flags.contains(.write), conditions.contains(.region) else { return nil }
@@ -73,7 +76,9 @@ extension CoreState {
     }
 
     /// REGION HELLO, REGION ACTIVATE
-    mutating func performRegion(_ index: Int, _ command: SubcommandID, _ call: borrowing Call) -> Progress {
+    mutating func performRegion(_ index: ConnectionIndex, _ command: SubcommandID, _ call: borrowing Call)
+        -> Progress
+    {
         let kind: RegionWelcome.Kind = cluster.isOn ? .cluster : replication.isReplica ? .replica : .primary
         let outcome = regions.perform(
             command, call.arguments, as: kind, now: now, reply: &connections[index].reply)

@@ -4,6 +4,7 @@ import ClusterProtocol
 import Commands
 import Hooks
 import Keyspace
+import Links
 import Reactor
 import Replication
 import ReplicationProtocol
@@ -85,20 +86,20 @@ extension CoreState {
         case .count(.outputLimitDisconnection): statistics.counters.outputLimitDisconnections += 1
 
         case .adoptReplica(let replica): adopt(replica)
-        case .closeAfterSending(let client): closeAfterReply(slot: Int(client.slot))
+        case .closeAfterSending(let client): closeAfterReply(client.index)
         case .releaseReplies(let client, let unblocks):
-            connections[Int(client.slot)].flags.remove(.awaitsReplicas)
-            addToFlushList(slot: Int(client.slot))
+            connections[client.index].flags.remove(.awaitsReplicas)
+            addToFlushList(client.index)
             if unblocks { unblock(client) }
 
         case .openApplier(let client, let descriptor, let database, let isFurther):
             open(client, descriptor: descriptor, through: .main)
-            connections[Int(client.slot)].flags.formUnion([.authenticated, .primaryLink])
-            connections[Int(client.slot)].database = database
-            if isFurther { uncount(slot: Int(client.slot)) }
+            connections[client.index].flags.formUnion([.authenticated, .primaryLink])
+            connections[client.index].database = database
+            if isFurther { uncount(client.index) }
         case .closeApplier(let client): closed(client)
-        case .applyCommands(let ranges, let link, let client): apply(ranges, of: link.input, Int(client.slot))
-        case .applyRound(let round, let client): apply(round, Int(client.slot))
+        case .applyCommands(let ranges, let link, let client): apply(ranges, of: link.input, client.index)
+        case .applyRound(let round, let client): apply(round, client.index)
         case .fence: requestFence()
 
         case .saveSnapshot(let target): beginSyncSnapshot(target)
@@ -151,7 +152,7 @@ extension CoreState {
 
     /// Whether a connection applies the primary's stream.
     @inline(__always)
-    func isPrimaryLink(_ index: Int) -> Bool { connections[index].flags.contains(.primaryLink) }
+    func isPrimaryLink(_ index: ConnectionIndex) -> Bool { connections[index].flags.contains(.primaryLink) }
 
     /// Before a call touches the shard. On a replica the primary's commands see expired keys, which clients do not.
     @inline(__always)
@@ -165,7 +166,7 @@ extension CoreState {
 
     // MARK: Commands
 
-    mutating func performReplication(_ index: Int, _ call: borrowing Call) -> Progress {
+    mutating func performReplication(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         let flags = connections[index].flags
         var client = ReplicationClient(id: connections[index].socket, number: connections[index].id)
         client.options = connections[index].identity?.replicaOptions ?? ReplicaOptions()
@@ -186,7 +187,7 @@ extension CoreState {
     }
 
     private mutating func follow(
-        _ outcome: ReplicationCommandOutcome, of client: ReplicationClient, _ index: Int
+        _ outcome: ReplicationCommandOutcome, of client: ReplicationClient, _ index: ConnectionIndex
     )
         -> Progress
     {
@@ -201,7 +202,7 @@ extension CoreState {
             connections[index].flags.formUnion([.replicaLink, .replyOff])
             // The replica is one client: its first connection.
             leaveReserve(index)
-            uncount(slot: index)
+            uncount(index)
         case .checkNodeID(let nodeID):
             refreshRoutes()
             let own = cluster.isOn ? cluster.routes.nodeID : nil
@@ -220,12 +221,12 @@ extension CoreState {
             guard let count = replication.answerAtOnce(command, offset: offset) else {
                 let reply = deferReply(index)
                 replication.beginWait(command, offset: offset, reply: reply)
-                blockOpenEnded(slot: index)
+                blockOpenEnded(index)
                 return .stopAfter
             }
             connections[index].reply.integer(count)
         case .role:
-            return askAllCores(slot: index) {
+            return askAllCores(for: index) {
                 $0.replicationReport
             } finish: { _, reports, reply in
                 reports[0].writeRole(to: &reply)
@@ -235,7 +236,7 @@ extension CoreState {
     }
 
     private mutating func adopt(_ replica: SyncRequest) {
-        let (client, index) = (replica.reply.client, Int(replica.reply.client.slot))
+        let (client, index) = (replica.reply.client, replica.reply.client.index)
         fulfil(client, ticket: replica.reply.ticket, with: ByteBuffer().bytes)
         unblock(client)
         guard isCurrent(client), !connections[index].isLeaving else { return }
@@ -248,14 +249,16 @@ extension CoreState {
 
     /// Whether a write is exempt from `min-replicas-to-write` and `sync-replicas`, because it sets up a new primary that
     /// may have no replica yet. A slot migration waits for the target's replicas itself, before it commits.
-    private func needsNoReplicas(_ index: Int, _ command: CommandID?) -> Bool {
+    private func needsNoReplicas(_ index: ConnectionIndex, _ command: CommandID?) -> Bool {
         guard cluster.isOn, !replication.isReplica, !replication.isDemoting else { return false }
         return connections[index].id == cluster.routes.importClient
             || command == .function && cluster.routes.table.owned.isEmpty
     }
 
     /// Whether such a write has nothing else against it.
-    func lacksOnlyNeedlessReplicas(_ index: Int, _ command: CommandID, _ arguments: Arguments) -> Bool {
+    func lacksOnlyNeedlessReplicas(_ index: ConnectionIndex, _ command: CommandID, _ arguments: Arguments)
+        -> Bool
+    {
         conditions.contains(.lacksReplicas) && needsNoReplicas(index, command)
             && conditions.isDisjoint(with: [.busyScript, .loading, .cannotLog, .cannotPersist])
             && regionRefusal(index, command, .write, arguments) == nil
@@ -263,7 +266,7 @@ extension CoreState {
 
     /// Before a write under `sync-replicas`: holds the connection's replies. Nil if the write may go on.
     @inline(never)
-    mutating func holdReplyForReplicas(_ index: Int, for command: CommandID? = nil) -> Progress? {
+    mutating func holdReplyForReplicas(_ index: ConnectionIndex, for command: CommandID? = nil) -> Progress? {
         if needsNoReplicas(index, command) { return nil }
         guard connections[index].flags.isDisjoint(with: [.awaitsReplicas, .executing]) else { return nil }
         guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
@@ -275,12 +278,12 @@ extension CoreState {
     }
 
     /// Whether a connection with held replies has to wait before this command; if so it is blocked.
-    mutating func waitsBehindHeldWrites(_ index: Int, _ command: CommandID?) -> Bool {
+    mutating func waitsBehindHeldWrites(_ index: ConnectionIndex, _ command: CommandID?) -> Bool {
         let flags = command.map { commands.profile(of: $0).flags } ?? []
         guard !connections[index].flags.contains(.executing),
             replication.blocksBehindHeldWrites(connections[index].socket, before: flags)
         else { return false }
-        block(slot: index)
+        block(index)
         return true
     }
 
@@ -289,7 +292,7 @@ extension CoreState {
         withReplication { replication, _ in replication.settleWaits(by: offsets) }
         publishEffects()
         for client in replication.clientsWithHeldWrites {
-            let (index, flags) = (Int(client.slot), connections[Int(client.slot)].flags)
+            let (index, flags) = (client.index, connections[client.index].flags)
             var held = HeldClient()
             held.isExecuting = flags.contains(.executing) || !connections[index].order.isEmpty
             held.isBlocked = flags.contains(.blocked) && !flags.contains(.paused)

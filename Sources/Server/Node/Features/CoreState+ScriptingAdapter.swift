@@ -7,7 +7,9 @@ import Wire
 
 // SCRIPT and FUNCTION, and libraries in snapshots and the AOF.
 extension CoreState {
-    mutating func performScript(_ index: Int, _ command: SubcommandID, _ call: borrowing Call) -> Progress {
+    mutating func performScript(_ index: ConnectionIndex, _ command: SubcommandID, _ call: borrowing Call)
+        -> Progress
+    {
         do throws(ScriptError) {
             switch command {
             case .scriptLoad:
@@ -30,7 +32,8 @@ extension CoreState {
     }
 
     /// Admits a change, and has it made while all shards are held.
-    private mutating func changeFunctions(_ index: Int, _ call: borrowing Call) throws(ScriptError)
+    private mutating func changeFunctions(_ index: ConnectionIndex, _ call: borrowing Call)
+        throws(ScriptError)
         -> Progress
     {
         guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
@@ -53,7 +56,7 @@ extension CoreState {
             connections[index].reply.raw(reply.span.raw)
             return .goOn
         }
-        let ticket = awaitPlace(slot: index, for: call)
+        let ticket = awaitPlace(index, for: call)
         _ = stopUntilAnswered(index)
         beginStepOnAllShards { _ in
         } whileHeld: { state in

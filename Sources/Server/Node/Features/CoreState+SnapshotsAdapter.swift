@@ -1,4 +1,5 @@
 import Commands
+import Coordination
 import Hooks
 import Persistence
 import Reactor
@@ -54,37 +55,37 @@ extension CoreState {
 
     // MARK: Commands
 
-    mutating func save(_ index: Int) -> Progress {
+    mutating func save(_ index: ConnectionIndex) -> Progress {
         let result = snapshots.save(reply: &connections[index].reply)
         return follow(result, index)
     }
 
-    mutating func bgsave(_ index: Int, _ call: borrowing Call) -> Progress {
+    mutating func bgsave(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         let result = snapshots.bgsave(call.arguments, reply: &connections[index].reply)
         return follow(result, index)
     }
 
-    mutating func lastsave(_ index: Int) { snapshots.lastsave(reply: &connections[index].reply) }
+    mutating func lastsave(_ index: ConnectionIndex) { snapshots.lastsave(reply: &connections[index].reply) }
 
-    mutating func debugReload(_ index: Int, _ call: borrowing Call) -> Progress {
+    mutating func debugReload(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         let result = snapshots.debugReload(
             call.arguments, isNodeLoading: conditions.contains(.loading), reply: &connections[index].reply)
         return follow(result, index)
     }
 
-    mutating func shutdown(_ index: Int, _ call: borrowing Call) -> Progress {
+    mutating func shutdown(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         let result = snapshots.shutdown(
             call.arguments, clientID: connections[index].id, stopConditions, reply: &connections[index].reply)
         return follow(result, index)
     }
 
-    private mutating func follow(_ result: Snapshots.CommandResult, _ index: Int) -> Progress {
+    private mutating func follow(_ result: Snapshots.CommandResult, _ index: ConnectionIndex) -> Progress {
         if case .waits(let purpose) = result {
             let pending = deferReply(index)
             snapshots.submit(purpose, for: pending)
         }
         performSnapshotActions()
-        if result == .closes { closeAfterReply(slot: index) }
+        if result == .closes { closeAfterReply(index) }
         return if case .waits = result { .stopAfter } else { .goOn }
     }
 
@@ -211,7 +212,7 @@ extension CoreState {
             guard isCurrent(pending.client) else { return }
             fulfil(pending.client, ticket: pending.ticket, with: ByteBuffer().bytes)
             unblock(pending.client)
-            closeAfterReply(slot: Int(pending.client.slot))
+            closeAfterReply(pending.client.index)
         case .stopNode:
             // The main thread wakes the other cores and waits for them.
             node.isStopping.store(true, ordering: .sequentiallyConsistent)

@@ -1,15 +1,19 @@
 import CacheTables
 import Caching
 import Commands
+import Coordination
 import Hooks
 import Keyspace
+import Links
 import Reactor
 import Service
 import Wire
 
 // Client-side caching: which reads are tracked, and where invalidations stand among the replies.
 extension CoreState {
-    mutating func beginTrackedCommand(_ index: Int, _ call: borrowing Call, _ profile: CommandProfile) {
+    mutating func beginTrackedCommand(
+        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile
+    ) {
         let (client, previous) = (connections[index].socket, connections[index].lastCommand)
         // The invalidations of a pipeline's writes precede the replies to its later reads.
         sendInvalidationsBeforeReply(to: client, gathersOwn: profile.isPlainWrite && !tuning.hasStrictOrder)
@@ -25,7 +29,7 @@ extension CoreState {
     }
 
     /// Before a tracking client's queued commands go to their owners.
-    mutating func beginTrackedExec(_ index: Int, _ queued: inout HopBatch.Body) {
+    mutating func beginTrackedExec(_ index: ConnectionIndex, _ queued: inout HopBatch.Body) {
         let client = connections[index].socket
         guard let tracker = caching.beginExec(of: client, isAlone: connections[index].order.isEmpty) else {
             return
@@ -41,7 +45,7 @@ extension CoreState {
     }
 
     /// On any core, before it routes a read of this connection for the client.
-    mutating func track(_ call: borrowing Call, of index: Int, for client: ClientAddress) {
+    mutating func track(_ call: borrowing Call, of index: ConnectionIndex, for client: ClientAddress) {
         for key in call.keyIndices {
             let owner = coreCount == 1 ? id : owner(of: call.arguments[key])
             if handOver.isHolding, usesLoans(index), let loan = handOver.loans[owner] {
@@ -75,12 +79,14 @@ extension CoreState {
     @inline(__always)
     mutating func endAttribution() { shard.observation.author = nil }
 
-    func tracker(of index: Int) -> Tracker? {
+    func tracker(of index: ConnectionIndex) -> Tracker? {
         connections[index].flags.contains(.tracking) ? caching.trackers[connections[index].socket] : nil
     }
 
     /// CLIENT TRACKING, CACHING, GETREDIR and TRACKINGINFO
-    mutating func performTracking(_ index: Int, _ command: SubcommandID, _ call: borrowing Call) -> Progress {
+    mutating func performTracking(_ index: ConnectionIndex, _ command: SubcommandID, _ call: borrowing Call)
+        -> Progress
+    {
         let client = connections[index].socket
         let change = caching.perform(command, call.arguments, of: client, reply: &connections[index].reply)
         guard let change else { return .goOn }
@@ -90,7 +96,7 @@ extension CoreState {
             return .goOn
         }
         guard node.placement.beginSearch() else { return postpone(index) }
-        return askAllCores(slot: index) {
+        return askAllCores(for: index) {
             $0.addresses(ofClient: UInt64(options.redirect))
         } finish: { state, found, reply in
             state.node.placement.endSearch()
@@ -103,17 +109,18 @@ extension CoreState {
     }
 
     private mutating func addresses(ofClient wanted: UInt64) -> [ClientAddress] {
-        for index in 0..<connections.count
+        for index in connections.indices
         where connections[index].id == wanted && connections[index].flags.contains(.open)
             && connections[index].flags.isDisjoint(with: [.closing, .replicationLink, .memcached])
         {
-            connections[index].flags.insert(.pinned)
+            connections[index].flags.insert(.staysOnCore)
             return [ClientAddress(connections[index].socket, on: id)]
         }
         return []
     }
 
-    mutating func setTracking(_ options: TrackingOptions?, target: ClientAddress?, of index: Int) {
+    mutating func setTracking(_ options: TrackingOptions?, target: ClientAddress?, of index: ConnectionIndex)
+    {
         connections[index].flags.remove(.tracking)
         if options != nil { connections[index].flags.insert(.tracking) }
         if exclusive.activeClient == index { exclusive.activeClientHasShards = false }
@@ -145,7 +152,7 @@ extension CoreState {
 
     mutating func invalidate(_ keys: Invalidation, for client: ClientID) {
         guard isCurrent(client) else { return }
-        let version = connections[Int(client.slot)].reply.version
+        let version = connections[client.index].reply.version
         caching.invalidate(keys, for: client, version: version, visibility: visibility(to: client))
     }
 
@@ -153,17 +160,17 @@ extension CoreState {
         guard caching.holdsInvalidations(for: client) else { return }
         switch caching.takeHeld(for: client, recipient(client)) {
         case .nothing: break
-        case .drop: dropInvalidations(of: Int(client.slot))
+        case .drop: dropInvalidations(of: client.index)
         case .write(let ahead, let behind): write(ahead, behind: behind.isEmpty ? nil : behind, to: client)
         }
     }
 
     mutating func write(_ ahead: Invalidation, behind: Invalidation? = nil, to client: ClientID) {
-        let index = Int(client.slot)
-        lendBuffer(slot: index)
+        let index = client.index
+        lendBuffer(index)
         caching.write(ahead, to: &connections[index].reply)
         if let behind {
-            let start = beginReply(slot: index)
+            let start = beginReply(index)
             caching.write(behind, to: &connections[index].reply)
             if !connections[index].order.isEmpty { connections[index].park(since: start) }
         } else if !connections[index].flags.contains(.inFlushList), tuning.coalesceMicros > 0,
@@ -174,7 +181,7 @@ extension CoreState {
         endPush(index)
     }
 
-    mutating func dropInvalidations(of index: Int) {
+    mutating func dropInvalidations(of index: ConnectionIndex) {
         let hasUnsent = connections[index].outputBytes > 0 || connections[index].dropsOutput
         caching.dropInvalidations(
             of: connections[index].socket, losesOutput: connections[index].isLeaving && hasUnsent)
@@ -183,7 +190,7 @@ extension CoreState {
 
     func recipient(_ client: ClientID) -> Recipient? {
         guard isCurrent(client) else { return nil }
-        let index = Int(client.slot)
+        let index = client.index
         let flags = connections[index].flags
         var recipient = Recipient(
             version: connections[index].reply.version, outputBytes: connections[index].outputBytes)
@@ -200,7 +207,7 @@ extension CoreState {
     /// False for a connection that is on its way out, even if only the kernel knows that yet. That is asked once for a paced send.
     func isReachable(_ client: ClientID) -> Bool {
         guard isCurrent(client) else { return false }
-        let index = Int(client.slot)
+        let index = client.index
         let descriptor = connections[index].descriptor
         return !connections[index].isLeaving && !connections[index].dropsOutput
             && !connections[index].flags.contains(.peerClosed)
@@ -208,7 +215,7 @@ extension CoreState {
     }
 
     func visibility(to client: ClientID) -> KeyVisibility {
-        let index = Int(client.slot)
+        let index = client.index
         guard isCurrent(client), connections[index].flags.contains(.authenticated) else { return .noKeys }
         return connections[index].flags.contains(.restricted) ? .readable(by: user(of: index)) : .allKeys
     }

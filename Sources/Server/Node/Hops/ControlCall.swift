@@ -1,8 +1,10 @@
+import Buffers
 import Commands
+import Coordination
 import Hooks
 import MemoryBudget
-import Service
 import Reactor
+import Service
 import Wire
 
 /// A question to one core on behalf of a command that asks all of them: INFO, CONFIG SET, CLIENT LIST, ...
@@ -146,15 +148,15 @@ extension CoreState {
     /// Asks every core, or those named, and has `finish` write the reply from the answers.
     /// - Parameter settlesWrites: the client is answered only behind all writes that were under way between cores.
     mutating func askAllCores<Answer: Sendable>(
-        slot: Int, only cores: [CoreID]? = nil, settlesWrites: Bool = false,
+        for index: ConnectionIndex, only cores: [CoreID]? = nil, settlesWrites: Bool = false,
         _ body: @escaping CoreTask<Answer>,
         finish: @escaping @Sendable (inout CoreState, [Answer], inout ReplyWriter) -> Void
     ) -> Progress {
         if coreCount == 1 || cores == [id] && !settlesWrites {
             let answers = [body(&self)]
-            return answerAtOnce(slot) { finish(&$0, answers, &$1) }
+            return answerAtOnce(index) { finish(&$0, answers, &$1) }
         }
-        let client = awaitCores(slot)
+        let client = awaitCores(index)
         collect(on: cores, for: client, body) { state, answers in
             let reply: CoreTask<Void> = { $0.answer(client) { finish(&$0, answers, &$1) } }
             if settlesWrites { state.stepAfterMail({ _ in }, finish: reply) } else { reply(&state) }
@@ -164,16 +166,16 @@ extension CoreState {
 
     /// The same, and asks on for as long as `next` makes another question of the answers so far.
     mutating func askAllCores<Answer: Sendable>(
-        slot: Int, _ body: @escaping CoreTask<Answer>,
+        for index: ConnectionIndex, _ body: @escaping CoreTask<Answer>,
         then next: @escaping @Sendable ([[Answer]]) -> CoreTask<Answer>?,
         finish: @escaping @Sendable ([[Answer]], inout ReplyWriter) -> Void
     ) -> Progress {
         if coreCount == 1 {
             var answers = [[body(&self)]]
             while let another = next(answers) { answers.append([another(&self)]) }
-            return answerAtOnce(slot) { finish(answers, &$1) }
+            return answerAtOnce(index) { finish(answers, &$1) }
         }
-        let client = awaitCores(slot)
+        let client = awaitCores(index)
         @Sendable func ask(
             _ state: inout CoreState, _ question: @escaping CoreTask<Answer>, after earlier: [[Answer]]
         ) {
@@ -189,13 +191,13 @@ extension CoreState {
 
     /// Has every core run `step` as one, behind the writes under way. A transaction that says this has to hold all shards itself.
     mutating func performAsOneStep(
-        slot: Int, _ step: @escaping CoreTask<Void>,
+        for index: ConnectionIndex, _ step: @escaping CoreTask<Void>,
         finish: @escaping @Sendable (inout CoreState, inout ReplyWriter) -> Void
     ) -> Progress {
-        if coreCount == 1 || connections[slot].flags.contains(.executing) {
-            return askAllCores(slot: slot, step) { state, _, reply in finish(&state, &reply) }
+        if coreCount == 1 || connections[index].flags.contains(.executing) {
+            return askAllCores(for: index, step) { state, _, reply in finish(&state, &reply) }
         }
-        let client = awaitCores(slot)
+        let client = awaitCores(index)
         stepAfterPendingWrites({ _ in }, step: step, finish: { $0.answer(client, finish) })
         return .stopAfter
     }
@@ -206,22 +208,25 @@ extension CoreState {
     }
 
     /// Blocks a client until `answer` is called with the number that this returns.
-    mutating func awaitCores(_ slot: Int) -> UInt64 {
-        let account = replyAccount(slot)
+    mutating func awaitCores(_ index: ConnectionIndex) -> UInt64 {
+        let account = replyAccount(index)
         control.clientCount += 1
         control.clients[control.clientCount] = ControlState.Client(
-            pending: deferReply(slot), account: account)
+            pending: deferReply(index), account: account)
         return control.clientCount
     }
 
     /// The reply has a writer of its own: `write` may change anything of this core, connections included.
-    private mutating func answerAtOnce(_ slot: Int, _ write: (inout CoreState, inout ReplyWriter) -> Void)
+    private mutating func answerAtOnce(
+        _ index: ConnectionIndex, _ write: (inout CoreState, inout ReplyWriter) -> Void
+    )
         -> Progress
     {
-        var reply = ReplyWriter(version: connections[slot].reply.version, room: connections[slot].reply.room)
+        var reply = ReplyWriter(
+            version: connections[index].reply.version, room: connections[index].reply.room)
         write(&self, &reply)
-        if reply.isOverLimit { connections[slot].reply.exceedLimit() }
-        connections[slot].reply.raw(reply.buffer.bytes)
+        if reply.isOverLimit { connections[index].reply.exceedLimit() }
+        connections[index].reply.raw(reply.buffer.bytes)
         return .goOn
     }
 

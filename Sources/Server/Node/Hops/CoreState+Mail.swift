@@ -1,4 +1,5 @@
 import Commands
+import Coordination
 import Hooks
 import Keyspace
 import Reactor
@@ -256,7 +257,7 @@ extension CoreState {
                 fulfil(socket, ticket: ticket, with: RawSpan())
             case .waitingRead(let socket, let number):
                 let isAwaited = caching.receiveRepeat(body.reply(index), number, of: socket, at: instant)
-                if isAwaited { settleReplies(Int(socket.slot)) }
+                if isAwaited { settleReplies(socket.index) }
             case .scanning(let socket, let ticket, let shard, _, _):
                 scanned(socket, ticket: ticket, shard: shard, index, of: body)
             case .drawing(let socket, let ticket, let next, let empty, _):
@@ -266,5 +267,18 @@ extension CoreState {
                 gathered(id, part: part, reply: body.reply(index), isTorn: body.requests[index].isTorn)
             }
         }
+    }
+}
+
+extension HopBatch.Body {
+    /// One of its requests, to be executed at `now`.
+    @_lifetime(borrow self)
+    borrowing func call(of request: HopRequest, at now: UnixMillis, _ tuning: CoreTuning, random: UInt64 = 0)
+        -> Call
+    {
+        Call(
+            request.command, arguments(of: request), hash: request.hash, database: request.database, now: now,
+            flags: request.flags, stringLengthMax: tuning.parserLimits.maxBulkLength,
+            databaseCount: tuning.databases, random: random, maxMemory: tuning.maxMemory)
     }
 }

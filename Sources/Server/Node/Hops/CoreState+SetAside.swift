@@ -1,4 +1,6 @@
+import Buffers
 import Commands
+import Coordination
 import Hooks
 import MemoryBudget
 import Reactor

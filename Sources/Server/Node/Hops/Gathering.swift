@@ -1,5 +1,7 @@
+import Buffers
 import CacheTables
 import Commands
+import Coordination
 import Hooks
 import MemoryBudget
 import Reactor
@@ -46,27 +48,28 @@ struct GatheringState {
 
 extension CoreState {
     /// Asks each shard for its part of `ordering.split`.
-    mutating func beginGathering(slot: Int, _ call: borrowing Call, _ profile: CommandProfile) {
-        let account = replyAccount(slot)
-        let gatheringID = openGathering(slot: slot, call, profile, account)
+    mutating func beginGathering(_ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile)
+    {
+        let account = replyAccount(index)
+        let gatheringID = openGathering(index, call, profile, account)
         // A write that follows one part of the read must not overtake another part.
         if case .eachKey = profile.route { requestFence() }
-        ask(for: gatheringID, call, profile, account, version: connections[slot].reply.version)
-        connections[slot].flags.insert(.gathering)
+        ask(for: gatheringID, call, profile, account, version: connections[index].reply.version)
+        connections[index].flags.insert(.gathering)
     }
 
     /// Takes the place of the reply, and returns the number under which the parts of `ordering.split` are expected.
     private mutating func openGathering(
-        slot: Int, _ call: borrowing Call, _ profile: CommandProfile, _ account: OutputAccount?
+        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile, _ account: OutputAccount?
     ) -> UInt32 {
         gatherings.begun &+= 1
         let gatheringID = gatherings.begun
-        let earlier = gatherings.underWay[connections[slot].lastGathering]
+        let earlier = gatherings.underWay[connections[index].lastGathering]
         earlier?.follower = gatheringID
         let gathering = gatherings.pool.popLast() ?? Gathering()
-        gathering.asker = connections[slot].socket
-        gathering.ticket = awaitPlace(slot: slot, for: call)
-        gathering.request.append(call, from: .nobody, version: connections[slot].reply.version)
+        gathering.asker = connections[index].socket
+        gathering.ticket = awaitPlace(index, for: call)
+        gathering.request.append(call, from: .nobody, version: connections[index].reply.version)
         gathering.route = profile.route
         gathering.partsAwaited = ordering.split.cores.count
         gathering.replies.begin(partCount: ordering.split.cores.count)
@@ -74,7 +77,7 @@ extension CoreState {
         gathering.isBehind = earlier != nil
         gathering.charge = account.map { ReplyCharge($0) }
         gatherings.underWay[gatheringID] = gathering
-        connections[slot].lastGathering = gatheringID
+        connections[index].lastGathering = gatheringID
         return gatheringID
     }
 
@@ -171,7 +174,7 @@ extension CoreState {
     private mutating func repeatInOrder(_ gathering: Gathering, _ copy: borrowing HopBatch.Body) {
         guard isCurrent(gathering.asker) else { return }
         statistics.counters.gatheringsRepeated += 1
-        connections[Int(gathering.asker.slot)].flags.insert(.ordering)
+        connections[gathering.asker.index].flags.insert(.ordering)
         let request = copy.requests[0]
         let call = copy.call(of: request, at: now, tuning)
         let profile = commands.profile(of: request.command)

@@ -18,18 +18,18 @@ extension CoreState {
 
     /// A write of this connection is being answered.
     @inline(__always)
-    mutating func noteWrite(slot: Int) {
-        if feedsAOF { connections[slot].writtenEnd = .max }
+    mutating func noteWrite(_ index: ConnectionIndex) {
+        if feedsAOF { connections[index].writtenEnd = .max }
     }
 
     /// The same for a client that may have gone.
     mutating func noteWrite(of client: SocketID) {
-        if feedsAOF, isCurrent(client) { noteWrite(slot: Int(client.slot)) }
+        if feedsAOF, isCurrent(client) { noteWrite(client.index) }
     }
 
     /// The turn's writes are in the journal, so their position is known.
-    mutating func settleWrittenEnd(slot: Int) {
-        if connections[slot].writtenEnd == .max { connections[slot].writtenEnd = heldReplies.journalEnd }
+    mutating func settleWrittenEnd(_ index: ConnectionIndex) {
+        if connections[index].writtenEnd == .max { connections[index].writtenEnd = heldReplies.journalEnd }
     }
 
     /// Once per flush, after publishing: if the AOF has got further, held connections are looked at again.
@@ -61,9 +61,9 @@ extension CoreState {
     private mutating func flushHeldConnections() {
         guard !heldReplies.connections.isEmpty else { return }
         for index in heldReplies.connections.indices {
-            let slot = Int(heldReplies.connections[index])
-            connections[slot].flags.remove(.held)
-            addToFlushList(slot: slot)
+            let connection = heldReplies.connections[index]
+            connections[connection].flags.remove(.held)
+            addToFlushList(connection)
         }
         heldReplies.connections.removeAll(keepingCapacity: true)
     }
@@ -72,38 +72,38 @@ extension CoreState {
     mutating func stopFeedingAOF() {
         setJournals(false, for: .aof)
         flushHeldConnections()
-        for slot in 0..<connections.count {
-            connections[slot].heldCount = 0
-            connections[slot].writtenEnd = 0
+        for index in connections.indices {
+            connections[index].heldCount = 0
+            connections[index].writtenEnd = 0
         }
     }
 
     /// How many bytes of a connection's replies may be sent now. The rest waits for a fixed position, so a client that
     /// never stops writing still gets its replies.
-    mutating func releasable(slot: Int) -> Int {
+    mutating func releasable(_ index: ConnectionIndex) -> Int {
         guard heldReplies.health != .gaveUp else { return 0 }
-        let count = connections[slot].reply.buffer.count
-        let needed = holdsReadsForAOF ? heldReplies.journalEnd : connections[slot].writtenEnd
+        let count = connections[index].reply.buffer.count
+        let needed = holdsReadsForAOF ? heldReplies.journalEnd : connections[index].writtenEnd
         var released = 0
         if needed <= heldReplies.acknowledged {
             released = count
-        } else if connections[slot].heldCount > 0 {
-            guard connections[slot].heldEnd <= heldReplies.acknowledged else {
-                hold(slot)
+        } else if connections[index].heldCount > 0 {
+            guard connections[index].heldEnd <= heldReplies.acknowledged else {
+                hold(index)
                 return 0
             }
-            released = connections[slot].heldCount
+            released = connections[index].heldCount
         }
-        connections[slot].heldCount = count - released
-        connections[slot].heldEnd = needed
-        if released < count { hold(slot) }
+        connections[index].heldCount = count - released
+        connections[index].heldEnd = needed
+        if released < count { hold(index) }
         return released
     }
 
-    private mutating func hold(_ slot: Int) {
-        guard !connections[slot].flags.contains(.held) else { return }
-        connections[slot].flags.insert(.held)
-        heldReplies.connections.append(UInt32(truncatingIfNeeded: slot))
+    private mutating func hold(_ index: ConnectionIndex) {
+        guard !connections[index].flags.contains(.held) else { return }
+        connections[index].flags.insert(.held)
+        heldReplies.connections.append(index)
     }
 }
 

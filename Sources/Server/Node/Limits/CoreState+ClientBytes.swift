@@ -1,4 +1,5 @@
 import Commands
+import Hooks
 import MemoryBudget
 import Wire
 
@@ -11,7 +12,7 @@ extension CoreState {
             scripting.code.limitCompiledScripts(memoryOfCore: replication.configuredMaxMemory / coreCount)
             memory.scriptBytes = scripting.code.byteCount(withSources: id == .first)
         }
-        var sum = connections.capacity * MemoryLayout<Connection>.stride + bufferPool.bytes
+        var sum = connections.byteCount + bufferPool.bytes
         sum += caching.byteCount(with: shard) + (zeroCopy?.heldBytes ?? 0) + memory.scriptBytes
         // Beyond `maxmemory-clients` it is clients that go, not keys.
         guard tuning.clientBytesMax == 0 else {
@@ -19,20 +20,20 @@ extension CoreState {
             return memory.setClientBytes(sum, spare: bufferPool.bytes, at: instant)
         }
         var arriving = ArrivingRequests(limit: tuning.maxMemory)
-        for slot in 0..<connections.count
-        where connections[slot].flags.intersection([.open, .closing]) == .open {
+        for index in connections.indices
+        where connections[index].flags.intersection([.open, .closing]) == .open {
             // A large value counts on the core that stores it, a moment before this copy is freed.
             sum +=
-                connections[slot].bufferBytes - connections[slot].order.largeRequestBytes
-                + stateBytes(of: slot)
+                connections[index].bufferBytes - connections[index].order.largeRequestBytes
+                + stateBytes(of: index)
             arriving.add(
-                connections[slot].carry.residentBytes, awaiting: connections[slot].parser.awaitedLength)
+                connections[index].carry.residentBytes, awaiting: connections[index].parser.awaitedLength)
         }
         memory.setClientBytes(sum, arriving: arriving.bytes, spare: bufferPool.bytes, at: instant)
     }
 
     /// Memory of a client outside its buffers: its names, subscriptions, blocked request and tracked prefixes.
-    func stateBytes(of index: Int) -> Int {
+    func stateBytes(of index: ConnectionIndex) -> Int {
         var bytes =
             connections[index].identity.map { $0.name.count + $0.libraryName.count + $0.libraryVersion.count }
             ?? 0

@@ -1,4 +1,5 @@
 import BasicContainers
+import Buffers
 import Hooks
 import MemoryBudget
 import Synchronization
@@ -6,7 +7,7 @@ import Synchronization
 // `maxmemory-clients`: as soon as the buffers of all clients together take more, the node's largest clients are disconnected.
 extension CoreState {
     /// Counts a connection again. The node's total follows in steps that add up to a 64th of the limit.
-    mutating func weighClient(_ index: Int) {
+    mutating func weighClient(_ index: ConnectionIndex) {
         recountClient(index)
         let change = clientBudget.bytes - clientBudget.publishedBytes
         guard abs(change) >= max(OutputAccount.granularity, tuning.clientBytesMax / 64 / coreCount) else {
@@ -17,12 +18,14 @@ extension CoreState {
     }
 
     /// Brings `clientBudget` up to date with one connection.
-    mutating func recountClient(_ index: Int) {
+    mutating func recountClient(_ index: ConnectionIndex) {
         let counts =
             tuning.clientBytesMax > 0
             && connections[index].flags.intersection([.open, .replicationLink]) == .open
             && !connections[index].isDisconnected
-        var exempt = clientBudget.exemptBacklog(counts ? connections[index].backlogBytes : 0, of: index)
+        var exempt = clientBudget.exemptBacklog(
+            counts ? connections[index].backlogBytes : 0, of: index, atLeast: OutputAccount.granularity
+        )
         if counts, connections[index].isOutputExempt(at: now.rawValue) {
             exempt += connections[index].sharedBacklogBytes
         }
@@ -44,11 +47,11 @@ extension CoreState {
     mutating func evictClients() {
         guard tuning.clientBytesMax > 0 || clientBudget.bytes > 0 else { return }
         clientBudget.largestBytes = 0
-        for index in 0..<connections.count { recountClient(index) }
+        for index in connections.indices { recountClient(index) }
         publishClientBytes()
         guard isOverClientMemory else { return }
-        var candidates: [(bytes: Int, index: Int)] = []
-        for index in 0..<connections.count where mayEvictClient(index) {
+        var candidates: [(bytes: Int, index: ConnectionIndex)] = []
+        for index in connections.indices where mayEvictClient(index) {
             candidates.append((connections[index].countedBytes, index))
         }
         candidates.sort { $0.bytes < $1.bytes }
@@ -65,7 +68,7 @@ extension CoreState {
             && node.clientMemory.buffered.load(ordering: .relaxed) > tuning.clientBytesMax
     }
 
-    private func mayEvictClient(_ index: Int) -> Bool {
+    private func mayEvictClient(_ index: ConnectionIndex) -> Bool {
         connections[index].countedBytes > 0 && !connections[index].flags.contains(.noEvict)
     }
 

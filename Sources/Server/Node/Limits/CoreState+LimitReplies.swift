@@ -1,4 +1,5 @@
 import BasicContainers
+import Buffers
 import Commands
 import Configuration
 import Hooks
@@ -11,14 +12,14 @@ extension CoreState {
     /// What the reply to the connection's current command counts against; nil if it may have any size. Ask before
     /// `awaitPlace`, which uses up a CLIENT REPLY SKIP.
     @inline(__always)
-    mutating func replyAccount(_ index: Int) -> OutputAccount? {
+    mutating func replyAccount(_ index: ConnectionIndex) -> OutputAccount? {
         tuning.limitsClients
             || connections[index].flags.contains(anyOf: [.dropsOutput, .subscribed, .scriptClient])
             ? openAccount(index) : nil
     }
 
     @inline(never)
-    private mutating func openAccount(_ index: Int) -> OutputAccount? {
+    private mutating func openAccount(_ index: ConnectionIndex) -> OutputAccount? {
         let flags = connections[index].flags
         if flags.contains(.scriptClient) { return openScriptAccount(index) }
         guard flags.isDisjoint(with: .unlimited) else { return nil }
@@ -30,7 +31,7 @@ extension CoreState {
     }
 
     /// A reply that another core builds for a script is limited by `lua-memory-limit`, like one of the script's own core.
-    private mutating func openScriptAccount(_ index: Int) -> OutputAccount {
+    private mutating func openScriptAccount(_ index: ConnectionIndex) -> OutputAccount {
         let account = connections[index].account ?? OutputAccount(ClientMemory())
         account.update(queued: 0, outputMax: tuning.scripts.memoryLimit, memoryMax: 0)
         connections[index].account = account
@@ -38,7 +39,7 @@ extension CoreState {
     }
 
     /// Shows the connection's output and limits to the cores that build its replies.
-    func updateAccount(_ index: Int) {
+    func updateAccount(_ index: ConnectionIndex) {
         guard let account = connections[index].account else { return }
         let flags = connections[index].flags
         account.update(
@@ -54,7 +55,7 @@ extension CoreState {
     /// Routes a command, and limits what it writes to the connection's output buffer.
     @inline(never)
     mutating func routeLimited(
-        _ index: Int, _ call: borrowing Call, _ profile: CommandProfile, _ account: OutputAccount
+        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile, _ account: OutputAccount
     ) -> Progress {
         // Confirmations are sent although replies are off.
         if account === OutputAccount.discarding, CorePubSub.confirmsByPush(call.command) {
@@ -75,13 +76,13 @@ extension CoreState {
 
     /// The connection's buffers have grown or shrunk. May disconnect it, or other clients.
     @inline(__always)
-    mutating func enforceLimits(_ index: Int) {
+    mutating func enforceLimits(_ index: ConnectionIndex) {
         // Also where the limit has been lifted since: a reply may have been abandoned under it.
         if tuning.limitsClients || connections[index].account != nil { checkLimits(index) }
     }
 
     @inline(never)
-    private mutating func checkLimits(_ index: Int) {
+    private mutating func checkLimits(_ index: ConnectionIndex) {
         guard connections[index].flags.isDisjoint(with: .unlimited) else { return }
         if let limit = connections[index].account?.exceededLimit { return disconnect(index, over: limit) }
         updateAccount(index)
@@ -89,7 +90,7 @@ extension CoreState {
     }
 
     /// Closes a client and frees its replies at once. A transaction that has begun to execute still runs to its end.
-    mutating func disconnect(_ index: Int, over limit: ClientLimit) {
+    mutating func disconnect(_ index: ConnectionIndex, over limit: ClientLimit) {
         // A running command holds an offset into the buffer; without a limit on all clients nobody notes whose that is.
         if clientBudget.replying == index || !tuning.limitsClients {
             connections[index].flags.insert(.dropsOutput)

@@ -1,4 +1,5 @@
 import BasicContainers
+import Buffers
 import Hooks
 import MemoryBudget
 
@@ -7,7 +8,7 @@ import MemoryBudget
 // connection's total output is that its commands wait while it has a backlog.
 
 extension Connection.Flags {
-    static var shared: Connection.Flags { Connection.Flags(rawValue: 1 << 60) }
+    static var shared: Self { Self(.shared) }
 }
 
 extension Connection {

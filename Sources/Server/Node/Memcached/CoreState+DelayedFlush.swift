@@ -1,5 +1,6 @@
 import BasicContainers
 import Commands
+import Coordination
 import Hooks
 import Keyspace
 import Memcached
@@ -9,7 +10,7 @@ import Wire
 
 extension CoreState {
     /// MCFLUSH exptime
-    mutating func scheduleFlush(_ index: Int, _ call: borrowing Call) {
+    mutating func scheduleFlush(_ index: ConnectionIndex, _ call: borrowing Call) {
         guard let exptime = Decimal.parse(call.arguments[1]), exptime >= 0 else {
             return connections[index].reply.error(
                 "ERR value is not an integer or out of range" as StaticString)

@@ -20,20 +20,20 @@ final class MemcachedClient {
 extension Core where Ring: ~Copyable {
     @inline(never)
     mutating func receiveMemcached(_ event: Event) {
-        let index = Int(event.socket.slot)
+        let index = event.socket.index
         executeBatch()
         state.queueMemcachedRequests(ring.bytes(of: event.buffer, count: Int(event.count)), index)
         ring.recycle(event.buffer)
         if state.connections[index].carry.isEmpty {
             state.enforceLimits(index)
         } else {
-            executeCarried(slot: index)
+            executeCarried(index)
         }
     }
 }
 
 extension CoreState {
-    mutating func beginMemcachedSession(_ index: Int) {
+    mutating func beginMemcachedSession(_ index: ConnectionIndex) {
         connections[index].flags.insert(.memcached)
         connections[index].memcached = MemcachedClient(
             needsLogin: !connections[index].flags.contains(.authenticated))
@@ -41,7 +41,9 @@ extension CoreState {
 
     /// A write finds no room under `maxmemory`. A Memcached `set` still goes to its shard, which removes the old value and replies
     /// with the error. Nil for all other commands.
-    mutating func removeOverwrittenItem(_ index: Int, _ command: CommandID, _ arguments: Arguments)
+    mutating func removeOverwrittenItem(
+        _ index: ConnectionIndex, _ command: CommandID, _ arguments: Arguments
+    )
         -> Progress?
     {
         guard command == .mcstore, arguments.count == 5, arguments[0].spells("mcstore"),
@@ -58,7 +60,7 @@ extension CoreState {
     }
 
     /// Appends the commands for received bytes to the connection's query buffer.
-    fileprivate mutating func queueMemcachedRequests(_ bytes: RawSpan, _ index: Int) {
+    fileprivate mutating func queueMemcachedRequests(_ bytes: RawSpan, _ index: ConnectionIndex) {
         guard !connections[index].isLeaving, let client = connections[index].memcached else { return }
         var commands = bufferPool.lend() ?? ByteBuffer()
         client.session.namesLaterKeys = caching.stampedePrefixes.isOn
@@ -68,7 +70,7 @@ extension CoreState {
         if connections[index].carry.isEmpty, !commands.isEmpty {
             connections[index].carry = QueryBuffer(commands, from: 0)
         } else {
-            if !commands.isEmpty { carry(commands.bytes, slot: index) }
+            if !commands.isEmpty { carry(commands.bytes, for: index) }
             bufferPool.takeBack(commands, bytesMax: tuning.pooledBytesMax)
         }
         let isAuthenticated = connections[index].flags.contains(.authenticated)
@@ -80,7 +82,7 @@ extension CoreState {
 
     /// Translates the replies that are about to be sent. False if nothing is left to send (`noreply`).
     @inline(never)
-    mutating func translateMemcachedReplies(_ index: Int) -> Bool {
+    mutating func translateMemcachedReplies(_ index: ConnectionIndex) -> Bool {
         guard let client = connections[index].memcached else { return true }
         var buffer = bufferPool.lend() ?? ByteBuffer()
         client.session.translateReplies(connections[index].inFlight.bytes, into: &buffer)
@@ -91,7 +93,7 @@ extension CoreState {
         connections[index].flags.insert(.inFlushList)
         sent(connections[index].socket)
         connections[index].flags.remove(.inFlushList)
-        closeIfDone(slot: index)
+        closeIfDone(index)
         return false
     }
 }

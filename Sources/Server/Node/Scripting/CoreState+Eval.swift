@@ -1,5 +1,7 @@
+import Buffers
 import ClusterProtocol
 import Commands
+import Coordination
 import Hooks
 import MemoryBudget
 import Scripting
@@ -8,7 +10,7 @@ import Wire
 
 // EVAL, EVALSHA and FCALL on the caller's core: which script, whether it may run, and where.
 extension CoreState {
-    mutating func beginScript(_ index: Int, _ call: borrowing Call) -> Progress {
+    mutating func beginScript(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         guard mayAwaitMore(index) else { return stopUntilAnswered(index) }
         var request: ScriptRequest
         do throws(ScriptError) {
@@ -56,7 +58,7 @@ extension CoreState {
             holdPushes(of: index)
             defer { releasePushes(of: index) }
             if runScript(request, arguments, under: holder, replying: .atOnce) { return .goOn }
-            let ticket = awaitPlace(slot: index, for: call)
+            let ticket = awaitPlace(index, for: call)
             scripting.suspended?.request.ticket = ticket
         } else {
             if cluster.isOn, request.keyCount > 0, case let slot = Slot.of(key: arguments[3]),
@@ -64,7 +66,7 @@ extension CoreState {
             {
                 request.ownedRoute = self.request(index, slot, isWrite: !request.isReadOnly)
             }
-            request.ticket = awaitPlace(slot: index, for: call)
+            request.ticket = awaitPlace(index, for: call)
             send(request, call, to: core)
         }
         guard request.isExclusive || request.checksKeys != nil else { return .goOn }
@@ -130,7 +132,9 @@ extension CoreState {
 
     // MARK: Which script
 
-    private mutating func request(_ index: Int, _ call: borrowing Call) throws(ScriptError) -> ScriptRequest {
+    private mutating func request(_ index: ConnectionIndex, _ call: borrowing Call) throws(ScriptError)
+        -> ScriptRequest
+    {
         let pinned = call.flags.contains(.holdsKeys) ? connections[index].transaction?.functions : nil
         let (script, keyCount) = try scripting.code.find(
             call.command, call.arguments, scriptLimits, among: pinned)
@@ -179,7 +183,7 @@ extension CoreState {
     /// Throws a refusal; returns how the caller goes on if it has to wait. A script without a shebang line is refused
     /// only when it tries to write.
     private mutating func admit(
-        _ request: inout ScriptRequest, _ index: Int, _ call: borrowing Call
+        _ request: inout ScriptRequest, _ index: ConnectionIndex, _ call: borrowing Call
     ) throws(ScriptError) -> Progress? {
         guard scripting.client != nil else { throw ScriptError("ERR this node runs no scripts") }
         let flags = request.script.flags

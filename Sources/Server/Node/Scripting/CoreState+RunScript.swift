@@ -1,4 +1,5 @@
 import Commands
+import Coordination
 import Hooks
 import Keyspace
 import Reactor
@@ -13,14 +14,14 @@ extension CoreState {
 
     /// Makes the script client, on a socket ID that the ring gives to nobody else.
     mutating func openScriptClient(on socket: SocketID) {
-        let index = Int(socket.slot)
-        while connections.count <= index { connections.append(Connection(socket: .none, id: 0, now: 0)) }
+        let index = socket.index
+        connections.makePlace(index)
         connections[index] = Connection(socket: socket, id: .max, now: now.rawValue)
         connections[index].flags = [.scriptClient, .authenticated, .executing, .noEvict]
         scripting.client = index
     }
 
-    var scriptClient: Int {
+    var scriptClient: ConnectionIndex {
         guard let index = scripting.client else {
             preconditionFailure("a script runs on a core without a script client")
         }
@@ -216,11 +217,11 @@ extension CoreState {
         let hasWritten = run.hasWritten
         switch replying {
         case .atOnce:
-            let index = Int(request.caller.slot)
-            if hasWritten { noteWrite(slot: index) }
-            let start = beginReply(slot: index)
+            let index = request.caller.index
+            if hasWritten { noteWrite(index) }
+            let start = beginReply(index)
             connections[index].reply.raw(reply.buffer.bytes)
-            endReply(slot: index, since: start)
+            endReply(index, since: start)
         case .inBatch: scripting.hasWritten = hasWritten
         case .later where request.origin == id:
             deliverScriptReply(
@@ -249,7 +250,7 @@ extension CoreState {
             guard run.hasPublished, let messages = pubsub.deferredCommands.removeValue(forKey: client) else {
                 return
             }
-            return pubsub.deferredCommands[Int(run.request.caller.slot), default: []] += messages
+            return pubsub.deferredCommands[run.request.caller.index, default: []] += messages
         }
         if run.holder === scripting.stepHolder, let step = run.holder?.step {
             endScript(of: step)

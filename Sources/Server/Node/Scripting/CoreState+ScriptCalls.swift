@@ -1,6 +1,7 @@
 import Access
 import CacheTables
 import Commands
+import Coordination
 import Hooks
 import Keyspace
 import Logging
@@ -14,7 +15,7 @@ extension CoreState {
     /// Answers an event, or starts the command that will. False if that has to be tried again in the next turn.
     mutating func answer(_ event: Interpreter.Event, of run: inout RunningScript) -> Bool {
         let (client, interpreter) = (scriptClient, run.interpreter)
-        lendBuffer(slot: client)
+        lendBuffer(client)
         switch event {
         case .called(let version):
             connections[client].reply.version = version

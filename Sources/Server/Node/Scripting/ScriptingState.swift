@@ -1,4 +1,5 @@
 import Commands
+import Coordination
 import Hooks
 import Keyspace
 import Reactor
@@ -21,7 +22,7 @@ import Wire
 /// One core's interpreters and the script that it is running.
 struct ScriptingState: ~Copyable {
     /// The script client's index among the connections; nil on a core whose ring has reserved none.
-    var client: Int?
+    var client: ConnectionIndex?
     var code: CoreScripts
     /// Holds the locks of the exclusive step.
     var stepHolder: Hold?
@@ -74,9 +75,9 @@ struct RunningScript {
 
 extension Connection.Flags {
     /// Executes the commands of scripts. It has no socket.
-    static let scriptClient = Connection.Flags(rawValue: 1 << 46)
+    static var scriptClient: Self { Self(.scriptClient) }
     /// Has said `HELLO SCRIPTERRORS`.
-    static var marksScriptErrors: Connection.Flags { Connection.Flags(rawValue: 1 << 59) }
+    static var marksScriptErrors: Self { Self(.marksScriptErrors) }
     /// EXEC's array already shows that its commands ran.
     var marksScriptError: Bool { contains(.marksScriptErrors) && !contains(.executing) }
     /// No limit on output applies to it.

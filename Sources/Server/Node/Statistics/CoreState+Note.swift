@@ -1,44 +1,46 @@
 import Admin
 import Commands
+import Coordination
 import Hooks
-import Service
 import Reactor
+import Service
 import Wire
 
 // Counting what commands do and how long they take. A command's time runs from the end of the one before it, or
 // from the start of its run, so that a command costs one reading of the clock.
 extension CoreState {
     /// A request that named a subcommand but had the wrong number of arguments counts as rejected; one that named none is unknown.
-    mutating func noteRefused(_ slot: Int, _ call: borrowing Call) {
+    mutating func noteRefused(_ index: ConnectionIndex, _ call: borrowing Call) {
         guard call.arguments.count > 1,
             let subcommand = CommandTable.findSubcommand(of: call.command, call.arguments[1])
         else {
-            connections[slot].lastCommand = .unknown
+            connections[index].lastCommand = .unknown
             return
         }
-        connections[slot].lastCommand = StatIndex(subcommand)
+        connections[index].lastCommand = StatIndex(subcommand)
         statistics.byCommand[Int(StatIndex(subcommand).rawValue)].rejected += 1
     }
 
     /// A command has been executed: counts it, its time and its error.
     @inline(__always)
     mutating func noteExecution(
-        _ slot: Int, of index: StatIndex, replySince start: Int, _ call: borrowing Call, lentBytes: Int = 0
+        _ connection: ConnectionIndex, of index: StatIndex, replySince start: Int, _ call: borrowing Call,
+        lentBytes: Int = 0
     ) {
         let spent = statistics.noteCall(index, tracksLatency: tuning.tracksLatency)
-        if spent >= tuning.noteworthyCycles { noteSlow(spent, call, slot: slot) }
-        let bytes = connections[slot].reply.buffer.count &- start &+ lentBytes
+        if spent >= tuning.noteworthyCycles { noteSlow(spent, call, for: connection) }
+        let bytes = connections[connection].reply.buffer.count &- start &+ lentBytes
         if call.arguments.bytes.byteCount &+ bytes >= tuning.noteworthyBytes,
-            !connections[slot].flags.contains(.scriptClient)
+            !connections[connection].flags.contains(.scriptClient)
         {
-            let asker = Asker.connection(connections[slot].socket, ticket: 0)
+            let asker = Asker.connection(connections[connection].socket, ticket: 0)
             noteTraffic(call.command, call.arguments, spent, bytes, of: asker, on: id)
         }
-        guard connections[slot].reply.buffer.count > start,
-            connections[slot].reply.buffer.bytes.byte(at: start) == UInt8(ascii: "-")
+        guard connections[connection].reply.buffer.count > start,
+            connections[connection].reply.buffer.bytes.byte(at: start) == UInt8(ascii: "-")
         else { return }
         statistics.byCommand[Int(index.rawValue)].failed &+= 1
-        noteError(slot: slot, at: start)
+        noteError(connection, at: start)
     }
 
     /// A request of another core has been executed; its time counts here, where it was spent. Returns the time.
@@ -66,8 +68,8 @@ extension CoreState {
     }
 
     /// The reply at `start` is an error: counts it by its code.
-    mutating func noteError(slot: Int, at start: Int) {
-        let code = CoreStatistics.errorCode(of: connections[slot].reply.buffer.bytes.from(start))
+    mutating func noteError(_ index: ConnectionIndex, at start: Int) {
+        let code = CoreStatistics.errorCode(of: connections[index].reply.buffer.bytes.from(start))
         statistics.noteError(code)
     }
 }

@@ -1,8 +1,9 @@
 import Admin
 import Commands
+import Coordination
 import Hooks
-import Service
 import Reactor
+import Service
 import Wire
 
 // Which commands and events enter the slow log and the latency monitor.
@@ -27,11 +28,11 @@ extension CoreState {
 
     /// A command of a connection here took long enough for the slow log, the latency monitor or the clock.
     @inline(never)
-    mutating func noteSlow(_ cycles: UInt64, _ call: borrowing Call, slot: Int) {
+    mutating func noteSlow(_ cycles: UInt64, _ call: borrowing Call, for index: ConnectionIndex) {
         followTime(to: statistics.cyclesMark)
         noteLatency(cycles, call.command)
         guard belongsInSlowLog(cycles, call.command) else { return }
-        logSlow(cycles, call.command, call.arguments, of: connections[slot].socket)
+        logSlow(cycles, call.command, call.arguments, of: connections[index].socket)
     }
 
     /// The same for a request of another core: its client is known there, and so its entry belongs there. A call that goes from shard
@@ -128,7 +129,7 @@ extension CoreState {
 
     private func sender(_ socket: SocketID?) -> (address: String, name: [UInt8]) {
         guard let socket, isCurrent(socket) else { return ("", []) }
-        return (peerAddress(Int(socket.slot)), connections[Int(socket.slot)].identity?.name ?? [])
+        return (peerAddress(socket.index), connections[socket.index].identity?.name ?? [])
     }
 
     /// Which connection of this core asked.

@@ -1,4 +1,5 @@
 import Commands
+import Coordination
 import Hooks
 import Keyspace
 import Reactor
@@ -28,11 +29,13 @@ final class StepTask: Sendable {
 // Making steps, on their origin.
 extension CoreState {
     /// Begins a step for a command whose keys are in `ordering.split`. More of them may follow at once: all shards see them in their order.
-    mutating func beginStep(slot: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Progress {
+    mutating func beginStep(_ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile)
+        -> Progress
+    {
         let (account, command, version) = (
-            replyAccount(slot), StepCommand(call, profile), connections[slot].reply.version
+            replyAccount(index), StepCommand(call, profile), connections[index].reply.version
         )
-        let (parts, ticket) = (splitParts(), awaitPlace(slot: slot, for: call))
+        let (parts, ticket) = (splitParts(), awaitPlace(index, for: call))
         let work: Work =
             profile.route == .multiKey
             ? .planned(command, Planning(Plan(call, version: version, isAlone: parts.count == 1)))
@@ -40,26 +43,28 @@ extension CoreState {
         let step = Step(
             work, of: RequestCopy(call.arguments), flags: call.flags, parts: parts,
             isWrite: profile.flags.contains(.write), origin: id, at: call.now,
-            answering: (connections[slot].socket, ticket, version))
-        connections[slot].flags.insert(.ordering)
-        if call.flags.contains(.holdsKeys) { step.parent = connections[slot].hold?.step }
+            answering: (connections[index].socket, ticket, version))
+        connections[index].flags.insert(.ordering)
+        if call.flags.contains(.holdsKeys) { step.parent = connections[index].hold?.step }
         if account != nil {
             for part in parts { part.charge(to: account) }
         } else if step.parent == nil {
             ordering.keepRecent(step)
         }
-        if hasShards(slot, for: call, profile) { runOnLoans(step) } else { launch(step) }
+        if hasShards(index, for: call, profile) { runOnLoans(step) } else { launch(step) }
         return .goOn
     }
 
     /// Adds a small DEL, UNLINK or MSET to the open `SplitBatch`, or returns false. Its replies are too short to need an account.
-    mutating func joinSplitBatch(_ index: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Bool {
+    mutating func joinSplitBatch(_ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile)
+        -> Bool
+    {
         guard case .eachKey = profile.route, profile.flags.contains(.write), mayBatch(call),
             call.arguments.bytes.byteCount <= OpenSplitBatch.requestBytesMax
         else { return false }
         let source = SplitBatch.Source(
             call, of: connections[index].socket, version: connections[index].reply.version)
-        let ticket = awaitPlace(slot: index, for: call)
+        let ticket = awaitPlace(index, for: call)
         if ordering.writes.accepts(source, ticket: ticket) {
             statistics.counters.multiShardCalls += 1
         } else {
@@ -71,7 +76,9 @@ extension CoreState {
     }
 
     /// Adds a command to the open `PairBatch`, or returns false.
-    mutating func joinPairBatch(_ index: Int, _ call: borrowing Call, _ profile: CommandProfile) -> Bool {
+    mutating func joinPairBatch(_ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile)
+        -> Bool
+    {
         guard profile.route == .multiKey, mayBatch(call), !cluster.isOn else { return false }
         if !ordering.writes.isEmpty { launchBatch() }
         let (version, width) = (connections[index].reply.version, cluster.stripeWidth)
@@ -83,7 +90,7 @@ extension CoreState {
         }
         if !ordering.pairs.isEmpty { statistics.counters.multiShardCalls += 1 }
         if let account = replyAccount(index) { ordering.pairs.chargeLast(to: account) }
-        ordering.pairs.noteAsker(connections[index].socket, ticket: awaitPlace(slot: index, for: call))
+        ordering.pairs.noteAsker(connections[index].socket, ticket: awaitPlace(index, for: call))
         connections[index].flags.insert(.ordering)
         // It has been admitted, so whoever waits for the node's writes must see it before the batch is launched.
         if profile.flags.contains(.write) { node.multiWrites.begin(on: id) }

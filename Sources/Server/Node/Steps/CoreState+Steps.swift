@@ -1,4 +1,5 @@
 import Commands
+import Coordination
 import Hooks
 import Keyspace
 import Reactor

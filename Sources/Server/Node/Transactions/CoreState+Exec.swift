@@ -1,4 +1,6 @@
+import Buffers
 import Commands
+import Coordination
 import Hooks
 import Keyspace
 import Reactor
@@ -8,36 +10,38 @@ import Wire
 // EXEC: takes the keys, has the commands executed, lets the keys go.
 extension CoreState {
     /// EXEC, the short way if there is one; nil if not.
-    mutating func beginExec(_ slot: Int) -> Progress? {
-        guard let transaction = connections[slot].transaction, !transaction.hasErrors else { return nil }
-        if connections[slot].flags.contains(.tracking) {
-            sendInvalidationsBeforeReply(to: connections[slot].socket)
+    mutating func beginExec(_ index: ConnectionIndex) -> Progress? {
+        guard let transaction = connections[index].transaction, !transaction.hasErrors else { return nil }
+        if connections[index].flags.contains(.tracking) {
+            sendInvalidationsBeforeReply(to: connections[index].socket)
             // They may have taken it over a limit.
-            if connections[slot].flags.contains(.closing) { return .stopAfter }
+            if connections[index].flags.contains(.closing) { return .stopAfter }
         }
-        let staysHere = hasLostPermissions(slot, for: transaction)
+        let staysHere = hasLostPermissions(index, for: transaction)
         let cores = staysHere ? nil : coresToExecute(transaction)
-        let mayGoNow = cores.map { mayExecute(on: $0, slot) } ?? connections[slot].order.isEmpty
-        guard mayGoNow else { return stopUntilAnswered(slot) }
-        if cluster.isOn, let progress = checkSlot(slot, of: transaction) { return progress }
-        if !isPrimaryLink(slot), let progress = admit(slot, transaction) { return progress }
-        if conditions.contains(.synchronous), transaction.mayWrite, let progress = holdReplyForReplicas(slot)
+        let mayGoNow = cores.map { mayExecute(on: $0, index) } ?? connections[index].order.isEmpty
+        guard mayGoNow else { return stopUntilAnswered(index) }
+        if cluster.isOn, let progress = checkSlot(index, of: transaction) { return progress }
+        if !isPrimaryLink(index), let progress = admit(index, transaction) { return progress }
+        if conditions.contains(.synchronous), transaction.mayWrite, let progress = holdReplyForReplicas(index)
         {
             return progress
         }
-        if transaction.runsScripts, !staysHere, !isPrimaryLink(slot) { return execInPlace(slot, transaction) }
-        return cores.map { execDivided(slot, transaction, on: $0) }
+        if transaction.runsScripts, !staysHere, !isPrimaryLink(index) {
+            return execInPlace(index, transaction)
+        }
+        return cores.map { execDivided(index, transaction, on: $0) }
     }
 
     /// Admits a transaction as a whole. Nil if it may go on.
-    private mutating func admit(_ slot: Int, _ transaction: Transaction) -> Progress? {
+    private mutating func admit(_ index: ConnectionIndex, _ transaction: Transaction) -> Progress? {
         var demand = demand(transaction.flags)
         var needs: CommandFlags = []
         if pause.isActive || isOverMemory || snapshots.isWalking {
             if transaction.runsScripts { needs = self.needs(ofScriptsIn: transaction.commands.body) }
             let writes =
                 needs.union(transaction.flags).contains(.write) || transaction.pausesAsWrite && pause.isTimed
-            if isPausable(slot, .exec) { demand.pausesAs = writes ? .write : .readonly }
+            if isPausable(index, .exec) { demand.pausesAs = writes ? .write : .readonly }
             if transaction.needsMemory { needs.insert(.denyOOM) }
             if !needs.isEmpty, isOverMemory { demand.bytesOverLimit = transaction.commands.body.bytes.count }
         }
@@ -45,21 +49,21 @@ extension CoreState {
         transaction.lacksMemory = if case .lacksMemory = admission { true } else { false }
         // A script without a shebang line runs on a full node, and is refused only when it adds data.
         if transaction.lacksMemory, !needs.contains(.denyOOM) { return nil }
-        return report(admission, to: slot, .exec)
+        return report(admission, to: index, .exec)
     }
 
     /// EXEC
-    mutating func exec(_ slot: Int) -> Progress {
-        guard connections[slot].flags.contains(.inTransaction),
-            let transaction = connections[slot].transaction
+    mutating func exec(_ index: ConnectionIndex) -> Progress {
+        guard connections[index].flags.contains(.inTransaction),
+            let transaction = connections[index].transaction
         else {
-            connections[slot].reply.error(Refusal.execWithoutMulti)
+            connections[index].reply.error(Refusal.execWithoutMulti)
             return .goOn
         }
-        connections[slot].flags.remove(.inTransaction)
+        connections[index].flags.remove(.inTransaction)
         if transaction.hasErrors {
-            forgetTransaction(slot)
-            connections[slot].reply.error(Refusal.discarded)
+            forgetTransaction(index)
+            connections[index].reply.error(Refusal.discarded)
             return .goOn
         }
         if transaction.runsScripts, !transaction.wantsAllKeys {
@@ -69,14 +73,14 @@ extension CoreState {
         let hold = Hold(transaction.shards, for: transaction)
         let step = Step(
             .hold(hold), of: request, parts: partsToHold(transaction, request), isWrite: transaction.mayWrite,
-            origin: id, at: now, answering: (connections[slot].socket, 0, .v2))
-        (hold.step, connections[slot].hold) = (step, hold)
+            origin: id, at: now, answering: (connections[index].socket, 0, .v2))
+        (hold.step, connections[index].hold) = (step, hold)
         launch(step, isDirect: step.parts.count == 1 && !transaction.runsScripts && !transaction.wantsAllKeys)
-        block(slot: slot)
+        block(index)
         if !transaction.runsScripts {
             // The replies to MULTI and the queued commands leave in one send with that to EXEC.
-            transaction.ticket = connections[slot].order.await(isWanted: false)
-            connections[slot].flags.insert(.awaitsAnswers)
+            transaction.ticket = connections[index].order.await(isWanted: false)
+            connections[index].flags.insert(.awaitsAnswers)
         }
         return .stopAfter
     }
@@ -125,95 +129,96 @@ extension CoreState {
                 hold === scripting.stepHolder, "shards are held for a script or for an exclusive step")
             return exclusive.stage = .locked(until: nil)
         }
-        let (client, slot) = (step.client.socket, Int(step.client.socket.slot))
+        let (client, index) = (step.client.socket, step.client.socket.index)
         guard isCurrent(client) else { return letGo(of: hold) }
         if let ticket = transaction.ticket.take() { fulfil(client, ticket: ticket, with: RawSpan()) }
-        if connections[slot].flags.contains(.tracking) { sendInvalidationsBeforeReply(to: client) }
+        if connections[index].flags.contains(.tracking) { sendInvalidationsBeforeReply(to: client) }
         // Gone before anything was done: nothing is.
-        guard !connections[slot].isLeaving else { return letGo(of: hold) }
-        let start = beginReply(slot: slot)
+        guard !connections[index].isLeaving else { return letGo(of: hold) }
+        let start = beginReply(index)
         if step.stage.outcome == .aborted {
-            transaction.writeAbort(to: &connections[slot].reply)
-            detachTransaction(slot)
+            transaction.writeAbort(to: &connections[index].reply)
+            detachTransaction(index)
             letGo(of: hold)
-            showExec(slot)
+            showExec(index)
         } else {
-            connections[slot].reply.array(transaction.count)
-            connections[slot].flags.insert(.executing)
+            connections[index].reply.array(transaction.count)
+            connections[index].flags.insert(.executing)
         }
-        endReply(slot: slot, since: start)
+        endReply(index, since: start)
         unblock(client)
     }
 
     /// Executes the queued commands from the next one on, until the connection has to wait. What it has sent since stays in its query buffer.
     /// - Parameter isInPlace: EXEC itself is being executed, and has got its keys without a message.
-    mutating func continueExecuting(_ slot: Int, isInPlace: Bool = false) -> Progress {
+    mutating func continueExecuting(_ index: ConnectionIndex, isInPlace: Bool = false) -> Progress {
         // The script client executes too, but its script says when.
-        guard let transaction = connections[slot].transaction, let hold = connections[slot].hold else {
+        guard let transaction = connections[index].transaction, let hold = connections[index].hold else {
             return .stopAfter
         }
         statistics.cyclesMark = Cycles.now()
         let realTime = stopTime(at: hold.time)
-        let isDone = executeQueued(transaction.commands.body, of: transaction, slot, mayYield: !isInPlace)
+        let isDone = executeQueued(transaction.commands.body, of: transaction, index, mayYield: !isInPlace)
         letTimePass(from: realTime)
         guard isDone else {
-            goOn(slot: slot)
+            goOn(index)
             return .stopAfter
         }
         // Requests to one core each are executed before it hears that the keys are free. But a block needs all effects.
-        let isAnswered = connections[slot].order.isEmpty
-        guard isAnswered || connections[slot].flags.isDisjoint(with: .spread) && hold.step?.hasBlock != true
+        let isAnswered = connections[index].order.isEmpty
+        guard isAnswered || connections[index].flags.isDisjoint(with: .spread) && hold.step?.hasBlock != true
         else {
-            _ = stopUntilAnswered(slot)
+            _ = stopUntilAnswered(index)
             return .stopAfter
         }
         letGo(of: hold, isOnlyHere: isInPlace && isAnswered)
         outbox.recycle(transaction.commands)
-        return endExecuting(slot, goesOn: isInPlace && isAnswered)
+        return endExecuting(index, goesOn: isInPlace && isAnswered)
     }
 
     /// False if the connection has to wait.
     private mutating func executeQueued(
-        _ queued: borrowing HopBatch.Body, of transaction: Transaction, _ slot: Int, mayYield: Bool
+        _ queued: borrowing HopBatch.Body, of transaction: Transaction, _ index: ConnectionIndex,
+        mayYield: Bool
     ) -> Bool {
-        while connections[slot].flags.isDisjoint(with: .waiting) {
+        while connections[index].flags.isDisjoint(with: .waiting) {
             guard transaction.executed < queued.requests.count else { return true }
-            silenceIfLeaving(slot)
+            silenceIfLeaving(index)
             let next = queued.requests[transaction.executed]
             let request = PendingRequest(
-                slot: UInt32(slot), base: 0, length: next.length, firstRange: 0, rangeCount: next.rangeCount,
+                connection: index, base: 0, length: next.length, firstRange: 0, rangeCount: next.rangeCount,
                 command: next.command, hash: next.hash)
             guard execute(request, queued.arguments(of: next)) != .stopBefore else { return false }
             transaction.executed += 1
-            if mayYield, transaction.executed % 256 == 0, !slice.takeMore(at: Cycles.now()) { putOff(slot) }
+            if mayYield, transaction.executed % 256 == 0, !slice.takeMore(at: Cycles.now()) { putOff(index) }
         }
         return false
     }
 
     /// Who has had itself closed by a command of its transaction hears nothing of those behind it.
-    mutating func silenceIfLeaving(_ slot: Int) {
-        if connections[slot].flags.contains(.closingAfterExecuting) {
-            connections[slot].flags.insert(.replyOff)
+    mutating func silenceIfLeaving(_ index: ConnectionIndex) {
+        if connections[index].flags.contains(.closingAfterExecuting) {
+            connections[index].flags.insert(.replyOff)
         }
     }
 
     /// - Parameter goesOn: the connection's next request may follow at once.
-    private mutating func endExecuting(_ slot: Int, goesOn: Bool) -> Progress {
-        showExec(slot)
-        if connections[slot].flags.contains(.staleUser) { refreshUser(slot, awaitsReply: true) }
-        let flags = connections[slot].flags
-        connections[slot].flags.subtract([.executing, .closingAfterExecuting, .lostWhileExecuting])
-        (connections[slot].transaction, connections[slot].hold) = (nil, nil)
-        connections[slot].passSilence()
-        sendDeferredMessages(of: slot)
+    private mutating func endExecuting(_ index: ConnectionIndex, goesOn: Bool) -> Progress {
+        showExec(index)
+        if connections[index].flags.contains(.staleUser) { refreshUser(index, awaitsReply: true) }
+        let flags = connections[index].flags
+        connections[index].flags.subtract([.executing, .closingAfterExecuting, .lostWhileExecuting])
+        (connections[index].transaction, connections[index].hold) = (nil, nil)
+        connections[index].passSilence()
+        sendDeferredMessages(of: index)
         if flags.contains(.lostWhileExecuting) {
-            requestClose(connections[slot].socket)
+            requestClose(connections[index].socket)
         } else if flags.contains(.closingAfterExecuting) {
-            closeAfterReply(slot: slot)
+            closeAfterReply(index)
         } else if goesOn {
             return .goOn
         } else {
-            goOn(slot: slot)
+            goOn(index)
         }
         return .stopAfter
     }

@@ -1,8 +1,10 @@
+import Buffers
 import Commands
+import Coordination
 import Hooks
-import Service
 import Keyspace
 import Reactor
+import Service
 import Wire
 
 // EXEC, the short way: each command needs one shard only, so every shard gets those that are its own.
@@ -21,39 +23,43 @@ extension CoreState {
 
     /// Whether it may overtake nothing that the connection has under way: a step stays behind its like, and
     /// what one core executes behind requests to that core.
-    func mayExecute(on cores: [CoreID], _ slot: Int) -> Bool {
-        if connections[slot].order.isEmpty { return true }
-        let isDirect = cores.count == 1 && connections[slot].flags.isDisjoint(with: .spread)
-        return mayAwaitMore(slot) && (isDirect || isOrdered(slot))
+    func mayExecute(on cores: [CoreID], _ index: ConnectionIndex) -> Bool {
+        if connections[index].order.isEmpty { return true }
+        let isDirect = cores.count == 1 && connections[index].flags.isDisjoint(with: .spread)
+        return mayAwaitMore(index) && (isDirect || isOrdered(index))
     }
 
     /// EXEC on these cores.
-    mutating func execDivided(_ slot: Int, _ transaction: Transaction, on cores: [CoreID]) -> Progress {
-        if connections[slot].flags.contains(.tracking) { beginTrackedExec(slot, &transaction.commands.body) }
-        detachTransaction(slot)
-        notePlace(slot, cores.count == 1 ? cores[0] : id, isWrite: transaction.writes)
-        connections[slot].lastCommand = StatIndex(.exec)
-        let account = replyAccount(slot)?.forTransaction()
-        let isOrdered = connections[slot].flags.contains(anyOf: .spread)
+    mutating func execDivided(_ index: ConnectionIndex, _ transaction: Transaction, on cores: [CoreID])
+        -> Progress
+    {
+        if connections[index].flags.contains(.tracking) {
+            beginTrackedExec(index, &transaction.commands.body)
+        }
+        detachTransaction(index)
+        notePlace(index, cores.count == 1 ? cores[0] : id, isWrite: transaction.writes)
+        connections[index].lastCommand = StatIndex(.exec)
+        let account = replyAccount(index)?.forTransaction()
+        let isOrdered = connections[index].flags.contains(anyOf: .spread)
         if cores.count == 1, cores[0] != id, !isOrdered, account == nil, transaction.fitsBatch,
-            !isPrimaryLink(slot)
+            !isPrimaryLink(index)
         {
-            hop(slot, transaction, to: cores[0])
+            hop(index, transaction, to: cores[0])
             return .goOn
         }
         if cores.count == 1, cores[0] == id, !isOrdered, !mustWait(transaction) {
-            executeHere(transaction, slot, account)
-            enforceLimits(slot)
+            executeHere(transaction, index, account)
+            enforceLimits(index)
         } else {
             let requestBytes = transaction.bytes
             let parts = divide(transaction, among: cores)
             for part in parts { part.charge(to: account) }
-            let ticket = awaitPlace(slot: slot, requestBytes: requestBytes)
+            let ticket = awaitPlace(index, requestBytes: requestBytes)
             let step = Step(
                 .divided(transaction), parts: parts, isWrite: transaction.mayWrite, origin: id, at: now,
-                answering: (connections[slot].socket, ticket, connections[slot].reply.version))
+                answering: (connections[index].socket, ticket, connections[index].reply.version))
             launch(step, isDirect: cores.count == 1 && !isOrdered)
-            if cores.count > 1 { connections[slot].flags.insert(.ordering) }
+            if cores.count > 1 { connections[index].flags.insert(.ordering) }
         }
         return .goOn
     }
@@ -85,31 +91,33 @@ extension CoreState {
     }
 
     /// All of it is here, and nobody holds a key of it: no other core hears of it.
-    private mutating func executeHere(_ transaction: Transaction, _ slot: Int, _ account: OutputAccount?) {
+    private mutating func executeHere(
+        _ transaction: Transaction, _ index: ConnectionIndex, _ account: OutputAccount?
+    ) {
         let (before, batch, count) = (effects.count, transaction.commands, transaction.count)
         if account != nil { batch.body.charge(last: count, to: account) }
         followTime(to: Cycles.now())
         let isAborted = isAborted(transaction)
         if !isAborted { executeAsOne(at: now) { $0.serveAll(&batch.body, of: batch.origin) } }
-        if effects.count != before { noteWrite(slot: slot) }
-        let start = beginReply(slot: slot)
+        if effects.count != before { noteWrite(index) }
+        let start = beginReply(index)
         if isAborted {
-            transaction.writeAbort(to: &connections[slot].reply)
+            transaction.writeAbort(to: &connections[index].reply)
         } else {
-            connections[slot].reply.array(count)
-            batch.body.writeReplies(to: &connections[slot].reply)
+            connections[index].reply.array(count)
+            batch.body.writeReplies(to: &connections[index].reply)
         }
         outbox.recycle(batch)
         _ = statistics.noteCall(StatIndex(.exec), tracksLatency: tuning.tracksLatency)
-        endReply(slot: slot, since: start)
+        endReply(index, since: start)
     }
 
     /// All of it is on another core: it travels among the turn's requests, and the two cores share no object.
-    private mutating func hop(_ slot: Int, _ transaction: Transaction, to owner: CoreID) {
-        let ticket = awaitPlace(slot: slot, requestBytes: transaction.usedBytes)
+    private mutating func hop(_ index: ConnectionIndex, _ transaction: Transaction, to owner: CoreID) {
+        let ticket = awaitPlace(index, requestBytes: transaction.usedBytes)
         var exec = HopRequest(
-            .exec, of: .connection(connections[slot].socket, ticket: ticket),
-            version: connections[slot].reply.version)
+            .exec, of: .connection(connections[index].socket, ticket: ticket),
+            version: connections[index].reply.version)
         exec.writes = transaction.writes
         statistics.counters.hops &+= UInt64(1 + transaction.count)
         outbox.request(exec: exec, of: transaction, from: owner)

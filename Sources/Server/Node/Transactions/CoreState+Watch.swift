@@ -1,25 +1,26 @@
 import Commands
+import Coordination
 import Hooks
 import Keyspace
 import Wire
 
 extension Connection.Flags {
     /// Another core may not have begun a watch of it yet: later commands must not read elsewhere before it has.
-    static var awaitsWatch: Self { Self(rawValue: 1 << 54) }
+    static var awaitsWatch: Self { Self(.awaitsWatch) }
 }
 
 // WATCH, UNWATCH: states of keys as they are, compared when all keys of the transaction are held.
 extension CoreState {
     /// WATCH key ... Its reply stands behind an empty one of each other core that has a key.
-    mutating func watch(_ slot: Int, _ call: borrowing Call) -> Progress {
-        guard !connections[slot].flags.contains(.inTransaction) else {
-            connections[slot].reply.error(Refusal.watchInside)
+    mutating func watch(_ connection: ConnectionIndex, _ call: borrowing Call) -> Progress {
+        guard !connections[connection].flags.contains(.inTransaction) else {
+            connections[connection].reply.error(Refusal.watchInside)
             return .goOn
         }
         // What it has written before may still wait for a lock.
-        let isBehind = !connections[slot].order.isEmpty
-        if isBehind, !mayAwaitMore(slot) || isLocked(call) { return stopUntilAnswered(slot) }
-        let (transaction, client) = (transaction(of: slot), connections[slot].socket)
+        let isBehind = !connections[connection].order.isEmpty
+        if isBehind, !mayAwaitMore(connection) || isLocked(call) { return stopUntilAnswered(connection) }
+        let (transaction, client) = (transaction(of: connection), connections[connection].socket)
         for index in transaction.watched.add(call, of: client, on: id, shard, owner: { owner(of: $0) }) {
             let watch = transaction.watched.watches[index]
             if watch.core == id {
@@ -28,10 +29,11 @@ extension CoreState {
             }
             watch.isAwaited = true
             statistics.counters.hops &+= 1
-            connections[slot].flags.insert(.awaitsWatch)
-            outbox.request(watch, ticket: connections[slot].order.await(isWanted: false), isBehind: isBehind)
+            connections[connection].flags.insert(.awaitsWatch)
+            outbox.request(
+                watch, ticket: connections[connection].order.await(isWanted: false), isBehind: isBehind)
         }
-        connections[slot].reply.ok()
+        connections[connection].reply.ok()
         return .goOn
     }
 
@@ -43,12 +45,12 @@ extension CoreState {
 
     /// Whether a request reads nothing before the client's watches have begun. Otherwise a key could change between a read and a
     /// watch that the client has sent ahead of it.
-    func staysBehindWatches(_ slot: Int, _ command: CommandID?, _ arguments: Arguments) -> Bool {
+    func staysBehindWatches(_ index: ConnectionIndex, _ command: CommandID?, _ arguments: Arguments) -> Bool {
         guard let command, command != .watch, command != .unwatch, command != .multi else { return true }
         let profile = commands.profile(of: command)
         guard case .firstKey = profile.route, Int(profile.keys.first) < arguments.count else { return false }
         return caching.copies.table.isEmpty
-            && watched(slot).awaitsNoCore(but: owner(of: arguments[Int(profile.keys.first)]))
+            && watched(index).awaitsNoCore(but: owner(of: arguments[Int(profile.keys.first)]))
     }
 
     /// A WATCH among the requests of another core.
@@ -70,10 +72,10 @@ extension CoreState {
     }
 
     /// UNWATCH
-    mutating func unwatch(_ slot: Int) {
+    mutating func unwatch(_ index: ConnectionIndex) {
         // Inside a transaction what was watched has been looked at, and the transaction goes on.
-        if !connections[slot].flags.contains(.executing) { forgetTransaction(slot) }
-        connections[slot].reply.ok()
+        if !connections[index].flags.contains(.executing) { forgetTransaction(index) }
+        connections[index].reply.ok()
     }
 
     /// Nobody will ask whether these have changed: the shards need not remember them.
@@ -88,8 +90,8 @@ extension CoreState {
     }
 
     /// What a client watches: nothing once it has said EXEC.
-    func watched(_ slot: Int) -> WatchList {
-        (connections[slot].hold == nil ? connections[slot].transaction?.watched : nil) ?? WatchList()
+    func watched(_ index: ConnectionIndex) -> WatchList {
+        (connections[index].hold == nil ? connections[index].transaction?.watched : nil) ?? WatchList()
     }
 
     /// Whether a watched key is here and is not what it was. It is watched on.

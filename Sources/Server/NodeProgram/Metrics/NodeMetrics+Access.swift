@@ -2,6 +2,7 @@ import Access
 import Commands
 import Configuration
 import Hooks
+import Links
 import Monitoring
 
 extension NodeMetrics {

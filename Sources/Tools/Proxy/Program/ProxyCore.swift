@@ -1,5 +1,6 @@
 import Glibc
 import Hooks
+import Links
 import Reactor
 import Synchronization
 import Wire

@@ -1,1 +1,1 @@
-../../../../Sources/Server/Node/Hops/Inbox.swift
+../../../../Sources/Server/Coordination/Mail/Inbox.swift

@@ -1,0 +1,123 @@
+import Commands
+import Hooks
+import Keyspace
+import Wire
+
+/// Consecutive commands of one pipeline with the same name (DEL, UNLINK or MSET), which cross the cores as one step.
+/// They share its allocations, locks and messages. Each keeps its own reply, statistics and journal record.
+///
+///     requests    DEL a b │ DEL c d e │ DEL f g
+///     merged      DEL a b c d e f g
+package final class SplitBatch: Sendable {
+    /// One of the commands.
+    package struct Member: Sendable {
+        fileprivate let name: ArgumentRange
+        fileprivate let bytesEnd: Int
+        /// Where its arguments end among those of `merged`.
+        package let argumentsEnd: Int
+    }
+
+    /// What one shard has done for a member.
+    package struct Result: Sendable {
+        /// Its reply among that shard's replies; empty if the shard has none of its keys.
+        package let reply: Range<Int>
+        package let cycles: UInt64
+        package let needsRecord: Bool
+
+        package init(reply: Range<Int>, cycles: UInt64, needsRecord: Bool) {
+            (self.reply, self.cycles, self.needsRecord) = (reply, cycles, needsRecord)
+        }
+    }
+
+    /// What the members have in common.
+    package struct Source: Equatable, Sendable {
+        package let client: ClientID
+        package let command: CommandID
+        package let database: DatabaseIndex
+        package let flags: CallFlags
+        package let version: RESPVersion
+
+        package init(_ call: borrowing Call, of client: ClientID, version: RESPVersion) {
+            (self.client, self.version) = (client, version)
+            (command, database, flags) = (call.command, call.database, call.flags)
+        }
+    }
+
+    /// One command with the arguments of all members.
+    private let merged: RequestCopy
+    package let members: [Member]
+
+    fileprivate init(merged: RequestCopy, members: [Member]) {
+        (self.merged, self.members) = (merged, members)
+    }
+
+    /// A member as the client has sent it.
+    package func request(at index: Int) -> RequestCopy {
+        let member = members[index]
+        let (base, first) =
+            index == 0 ? (0, 1) : (members[index - 1].bytesEnd, members[index - 1].argumentsEnd)
+        let arguments = merged.ranges[first..<member.argumentsEnd].map {
+            ArgumentRange(offset: $0.offset - UInt32(base), length: $0.length)
+        }
+        return RequestCopy(
+            bytes: Array(merged.bytes[base..<member.bytesEnd]), ranges: [member.name] + arguments)
+    }
+}
+
+/// The batch that a core is collecting. Lives on that core.
+package struct OpenSplitBatch: ~Copyable {
+    /// A larger request is a call of its own.
+    package static var requestBytesMax: Int { 2048 }
+    /// A batch holds all its keys at once, so it is short.
+    private static var membersMax: Int { 64 }
+    private static var bytesMax: Int { 16 << 10 }
+
+    private var source: SplitBatch.Source?
+    private var ticket: UInt32 = 0
+    private var bytes = ByteBuffer()
+    private var ranges: [ArgumentRange] = []
+    private var members: [SplitBatch.Member] = []
+
+    package init() {}
+
+    package var isEmpty: Bool { source == nil }
+
+    /// Whether a request can be appended. If not, `take` comes first.
+    package func accepts(_ next: SplitBatch.Source, ticket: UInt32) -> Bool {
+        source == next && ticket == self.ticket &+ UInt32(members.count) && members.count < Self.membersMax
+            && bytes.count < Self.bytesMax
+    }
+
+    package mutating func append(_ arguments: Arguments, from source: SplitBatch.Source, ticket: UInt32) {
+        if isEmpty {
+            (self.source, self.ticket) = (source, ticket)
+            ranges.append(arguments.ranges[0])
+        }
+        let base = UInt32(bytes.count)
+        bytes.append(arguments.bytes)
+        for index in 1..<arguments.count {
+            let range = arguments.ranges[index]
+            ranges.append(ArgumentRange(offset: base + range.offset, length: range.length))
+        }
+        members.append(
+            SplitBatch.Member(name: arguments.ranges[0], bytesEnd: bytes.count, argumentsEnd: ranges.count))
+    }
+
+    /// What has been collected: one command with the arguments of all members, and the members if there are several. `ticket` is the place
+    /// of the first one's reply.
+    package typealias Closed = (
+        source: SplitBatch.Source, ticket: UInt32, merged: RequestCopy, batch: SplitBatch?
+    )
+
+    /// Ends the batch; nil if there is none.
+    package mutating func take() -> Closed? {
+        guard let source = source.take() else { return nil }
+        // Copies of the exact size, so that the buffers here keep their capacity.
+        let merged = RequestCopy(bytes: bytes.bytes.copied(), ranges: ranges.map { $0 })
+        let batch = members.count > 1 ? SplitBatch(merged: merged, members: members.map { $0 }) : nil
+        bytes.removeAll()
+        ranges.removeAll(keepingCapacity: true)
+        members.removeAll(keepingCapacity: true)
+        return (source, ticket, merged, batch)
+    }
+}

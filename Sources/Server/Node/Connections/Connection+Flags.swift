@@ -1,0 +1,132 @@
+extension Connection {
+    /// States that are on or off.
+    struct Flags: OptionSet {
+        /// Gives each flag its bit. A flag that only one file cares about is described there.
+        enum Bit: UInt64, CaseIterable {
+            case open, authenticated, closingAfterReply, closing, blocked, inFlushList, sending, replyOff
+            case replySkipNext, replySkipThis, noEvict, noTouch, monitor, unixSocket, paused, readOnly
+            case peerClosed, corePort, receivePaused, throttled, counted, held, stepping, resuming
+            case openEnded, inTransaction, gathering, ordering, executing, closingAfterExecuting
+            case lostWhileExecuting, asking, restricted, staleUser, tls, tracking, followsRedirects
+            case inReserve, primaryLink, replicaLink, awaitsReplicas, subscribed, hasStreak, mayMigrate
+            case scriptClient, attempting, awaitsKeys, memcached, regionLink, awaitsAnswers, awaitsWatch
+            case hasWaitingReads, takesMissReports, receivesBulk, staysOnCore, marksScriptErrors, shared
+            case dropsOutput, sampling
+        }
+
+        let rawValue: UInt64
+
+        /// This place of the table is in use.
+        static var open: Self { Self(.open) }
+        /// Has given the password, or needs none.
+        static var authenticated: Self { Self(.authenticated) }
+        /// Answers what is queued, then closes; nothing more is executed.
+        static var closingAfterReply: Self { Self(.closingAfterReply) }
+        /// The ring is closing it; nothing more is sent.
+        static var closing: Self { Self(.closing) }
+        /// A command of it is under way on several cores, or the node is paused: later requests wait in `carry`.
+        static var blocked: Self { Self(.blocked) }
+        /// Stands in the core's flush list.
+        static var inFlushList: Self { Self(.inFlushList) }
+        /// One send is in flight.
+        static var sending: Self { Self(.sending) }
+        /// CLIENT REPLY OFF.
+        static var replyOff: Self { Self(.replyOff) }
+        /// CLIENT REPLY SKIP was said: has no reply itself, and then the next command has none.
+        static var replySkipNext: Self { Self(.replySkipNext) }
+        static var replySkipThis: Self { Self(.replySkipThis) }
+        /// The reply of the command under way is dropped.
+        static let silenced: Flags = [.replyOff, .replySkipThis, .replySkipNext]
+        static var noEvict: Self { Self(.noEvict) }
+        static var noTouch: Self { Self(.noTouch) }
+        static var monitor: Self { Self(.monitor) }
+        /// Came over the Unix socket.
+        static var unixSocket: Self { Self(.unixSocket) }
+        /// Waits for the end of CLIENT PAUSE.
+        static var paused: Self { Self(.paused) }
+        /// READONLY was said (cluster clients).
+        static var readOnly: Self { Self(.readOnly) }
+        /// CLIENT CAPA redirect.
+        static var followsRedirects: Self { Self(.followsRedirects) }
+        /// Came to `memcached-port`.
+        static var memcached: Self { Self(.memcached) }
+        /// The previous command was ASKING.
+        static var asking: Self { Self(.asking) }
+        /// The peer has closed its side; what it asked is still answered.
+        static var peerClosed: Self { Self(.peerClosed) }
+        /// Came to the port of this very core, not to the node's.
+        static var corePort: Self { Self(.corePort) }
+        /// No further request may be executed, now or ever.
+        static let refusing: Flags = [.blocked, .throttled, .resuming, .closingAfterReply, .closing]
+        /// Not every request may be executed at once.
+        static let hindering: Flags = [
+            .blocked, .throttled, .resuming, .closingAfterReply, .closing, .gathering, .ordering, .sampling,
+            .inTransaction,
+            .executing, .awaitsReplicas, .subscribed, .restricted, .awaitsWatch, .inReserve,
+        ]
+        /// `executePlain` takes the requests of a connection that is authenticated and has none of the others.
+        @inline(__always) static var diverting: Flags {
+            hindering.union([.authenticated, .monitor, .noTouch, .primaryLink, .tracking, .dropsOutput])
+        }
+        /// Nobody will read its replies: they are dropped, while its commands still run.
+        static var dropsOutput: Self { Self(.dropsOutput) }
+        /// Further requests wait in `carry`, for whatever reason.
+        static let waiting: Flags = [.blocked, .throttled, .resuming]
+        /// Receiving is stopped because too much waits in `carry`.
+        static var receivePaused: Self { Self(.receivePaused) }
+        /// Its `carry` was received straight from the socket, so pausing and resuming cost nothing.
+        static var receivesBulk: Self { Self(.receivesBulk) }
+        /// It does not read what it asked for: later requests wait in `carry` until it does.
+        static var throttled: Self { Self(.throttled) }
+        /// Something is to be done as soon as the replies have left.
+        static let waitingForSend: Flags = [.closingAfterReply, .peerClosed, .throttled, .hasWaitingReads]
+        /// Counts as a client: neither refused nor on its way out.
+        static var counted: Self { Self(.counted) }
+        /// It came to a full node, and `ClientReserve` judges its requests.
+        static var inReserve: Self { Self(.inReserve) }
+        /// Replies of it wait for the log to be on the disk.
+        static var held: Self { Self(.held) }
+        /// Its last command blocked it, so the next may too: what is parsed behind that would be parsed again.
+        static var stepping: Self { Self(.stepping) }
+        /// Goes on with what it carries, later in this turn or in the next: what comes meanwhile stands behind that.
+        static var resuming: Self { Self(.resuming) }
+        /// What it waits for may never come: if the client leaves, nobody waits any more.
+        static var openEnded: Self { Self(.openEnded) }
+        /// MULTI was said: what follows is queued.
+        static var inTransaction: Self { Self(.inTransaction) }
+        /// Reads of it are being gathered from several shards: only more of them may follow until all are answered.
+        static var gathering: Self { Self(.gathering) }
+        /// Steps of it are under way: only more of them may follow until all are answered.
+        static var ordering: Self { Self(.ordering) }
+        /// The commands of its transaction are being executed: it holds all their keys.
+        static var executing: Self { Self(.executing) }
+        /// To be closed when they have been, behind the reply; or at once then, since nobody is there any more.
+        static var closingAfterExecuting: Self { Self(.closingAfterExecuting) }
+        /// The client has gone while its transaction was executing.
+        static var lostWhileExecuting: Self { Self(.lostWhileExecuting) }
+        /// What it asked last goes to several shards, another way than ordinary requests, which could overtake it.
+        static let spread: Flags = [.gathering, .ordering, .sampling]
+        /// SCAN or RANDOMKEY is going from shard to shard for it: only more of those may follow until all are answered.
+        static var sampling: Self { Self(.sampling) }
+        /// Applies the primary's stream. Its socket is a `Link`'s, and no limit or refusal holds for it.
+        static var primaryLink: Self { Self(.primaryLink) }
+        /// A replica: a `ReplicaFeed` sends on it.
+        static var replicaLink: Self { Self(.replicaLink) }
+        static let replicationLink: Flags = [.primaryLink, .replicaLink]
+        /// Its replies wait for `sync-replicas` (`HeldWrites`).
+        static var awaitsReplicas: Self { Self(.awaitsReplicas) }
+        /// It is blocked only until other cores have answered what they have been asked.
+        static var awaitsAnswers: Self { Self(.awaitsAnswers) }
+        /// Has at least one pub/sub subscription.
+        static var subscribed: Self { Self(.subscribed) }
+    }
+}
+
+extension Connection.Flags {
+    @inline(__always)
+    init(_ bit: Bit) { self.init(rawValue: 1 &<< bit.rawValue) }
+
+    /// Whether at least one of `others` is there.
+    @inline(__always)
+    func contains(anyOf others: Self) -> Bool { !isDisjoint(with: others) }
+}

@@ -1,0 +1,21 @@
+import Keyspace
+import Reactor
+
+/// When the periodic work of a core is due. Lives on one core.
+struct BackgroundState {
+    /// Nanoseconds between two rounds of bookkeeping.
+    static let roundNanos: UInt64 = 1_000_000_000
+    var nextRound = Instant(nanoseconds: 0)
+    /// Keys reclaimed in one slice: some ten microseconds.
+    static let expiriesPerSlice = 128
+    /// Table segments merged in one slice.
+    static let mergesPerSlice = 8
+    /// Work is left over: the next turn must not sleep.
+    var isBehind = false
+    /// The millisecond in which the shard was looked after last: a busy core has many turns in one.
+    var looked = UnixMillis(rawValue: 0)
+    /// The same for `lookAround`.
+    var lookedAround = UnixMillis(rawValue: 0)
+
+    init() {}
+}

@@ -1,0 +1,33 @@
+import Commands
+
+/// What a command, a transaction, a script or a woken client asks of the node.
+struct Demand {
+    /// They decide which of the node's states refuse it.
+    var flags: CommandFlags
+    /// A refusal that those states do not express, such as a passive region's. It counts after them.
+    var refusal: String?
+    /// The flags by which a pause holds it; nil if none does.
+    var pausesAs: CommandFlags?
+    /// Bytes that it brings, if the node is above `maxmemory`; otherwise nil.
+    var bytesOverLimit: Int?
+
+    init(
+        flags: CommandFlags, refusal: String? = nil, pausesAs: CommandFlags? = nil, bytesOverLimit: Int? = nil
+    ) {
+        (self.flags, self.refusal, self.pausesAs, self.bytesOverLimit) = (
+            flags, refusal, pausesAs, bytesOverLimit
+        )
+    }
+}
+
+/// Whether work may run now.
+enum Admission {
+    case admitted
+    case refused(String)
+    /// It waits for the end of a pause.
+    case paused
+    /// It is tried again in the next turn: other cores are evicting, or a script is not overdue yet.
+    case later
+    /// Nothing can be evicted for it.
+    case lacksMemory
+}

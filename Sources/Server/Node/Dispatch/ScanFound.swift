@@ -1,0 +1,21 @@
+import CacheTables
+import Coordination
+import Reactor
+
+/// What a step of SCAN has found on the shards that it has come to the end of.
+struct ScanFound {
+    struct Step: FlatMapKey {
+        private let socket: SocketID
+        private let ticket: UInt32
+
+        init(socket: SocketID, ticket: UInt32) { (self.socket, self.ticket) = (socket, ticket) }
+
+        var mapHash: UInt64 { UInt64(socket.slot) << 32 | UInt64(ticket) }
+    }
+
+    var count = 0
+    /// As bulks.
+    var keys: [UInt8] = []
+
+    init() {}
+}
