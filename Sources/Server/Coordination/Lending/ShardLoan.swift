@@ -29,12 +29,14 @@ package final class ShardLoan: @unchecked Sendable {
     private var expectsSignal = false
     private var bytesAtOffer = 0
 
-    /// Nil if there is no address space for the stand-in.
-    package init?() {
+    private init(standIn: consuming Shard) { shard = standIn }
+
+    /// Nil if there is no address space for the stand-in. Not a failable initializer, on which Swift 6.3 crashes when it inlines across modules.
+    package static func make() -> ShardLoan? {
         var configuration = ShardConfiguration(hashSeed: (0, 0), startMicros: 0)
         (configuration.databaseCount, configuration.arenaBytes, configuration.hugePages) = (1, 1 << 20, false)
         guard let empty = Shard(configuration) else { return nil }
-        shard = empty
+        return ShardLoan(standIn: empty)
     }
 
     // MARK: The owner

@@ -159,7 +159,7 @@ extension CoreState {
         // Also revokes the read copies of the locked keys.
         prepareMail()
         handOver.owner = .home
-        if handOver.ownLoan == nil, mayLendShard { handOver.ownLoan = ShardLoan() }
+        if handOver.ownLoan == nil, mayLendShard { handOver.ownLoan = ShardLoan.make() }
         guard mayLendShard, let loan = handOver.ownLoan else { return nil }
         // Every core gets this one's events before those that the runner sends for the same keys.
         if shard.eventClasses.rawValue != 0 { office.needsFence = true }
