@@ -3,10 +3,10 @@
 import functools
 import inspect
 import pickle
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from typing import Any, ParamSpec, TypeVar, cast
 
-from .leases import Serializer, Server, Terms, in_thread, tag_names
+from .leases import Serializer, Server, Tags, Terms, in_thread, tag_names
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -18,23 +18,23 @@ class Cache:
     def __init__(self, url: str = "redis://127.0.0.1:6379", *, prefix: str = "", serializer: Serializer = pickle, **options: Any) -> None:
         self._server, self._prefix, self._serializer = Server(url, **options), prefix, serializer
 
-    def get_or_set(self, key: str, loader: Callable[[], T], *, ttl: float | None, stale: float = 0, tags: Iterable[str] = ()) -> T:
+    def get_or_set(self, key: str, loader: Callable[[], T], *, ttl: float | None, stale: float = 0, tags: Tags = ()) -> T:
         """The cached value. Of all callers that miss it, one calls `loader`."""
         terms = Terms(ttl, stale, tag_names(self._prefix, tags))
         return cast(T, self._server.fetch(self._prefix + key, loader, terms, self._serializer))
 
     async def aget_or_set(
-        self, key: str, loader: Callable[[], Any], *, ttl: float | None, stale: float = 0, tags: Iterable[str] = ()
+        self, key: str, loader: Callable[[], Any], *, ttl: float | None, stale: float = 0, tags: Tags = ()
     ) -> Any:
         """The same; `loader` may return an awaitable."""
         terms = Terms(ttl, stale, tag_names(self._prefix, tags))
         return await self._server.afetch(self._prefix + key, loader, terms, self._serializer)
 
     def cached(
-        self, key: str, *, ttl: float | None, stale: float = 0, tags: Iterable[str] = ()
+        self, key: str, *, ttl: float | None, stale: float = 0, tags: Tags = ()
     ) -> Callable[[Callable[P, T]], Callable[P, T]]:
         """Caches a function or coroutine function. `key` and `tags` are format strings over its parameters, such as "user:{id}"."""
-        templates = [tags] if isinstance(tags, str) else list(tags)
+        templates = tag_names("", tags)
 
         def decorate(function: Callable[P, T]) -> Callable[P, T]:
             signature = inspect.signature(function)
@@ -59,9 +59,9 @@ class Cache:
         """Also keeps a load that is under way from being stored."""
         return bool(self._server.client.delete(self._prefix + key))
 
-    def invalidate_tags(self, *tags: str, soft: bool = False) -> None:
+    def invalidate_tags(self, *tags: Tags, soft: bool = False) -> None:
         """Removes the values that have one of the tags, or with `soft` marks them stale. Call it after the database has committed."""
         self._server.invalidate(tag_names(self._prefix, tags), soft=soft)
 
-    async def ainvalidate_tags(self, *tags: str, soft: bool = False) -> None:
+    async def ainvalidate_tags(self, *tags: Tags, soft: bool = False) -> None:
         await in_thread(lambda: self.invalidate_tags(*tags, soft=soft))

@@ -12,7 +12,8 @@ import logging
 import math
 import threading
 import time
-from collections.abc import Callable, Iterable, Iterator
+import uuid
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Protocol
 
@@ -25,12 +26,18 @@ CACHE_ERRORS = (redis.RedisError, RedisClusterException)
 # While a key with this suffix exists, loads of the key without it store nothing, and nobody waits for them.
 UNCACHED_SUFFIX = ":coronet-uncached"
 UNCACHED_MILLIS = 2000
+# A key with this suffix names the key that the loader of the key without it waits for. It is rewritten at each poll.
+AWAITS_SUFFIX = ":coronet-awaits"
+AWAITS_MILLIS = 1000
+CYCLE_LENGTH_MAX = 16
 PAUSE_SECONDS_MIN, PAUSE_SECONDS_MAX = 0.005, 0.1
 INVALIDATION_ATTEMPTS = 3
 TAGS_MAX, TAG_BYTES_MAX = 128, 1024
 
-# The keys that the running code is loading. It must not wait for them.
-_loading: contextvars.ContextVar[frozenset[str]] = contextvars.ContextVar("coronet_loading", default=frozenset())
+Tags = str | int | uuid.UUID | Iterable["Tags"]
+
+# The loads that the running code is part of. It must not wait for them.
+_loading: contextvars.ContextVar[tuple["Load", ...]] = contextvars.ContextVar("coronet_loading", default=())
 
 
 class Serializer(Protocol):
@@ -69,11 +76,21 @@ def millis(seconds: float) -> int:
     return math.ceil(seconds * 1000)
 
 
-def tag_names(prefix: str, tags: Iterable[str]) -> tuple[str, ...]:
-    """A single string is one tag."""
-    names = tuple(f"{prefix}{tag}" for tag in ([tags] if isinstance(tags, str) else tags))
+def _each_tag(tags: Tags) -> Iterator[str]:
+    if isinstance(tags, str | int | uuid.UUID) and not isinstance(tags, bool):
+        yield f"{tags}"
+    elif isinstance(tags, Iterable) and not isinstance(tags, bytes | bytearray | Mapping):
+        for tag in tags:
+            yield from _each_tag(tag)
+    else:
+        raise TypeError(f"a tag must be a string, an integer or a UUID, not {type(tags).__name__}")
+
+
+def tag_names(prefix: str, tags: Tags | None) -> tuple[str, ...]:
+    """`tags` is one tag, or a collection of tags and collections. Raises TypeError or ValueError for anything else but None."""
+    names = () if tags is None else tuple(prefix + tag for tag in _each_tag(tags))
     for name in names:
-        if not 1 <= len(name.encode()) <= TAG_BYTES_MAX:
+        if name == prefix or len(name.encode()) > TAG_BYTES_MAX:
             raise ValueError(f"a tag must have 1 to {TAG_BYTES_MAX} bytes")
     return names
 
@@ -143,7 +160,7 @@ class Server:
         if load.payload is not None:
             return serializer.loads(load.payload)
         try:
-            with load.running():
+            with running(load):
                 value = loader()
             load.store(serializer.dumps(value), terms)
             return value
@@ -156,7 +173,7 @@ class Server:
             await await_turn(load.poll)
             if load.payload is not None:
                 return serializer.loads(load.payload)
-            with load.running():
+            with running(load):
                 value = loader()
                 if inspect.isawaitable(value):
                     value = await value
@@ -184,21 +201,31 @@ class Load:
             return None
         self._waits_since = self._waits_since or time.monotonic()
         waited = time.monotonic() - self._waits_since
-        if waited >= self.server.wait or self.key in _loading.get() or self.server.attempt("EXISTS", self.key + UNCACHED_SUFFIX):
+        if waited >= self.server.wait or self._waits_for_itself() or self.server.attempt("EXISTS", self.key + UNCACHED_SUFFIX):
             return None
         return min(max(waited / 4, PAUSE_SECONDS_MIN), PAUSE_SECONDS_MAX)
+
+    def _waits_for_itself(self) -> bool:
+        """Whether the key's loader is this caller, or waits for it through other loaders. Tells those what this caller waits for."""
+        outer = _loading.get()
+        if any(load.key == self.key for load in outer):
+            return True
+        held = {load.key: load.server for load in outer if load.token is not None}
+        if not held:
+            return False
+        for key, server in held.items():
+            server.attempt("SET", key + AWAITS_SUFFIX, self.key, "PX", AWAITS_MILLIS)
+        key = self.key
+        for _ in range(CYCLE_LENGTH_MAX):
+            # GET could wait under a `stampede-prefix`.
+            key = (self.server.attempt("GETRANGE", key + AWAITS_SUFFIX, 0, -1) or b"").decode(errors="replace")
+            if not key or key in held:
+                return bool(key)
+        return False
 
     def seize(self) -> None:
         """Takes the lease if it is free, also of a key that is present."""
         self.token = (self.server.attempt("LEASE.GET", self.key, self.server.lease_millis, "REFRESH") or [None] * 3)[2]
-
-    @contextlib.contextmanager
-    def running(self) -> Iterator[None]:
-        previous = _loading.set(_loading.get() | {self.key})
-        try:
-            yield
-        finally:
-            _loading.reset(previous)
 
     def store(self, payload: Any, terms: Terms) -> bool:
         """False without a lease, or if an invalidation has voided it. `release` is to follow."""
@@ -219,6 +246,16 @@ class Load:
         if is_uncached or self._waits_since is not None:
             self.server.attempt("SET", self.key + UNCACHED_SUFFIX, 1, "PX", UNCACHED_MILLIS)
         self.server.attempt("LEASE.RELEASE", self.key, token)
+
+
+@contextlib.contextmanager
+def running(*loads: Load) -> Iterator[None]:
+    """Surrounds the code that computes the values of these loads."""
+    previous = _loading.set((*_loading.get(), *loads))
+    try:
+        yield
+    finally:
+        _loading.reset(previous)
 
 
 def wait(poll: Callable[[], float | None]) -> None:

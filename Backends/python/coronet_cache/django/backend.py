@@ -11,7 +11,7 @@ from django.core.cache.backends.redis import RedisCache, RedisCacheClient
 from django.db import transaction
 from django.utils.module_loading import import_string
 
-from ..leases import Server, Terms, tag_names
+from ..leases import CACHE_ERRORS, Server, Tags, Terms, logger, tag_names
 
 # Django makes a backend for each thread and each asynchronous request. Those with equal settings share their connections.
 _clients: list[tuple[Any, "_Client"]] = []
@@ -56,15 +56,15 @@ class CoronetCache(RedisCache):
         _clients.append((settings, client))
         return client
 
-    def terms(self, timeout: Any, stale: float | None, tags: Iterable[str]) -> Terms:
+    def terms(self, timeout: Any, stale: float | None, tags: Tags) -> Terms:
         return Terms(self.get_backend_timeout(timeout), self._cache.stale if stale is None else stale, self._tag_names(tags))
 
-    def _tag_names(self, tags: Iterable[str]) -> tuple[str, ...]:
-        return tag_names(f"{self.key_prefix}:", tags) if tags else ()
+    def _tag_names(self, tags: Tags) -> tuple[str, ...]:
+        return tag_names(f"{self.key_prefix}:", tags)
 
     def get_or_set(
         self, key: str, default: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None,
-        *, stale: float | None = None, tags: Iterable[str] = (),
+        *, stale: float | None = None, tags: Tags = (),
     ) -> Any:
         """Of all callers that miss the key, one calls `default`. It is also called when the cache is down."""
         key, client = self.make_and_validate_key(key, version=version), self._cache
@@ -73,7 +73,7 @@ class CoronetCache(RedisCache):
 
     async def aget_or_set(
         self, key: str, default: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None,
-        *, stale: float | None = None, tags: Iterable[str] = (),
+        *, stale: float | None = None, tags: Tags = (),
     ) -> Any:
         """`default` may be a coroutine function. Another callable runs where it may use the ORM."""
         key, client = self.make_and_validate_key(key, version=version), self._cache
@@ -86,7 +86,7 @@ class CoronetCache(RedisCache):
 
         return await client.server.afetch(key, loader, self.terms(timeout, stale, tags), client.serializer)
 
-    def set(self, key: str, value: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None, *, tags: Iterable[str] = ()) -> None:
+    def set(self, key: str, value: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None, *, tags: Tags = ()) -> None:
         terms = self.terms(timeout, 0, tags)
         if terms.tags and terms.stores:
             key = self.make_and_validate_key(key, version=version)
@@ -95,7 +95,7 @@ class CoronetCache(RedisCache):
             super().set(key, value, timeout, version)
 
     async def aset(
-        self, key: str, value: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None, *, tags: Iterable[str] = ()
+        self, key: str, value: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None, *, tags: Tags = ()
     ) -> None:
         await sync_to_async(self.set)(key, value, timeout, version, tags=tags)
 
@@ -117,13 +117,25 @@ class CoronetCache(RedisCache):
     async def aincr_version(self, key: str, delta: int = 1, version: int | None = None) -> Any:
         return await sync_to_async(self.incr_version)(key, delta, version)
 
-    def invalidate_tags(self, *tags: str, soft: bool = False, using: str | None = None) -> None:
-        """Removes the values that have one of the tags, or with `soft` marks them stale, once the database `using` has committed."""
-        names, server = self._tag_names(tags), self._cache.server
-        if transaction.get_connection(using).connection is None:
+    def invalidate_tags(self, *tags: Tags, soft: bool = False, using: str | None = None) -> None:
+        """Removes the values that have one of the tags, or with `soft` marks them stale, once the database `using` has committed.
+
+        A failure raises. After an `atomic` block it is logged instead, since Django would skip the block's later callbacks.
+        """
+        names, server, database = self._tag_names(tags), self._cache.server, transaction.get_connection(using)
+
+        def after_commit() -> None:
+            try:
+                server.invalidate(names, soft=soft)
+            except CACHE_ERRORS:
+                logger.exception("the transaction has committed, but the tags %s were not invalidated", list(names))
+
+        if database.in_atomic_block:
+            transaction.on_commit(after_commit, using)
+        elif database.connection is None:
             server.invalidate(names, soft=soft)
         else:
             transaction.on_commit(lambda: server.invalidate(names, soft=soft), using)
 
-    async def ainvalidate_tags(self, *tags: str, soft: bool = False, using: str | None = None) -> None:
+    async def ainvalidate_tags(self, *tags: Tags, soft: bool = False, using: str | None = None) -> None:
         await sync_to_async(self.invalidate_tags)(*tags, soft=soft, using=using)

@@ -5,7 +5,7 @@ that it misses.
 """
 
 import functools
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from typing import Any
 
 from asgiref.sync import iscoroutinefunction, markcoroutinefunction
@@ -13,7 +13,7 @@ from django.conf import settings
 from django.core.cache import DEFAULT_CACHE_ALIAS, caches
 from django.middleware.cache import CacheMiddleware
 
-from ..leases import Load, Terms, await_turn, in_thread, wait
+from ..leases import Load, Tags, Terms, await_turn, in_thread, running, tag_names, wait
 from .backend import CoronetCache
 
 
@@ -59,8 +59,8 @@ class _Page(CacheMiddleware):
         return None
 
     @property
-    def has_lease(self) -> bool:
-        return any(load.token is not None for load in self.loads.values())
+    def leased(self) -> list[Load]:
+        return [load for load in self.loads.values() if load.token is not None]
 
     def conclude(self, response: Any) -> Any:
         response = self.process_response(self.request, response)
@@ -79,7 +79,7 @@ class _Page(CacheMiddleware):
         return response
 
     def finish(self) -> None:
-        if not self.has_lease:
+        if not self.leased:
             return
         try:
             if len(self.writes) == 2:
@@ -89,7 +89,7 @@ class _Page(CacheMiddleware):
 
     def _store(self) -> None:
         tags = getattr(self.request, "coronet_tags", ())
-        held = {key for key, load in self.loads.items() if load.token is not None}
+        held = {load.key for load in self.leased}
         # Only a lease from before the view ran shows that nothing was invalidated meanwhile, so its entry goes first. Without one,
         # the page varies on other headers than before, and just their list is stored.
         writes = sorted(self.writes, key=lambda write: write[0] not in held)
@@ -113,7 +113,8 @@ class _Page(CacheMiddleware):
         try:
             if fetches:
                 wait(self.poll)
-            return self.conclude(view() if self.cached_response is None else self.cached_response)
+            with running(*self.leased):
+                return self.conclude(view() if self.cached_response is None else self.cached_response)
         except BaseException:
             self.release()
             raise
@@ -122,7 +123,8 @@ class _Page(CacheMiddleware):
         try:
             if fetches:
                 await await_turn(self.poll)
-            response = await view() if self.cached_response is None else self.cached_response
+            with running(*self.leased):
+                response = await view() if self.cached_response is None else self.cached_response
             return await in_thread(lambda: self.conclude(response))
         except BaseException:
             await in_thread(self.release)
@@ -136,17 +138,17 @@ def _backend(alias: str) -> CoronetCache:
     return backend
 
 
-def tag_page(request: Any, *tags: str) -> None:
+def tag_page(request: Any, *tags: Tags) -> None:
     """Gives tags to the page that is cached for this request."""
     request = getattr(request, "_request", request)  # REST framework wraps the request.
-    request.coronet_tags = (*getattr(request, "coronet_tags", ()), *tags)
+    request.coronet_tags = (*getattr(request, "coronet_tags", ()), *tag_names("", tags))
 
 
 def cache_page(
-    timeout: float | None, *, cache: str | None = None, key_prefix: str | None = None, stale: float | None = None, tags: Iterable[str] = ()
+    timeout: float | None, *, cache: str | None = None, key_prefix: str | None = None, stale: float | None = None, tags: Tags = ()
 ) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
     """Django's decorator with leases. `tags` are format strings over the view's keyword arguments, such as "product:{pk}"."""
-    templates = [tags] if isinstance(tags, str) else list(tags)
+    templates = tag_names("", tags)
 
     def begin(request: Any, arguments: dict[str, Any]) -> _Page:
         request = getattr(request, "_request", request)
@@ -170,7 +172,7 @@ def cache_page(
 def _is_loading(page: _Page) -> bool:
     """Whether the middleware holds a lease for this request, which may be the one that the decorator would wait for."""
     outer = getattr(page.request, "_coronet_page", None)
-    return outer is not None and outer.key_prefix == page.key_prefix and outer.has_lease
+    return outer is not None and outer.key_prefix == page.key_prefix and bool(outer.leased)
 
 
 class _Middleware:
@@ -203,8 +205,10 @@ class FetchFromCacheMiddleware(_Middleware):
         if self.is_async:
             return self._acall(request, page)
         wait(page.poll)
-        return self.get_response(request) if page.cached_response is None else page.cached_response
+        with running(*page.leased):
+            return self.get_response(request) if page.cached_response is None else page.cached_response
 
     async def _acall(self, request: Any, page: _Page) -> Any:
         await await_turn(page.poll)
-        return await self.get_response(request) if page.cached_response is None else page.cached_response
+        with running(*page.leased):
+            return await self.get_response(request) if page.cached_response is None else page.cached_response

@@ -14,6 +14,7 @@ import urllib.request
 import uuid
 
 import django
+import redis
 from coronet_cache import Cache
 from coronet_cache.django import CoronetCache, cache_page, tag_page
 from django.conf import settings
@@ -41,7 +42,7 @@ VIEWS = {}
 
 
 def view(request, name):
-    tag_page(request, name)
+    tag_page(request, [name])
     return VIEWS[name](request)
 
 
@@ -104,6 +105,67 @@ class Checks(unittest.TestCase):
     def test_a_failed_or_nested_load_keeps_nobody_waiting(self):
         self.assertRaises(LookupError, cache.get_or_set, self.key, fail)
         self.assertEqual(cache.get_or_set(self.key, lambda: cache.get_or_set(self.key, "inner") + "+outer"), "inner+outer")
+
+    def test_loaders_that_need_each_others_keys_do_not_stall(self):
+        for count in (2, 3):
+            all_hold = threading.Barrier(count, timeout=60)
+
+            def fetch(index, count=count, all_hold=all_hold):
+                def load():
+                    all_hold.wait()
+                    return cache.get_or_set(f"{self.key}{count}:{(index + 1) % count}", "row")
+                return cache.get_or_set(f"{self.key}{count}:{index}", load)
+            with concurrent.futures.ThreadPoolExecutor(count) as pool:
+                self.assertEqual(list(pool.map(fetch, range(count))), ["row"] * count)
+
+    def test_loaders_of_different_keys_share_the_loads_that_they_need(self):
+        def shared():
+            return cache.get_or_set(self.key, lambda: cache.get_or_set(self.key + "inner", self.query))
+        self.assertEqual(together(lambda: cache.get_or_set(uuid.uuid4().hex, shared)), ["row1"] * 10)
+
+    def test_a_page_and_a_loader_that_need_each_other_do_not_stall(self):
+        for url in self.routes():
+            renders, loads = threading.Event(), threading.Event()
+
+            def page(request, renders=renders, loads=loads):
+                renders.set()
+                loads.wait()
+                return HttpResponse(cache.get_or_set(self.key, b"row"))
+            VIEWS[self.key] = page
+            with concurrent.futures.ThreadPoolExecutor(1) as pool:
+                visit = pool.submit(Client().get, url)
+                renders.wait()
+                self.assertEqual(cache.get_or_set(self.key, lambda url=url, loads=loads: loads.set() or Client().get(url).content), b"row")
+                self.assertEqual(visit.result().content, b"row")
+
+    def test_tags_come_alone_or_in_collections_and_anything_else_is_refused(self):
+        plain, name = Cache(URL, prefix=self.key, **OPTIONS), uuid.uuid4()
+        for fetch, invalidate in [
+            (lambda value, tags: cache.get_or_set(self.key, value, tags=tags), cache.invalidate_tags),
+            (lambda value, tags: plain.get_or_set("k", lambda: value, ttl=600, tags=tags), plain.invalidate_tags),
+        ]:
+            for index, (given, taken) in enumerate([
+                ("abc", ["abc"]), (["abc"], "abc"), ({"abc"}, ("x", ["abc"])), (iter(["abc"]), iter(["abc"])), (0, "0"), (str(name), name)
+            ]):
+                self.assertEqual(fetch(index, given), index)
+                invalidate(taken)
+            self.assertEqual(fetch("last", None), "last")
+            for bad in ([None], b"abc", {"a": 1}, True, 1.5, object(), "", ["a", ""], "x" * 1025):
+                self.assertRaises((TypeError, ValueError), invalidate, bad)
+                self.assertRaises((TypeError, ValueError), fetch, "row", bad)
+                self.assertRaises((TypeError, ValueError), cache.set, self.key, "row", tags=bad)
+                self.assertRaises((TypeError, ValueError), cache_page, 60, tags=bad)
+                self.assertRaises((TypeError, ValueError), plain.cached, "k", ttl=60, tags=bad)
+            self.assertRaises(TypeError, invalidate, None)
+
+    def test_a_failed_invalidation_raises_or_after_a_commit_is_logged_and_later_callbacks_run(self):
+        down = CoronetCache(DOWN, {"OPTIONS": OPTIONS})
+        with self.assertLogs("coronet_cache", "ERROR") as logs, transaction.atomic():
+            down.invalidate_tags(self.key)
+            transaction.on_commit(self.query)
+        self.assertIn(self.key, logs.output[0])
+        self.assertEqual(len(self.queries), 1)
+        self.assertRaises((redis.RedisError, redis.exceptions.RedisClusterException), down.invalidate_tags, self.key)
 
     def test_a_stale_value_is_served_during_its_reload(self):
         cache.get_or_set(self.key, "old", 1, stale=600)

@@ -110,6 +110,66 @@ class Checks < Minitest::Test
     assert_equal 5, CACHE.delete_multi(keys)
   end
 
+  def test_fetch_multi_holds_only_the_lease_of_the_key_that_it_loads
+    [nil, "of another version"].each do |old|
+      keys = Array.new(3) { SecureRandom.hex }
+      keys.each { |key| CACHE.write(key, old, version: 1) } if old
+      values = CACHE.fetch_multi(*keys, version: 2) do |name|
+        name == keys[0] ? "first" : together(1) { keys.values_at(0, 2).map { |key| CACHE.fetch(key, version: 2) { "single" } } }[0]
+      end
+      assert_equal ["first", %w[first single], "single"], values.values
+    end
+  end
+
+  def test_fetch_multi_reloads_every_stale_key
+    keys = Array.new(3) { |index| "#{@key}#{index}" }
+    CACHE.fetch_multi(*keys, tags: @key) { "old" }
+    CACHE.invalidate_tags(@key, soft: true)
+    assert_equal ["new"] * 3, CACHE.fetch_multi(*keys) { "new" }.values
+  end
+
+  def test_loaders_that_need_each_others_keys_do_not_stall
+    [2, 3].each do |count|
+      all_hold = Concurrent::CyclicBarrier.new(count)
+      keys = Array.new(count) { "é#{SecureRandom.hex}" }
+      values = together(count) do |index|
+        load = proc { all_hold.wait && CACHE.fetch(keys[index - 1]) { "row" } }
+        index.zero? ? CACHE.fetch_multi(keys[0], &load).values[0] : CACHE.fetch(keys[index], &load)
+      end
+      assert_equal ["row"] * count, values
+    end
+  end
+
+  def test_loaders_of_different_keys_share_the_loads_that_they_need
+    together { |index| CACHE.fetch([@key, index]) { CACHE.fetch(@key) { CACHE.fetch([@key, "inner"]) { query } } } }
+    assert_equal 1, @queries.size
+  end
+
+  def test_tags_come_alone_or_in_collections_and_anything_else_is_refused
+    record = Struct.new(:cache_key).new("abc")
+    [["abc", ["abc"]], [Set["abc"], :abc], [[record], Set["x", ["abc"]]], [7, "7"]].each do |given, taken|
+      CACHE.fetch(@key, tags: given) { "row" }
+      CACHE.invalidate_tags(taken)
+      refute CACHE.exist?(@key)
+    end
+    [[nil], [{ a: 1 }], true, 1.5, Object.new, "", "x" * 1025].each do |bad|
+      assert_raises(ArgumentError) { CACHE.invalidate_tags(bad) }
+      assert_raises(ArgumentError) { CACHE.fetch(@key, tags: bad) { "row" } }
+    end
+    assert_raises(ArgumentError) { CACHE.invalidate_tags(tags: ["abc"]) }
+  end
+
+  def test_a_failed_invalidation_raises_or_after_a_commit_is_logged_and_later_callbacks_run
+    events = []
+    down = store("redis://127.0.0.1:#{ARGUMENTS[0]}", error_handler: ->(method:, **) { events << method })
+    ActiveRecord::Base.connection.create_table(:orders)
+    order = Class.new(ActiveRecord::Base) { self.table_name = "orders" }
+    order.after_commit { events << :callback }
+    assert_output(nil, /ERROR.*#{@key}/) { order.transaction { down.invalidate_tags(@key) || order.create! } }
+    assert_equal %i[invalidate_tags callback], events.last(2)
+    assert_raises(Redis::BaseError) { down.invalidate_tags(@key) }
+  end
+
   def test_tags_are_invalidated_at_commit_and_not_at_rollback
     CACHE.write(@key, "old", tags: [@key])
     CACHE.with_local_cache do

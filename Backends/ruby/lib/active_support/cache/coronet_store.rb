@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require "logger"
 require "active_support"
 require "active_support/cache"
 require "active_support/cache/redis_cache_store"
@@ -12,7 +13,7 @@ module ActiveSupport
     class CoronetStore < RedisCacheStore
       INVALIDATION_ATTEMPTS = 3
       TAGS_MAX = 128
-      TAG_BYTES = (1..1024)
+      TAG_BYTES_MAX = 1024
       # From Rails 7 on, the local cache keeps payloads, and the coder compresses.
       KEEPS_ENTRIES = ActiveSupport::VERSION::MAJOR < 7
 
@@ -64,7 +65,7 @@ module ActiveSupport
         lease ? read_or_lease(lease, name, merged_options(options), nil)&.value : super
       end
 
-      # Loads the keys whose leases it gets, and only then waits for the others. So two callers never wait for each other.
+      # Holds only the lease of the key that it is loading. It waits for the keys that others load after it has loaded the rest.
       def fetch_multi(*names, &block)
         raise ArgumentError, "Missing block: `Cache#fetch_multi` requires a block." unless block
 
@@ -75,27 +76,24 @@ module ActiveSupport
         instrument(:read_multi, names, options) do |event|
           values = read_leased(leases, options)
           event.merge!(super_operation: :fetch_multi, hits: values.keys)
-          own, others = leases.except(*values.keys).partition { |_, lease| lease.token }
-          own.each { |name, lease| values[name] = generate(lease, name, options) { block.call(name) } }
-          others.each do |name, lease|
-            entry = lease.state && await_entry(lease, name, options)
-            values[name] = entry ? entry.value : generate(lease, name, options) { block.call(name) }
-          end
-          values.slice(*names)
+          values.merge(load_missing(leases.except(*values.keys), options, &block)).slice(*names)
         end
       ensure
         leases&.each_value { |lease| lease.release(uncached: lease.waited?) }
       end
 
       # Removes the entries that have one of the tags, or with `soft` marks them stale. Inside a transaction of `database` (by default
-      # ActiveRecord::Base) that happens when it commits. Raises if some shard may still serve the entries.
+      # ActiveRecord::Base) that happens when it commits. Raises if some shard may still serve the entries. After a commit
+      # that is logged instead, since Active Record would skip the transaction's later callbacks.
       def invalidate_tags(*tags, soft: false, database: nil, **options)
+        raise ArgumentError, "pass the tags as arguments, not as tags:" if options.key?(:tags)
+
         names = tag_names(tags, merged_options(options))
         return if names.empty?
 
         connection = open_transaction(database)
         action = -> { instrument(:invalidate_tags, names) { invalidate(names, soft) } }
-        connection ? connection.add_transaction_record(AfterCommit.new(&action)) : action.call
+        connection ? connection.add_transaction_record(AfterCommit.new { report_failure(names, &action) }) : action.call
         nil
       end
 
@@ -160,13 +158,14 @@ module ActiveSupport
 
       # Nil if this caller is to load the value.
       def await_entry(lease, name, options)
-        lease.ask
-        until (entry = leased_entry(lease, name, options) || replace_unusable(lease, name, options))
-          break if lease.token || lease.state.nil? || !lease.pause(@wait)
-
-          lease.ask
-        end
+        entry = ask_entry(lease, name, options)
+        entry = ask_entry(lease, name, options) while entry.nil? && lease.foreign? && lease.pause(@wait)
         entry
+      end
+
+      def ask_entry(lease, name, options)
+        lease.ask
+        leased_entry(lease, name, options) || replace_unusable(lease, name, options)
       end
 
       # The version and the expiry are inside the entry, so the server's hit can be a miss. Returns an entry that has come meanwhile.
@@ -182,17 +181,30 @@ module ActiveSupport
         leased_entry(lease, name, options)
       end
 
-      # The values that are there. The leases of the others are taken if they are free.
+      # The values that are there. Only `LEASE.GET` tells which are stale, so all leases that it grants but the first are given back.
       def read_leased(leases, options)
         local = local_cache
         entries = leases.to_h { |name, lease| [name, local_entry(local, lease.key, name, options)] }.compact
         remote = leases.except(*entries.keys)
         remote.values.zip(send_all(remote.values.map(&:request))) { |lease, reply| lease.receive(reply) }
-        remote.each do |name, lease|
-          entries[name] = leased_entry(lease, name, options) || replace_unusable(lease, name, options)
+        later = remote.select { |_, lease| lease.token }.drop(1).to_h
+        send_all(later.values.map(&:surrender))
+        remote.except(*later.keys).each do |name, lease|
+          entries[name] = leased_entry(lease, name, options)
           keep_locally(local, lease, entries[name])
         end
         entries.compact.transform_values(&:value)
+      end
+
+      def load_missing(leases, options)
+        values = {}
+        settle = ->(name, lease, entry) { values[name] = entry ? entry.value : generate(lease, name, options) { yield name } }
+        leases.partition { |_, lease| lease.token }.flatten(1).each do |name, lease|
+          entry = ask_entry(lease, name, options) if lease.foreign?
+          settle.call(name, lease, entry) if entry || !lease.foreign?
+        end
+        leases.except(*values.keys).each { |name, lease| settle.call(name, lease, await_entry(lease, name, options)) }
+        values
       end
 
       def send_all(commands)
@@ -254,10 +266,27 @@ module ActiveSupport
       end
 
       def tag_names(tags, options)
-        Array.wrap(tags).flatten.map do |tag|
-          name = namespace_key(expanded_key(tag), options).to_s
-          TAG_BYTES.cover?(name.bytesize) ? name : raise(ArgumentError, "a tag must have 1 to #{TAG_BYTES.end} bytes")
+        (tags.nil? ? [] : flat_tags(tags)).map do |tag|
+          name = namespace_key(tag, options).to_s
+          tag.empty? || name.bytesize > TAG_BYTES_MAX ? raise(ArgumentError, "a tag must have 1 to #{TAG_BYTES_MAX} bytes") : name
         end
+      end
+
+      # A relation has a `cache_key` too, but stands for its records.
+      def flat_tags(tags)
+        return [tags.to_s] if [String, Symbol, Integer].any? { |type| tags.is_a?(type) }
+        return [tags.cache_key.to_s] if tags.respond_to?(:cache_key) && !tags.respond_to?(:to_ary)
+        return tags.flat_map { |tag| flat_tags(tag) }.to_a if tags.is_a?(Enumerable) && !tags.is_a?(Hash)
+
+        raise ArgumentError, "a tag must be a string, a symbol, an integer or a record, not #{tags.class}"
+      end
+
+      def report_failure(names)
+        yield
+      rescue StandardError => e
+        message = "CoronetStore: the transaction has committed, but the tags #{names} were not invalidated: #{e.class}: #{e.message}"
+        (logger || ::ActiveRecord::Base.logger || ::Logger.new($stderr)).error(message)
+        @error_handler&.call(method: :invalidate_tags, exception: e, returning: nil)
       end
 
       def open_transaction(database)
