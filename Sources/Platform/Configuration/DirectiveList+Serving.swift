@@ -76,6 +76,10 @@ extension Directive {
             "coalesce-usecs", .integer(0...1000), "50", .live, .honoured, .cores,
             "microseconds that a busy core may wait to batch requests; 0 disables the wait"),
         .init(
+            "slow-turn-usecs", .integer(0...60_000_000), "0", .live, .honoured, .cores,
+            "microseconds from which a turn of a core's loop is slow, and is counted by its longest phase; 0 disables the timing"
+        ),
+        .init(
             "core-borrowing", .flag, "yes", .live,
             .accepted("a shard changes hands only by a message that its owner answers"), .cores,
             "run short commands on a sleeping core's shard instead of waking that core"),

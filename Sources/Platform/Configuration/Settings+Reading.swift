@@ -30,6 +30,7 @@ extension Settings {
         let corePort: UInt16 = store.integer("core-port-base")
         corePortBase = corePort != 0 ? corePort : UInt16(clamping: Int(port) + 1)
         ringEntries = store.integer("ring-entries")
+        slowTurnMicros = store.integer("slow-turn-usecs")
         coalesceMicros = store.integer("coalesce-usecs")
         receiveBuffers = store.integer("receive-buffers")
         receiveBufferBytes = store.integer("receive-buffer-size")

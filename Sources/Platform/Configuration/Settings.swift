@@ -100,6 +100,8 @@ public struct Settings: Sendable, Equatable {
     public var ringEntries: UInt32
     /// How long a busy core may let a request wait for others; 0: not at all.
     public var coalesceMicros: UInt32
+    /// From how long a turn is slow; 0: turns are not timed.
+    package var slowTurnMicros: UInt32
     /// Receive buffers a core.
     public var receiveBuffers: UInt32
     /// Bytes of each.

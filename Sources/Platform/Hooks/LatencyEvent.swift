@@ -1,5 +1,5 @@
 /// An event of the latency monitor.
-package enum LatencyEvent: Int, CaseIterable, Sendable {
+package enum LatencyEvent: Hashable, CaseIterable, Sendable {
     case command, fastCommand, expireCycle, evictionCycle, evictionDel, activeDefragCycle
     case aofWrite, aofWritePendingFsync, aofWriteActiveChild, aofWriteAlone, aofFsyncAlways, aofFstat,
         aofRename
@@ -8,6 +8,16 @@ package enum LatencyEvent: Int, CaseIterable, Sendable {
     /// One slice of a snapshot: scanning, encoding and handing over.
     case snapshotSlice
     case rdbUnlinkTempFile
+    /// A slow turn, by its longest phase.
+    case turn(TurnPhase)
+
+    package static let allCases: [LatencyEvent] =
+        [
+            .command, .fastCommand, .expireCycle, .evictionCycle, .evictionDel, .activeDefragCycle, .aofWrite,
+            .aofWritePendingFsync,
+            .aofWriteActiveChild, .aofWriteAlone, .aofFsyncAlways, .aofFstat, .aofRename, .fork,
+            .snapshotSlice, .rdbUnlinkTempFile,
+        ] + TurnPhase.allCases.map(turn)
 
     /// What LATENCY calls it.
     package var name: String {
@@ -28,6 +38,7 @@ package enum LatencyEvent: Int, CaseIterable, Sendable {
         case .fork: "fork"
         case .snapshotSlice: "snapshot-slice"
         case .rdbUnlinkTempFile: "rdb-unlink-temp-file"
+        case .turn(let phase): "turn-\(phase.name)"
         }
     }
 

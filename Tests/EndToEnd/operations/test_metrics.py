@@ -142,7 +142,7 @@ def test_every_listed_metric_is_exported(cluster, start):
     # More memory than any machine has is a health condition.
     start({"metrics-port": ports[3].number, "region": "east", "region-peer": ["west", *start().address], "maxmemory": 1 << 50})
     wait_for(lambda: 'region_link_up{region="west"}' in ports[3].metrics())
-    shared = {"appendonly": "yes", **identity().directives}
+    shared = {"appendonly": "yes", "slow-turn-usecs": 1000, **identity().directives}
     primary, _ = [cluster.add({"metrics-port": port.number, "tls-port": free_port(), **shared}) for port in ports[:2]]
     cluster.form(primaries=1)
     source = (settings.ROOT / "Sources/Tools/Monitoring/Metrics/MetricList.swift").read_text()

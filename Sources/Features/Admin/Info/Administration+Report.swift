@@ -65,7 +65,7 @@ extension Administration {
 extension CoreReport {
     fileprivate mutating func add(_ statistics: borrowing CoreStatistics, withLatencies: Bool) {
         counters = statistics.counters
-        turnTimes = statistics.turnTimes
+        (turnTimes, slowTurns) = (statistics.turnTimes, statistics.slowTurns)
         expirySlicesCutShort = statistics.expirySlicesCutShort
         primaryCommandFailures = statistics.primaryCommandFailures
         rates = statistics.rates.perSecond

@@ -47,6 +47,7 @@ package struct CoreReport: Sendable {
     var usedBytes = 0
     var lentBytes = 0
     var turnTimes = TurnTimes()
+    var slowTurns = SlowTurns()
     var committedBytes = 0
     /// Pages with blocks in them.
     var heldBytes = 0

@@ -1,3 +1,4 @@
+import Hooks
 import Reactor
 import Service
 
@@ -21,6 +22,7 @@ extension InfoText {
             "eviction_milliseconds", UInt64(Cycles.micros(report.sum(\.counters.evictionCycles)) / 1000))
         field("longest_turn_usec", UInt64(Cycles.micros(report.largest(\.counters.longestTurnCycles))))
         if let times = TurnTimes.summary(of: report.cores.map(\.turnTimes)) { field("turn_cpu_usec", times) }
+        if report.settings.slowTurnMicros > 0 { writeSlowTurns() }
         field("hops", report.sum(\.counters.hops))
         field("hop_batches", report.sum(\.counters.hopBatchesServed))
         field("core_messages", report.sum(\.counters.messagesSent))
@@ -43,6 +45,15 @@ extension InfoText {
         writeTLS()
         writeFailover()
         writeRings()
+    }
+
+    private mutating func writeSlowTurns() {
+        for phase in TurnPhase.allCases {
+            let sum = SlowTurns.sum(of: phase.rawValue, on: report.cores.map(\.slowTurns))
+            field(
+                "slowturn_\(phase.name)",
+                "turns=\(sum.turns),usec=\(sum.nanos / 1000),longest_usec=\(sum.longestNanos / 1000)")
+        }
     }
 
     private mutating func writeRings() {

@@ -66,7 +66,27 @@ struct LatencyDoctor {
         if events.contains(.rdbUnlinkTempFile) {
             advice.append("Snapshots fail, and what they leave takes long to remove: the log says why.")
         }
+        for case .turn(let phase) in events {
+            advice.append("\(LatencyEvent.turn(phase).name): \(Self.advice(for: phase))")
+        }
         return advice + logAdvice(events)
+    }
+
+    private static func advice(for phase: TurnPhase) -> String {
+        switch phase {
+        case .network, .receive, .replies:
+            "A core moved many or large requests and replies at once: add cores, or use smaller values."
+        case .commands:
+            "SLOWLOG GET shows single slow commands. If it is empty, look for very long pipelines."
+        case .eviction: "Lower maxmemory-eviction-tenacity, or store large values in pieces."
+        case .snapshot: "A snapshot, an AOF rewrite or a full sync met a large value: store it in pieces."
+        case .replication: "A replica was sent much at once, or this replica was: look for large writes."
+        case .aof, .diskWait:
+            "Writing the AOF took long: look for large writes, and at the disk (iostat -x 1)."
+        case .background: "Many keys expired at once, or the node has very many connections."
+        case .offCPU:
+            "Another thread or the host had the core's CPU: run coronet doctor, and look at steal time."
+        }
     }
 
     /// What helps a disk that is late.

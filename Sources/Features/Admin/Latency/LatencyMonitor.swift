@@ -38,13 +38,13 @@ struct LatencySeries: Sendable, Equatable {
 
 /// The delays that one core noticed. Lives on one core; LATENCY merges the cores'.
 struct LatencyMonitor: Sendable {
-    private(set) var series = [LatencySeries](repeating: LatencySeries(), count: LatencyEvent.allCases.count)
+    private var series: [LatencyEvent: LatencySeries] = [:]
 
-    subscript(event: LatencyEvent) -> LatencySeries { series[event.rawValue] }
+    subscript(event: LatencyEvent) -> LatencySeries { series[event] ?? LatencySeries() }
 
     mutating func add(_ event: LatencyEvent, seconds: Int64, millis: Int64) {
-        series[event.rawValue].add(.init(seconds: seconds, millis: millis))
+        series[event, default: LatencySeries()].add(.init(seconds: seconds, millis: millis))
     }
 
-    mutating func reset(_ event: LatencyEvent) { series[event.rawValue] = LatencySeries() }
+    mutating func reset(_ event: LatencyEvent) { series[event] = nil }
 }

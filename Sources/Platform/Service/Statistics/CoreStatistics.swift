@@ -49,6 +49,7 @@ package struct CoreStatistics: ~Copyable {
 
     package var counters = CoreCounters()
     package var turnTimes = TurnTimes()
+    package var slowTurns = SlowTurns()
     package var acceptErrnoLast: Int32 = 0
     /// Slices of active expiry that ended with expired keys left.
     package var expirySlicesCutShort: UInt64 = 0

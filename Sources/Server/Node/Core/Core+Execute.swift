@@ -9,6 +9,9 @@ extension Core where Ring: ~Copyable {
     /// Executes all requests of the batch and gives the finished receive buffers back.
     mutating func executeBatch() {
         guard !batch.sources.isEmpty else { return }
+        let outer = state.slice.timer.phase
+        state.enter(.commands)
+        defer { if let outer { state.enter(outer) } }
         state.beginPrefetch(of: batch)
         for index in batch.sources.indices { execute(batch.sources[index]) }
         for index in batch.sources.indices where batch.sources[index].isFinished {

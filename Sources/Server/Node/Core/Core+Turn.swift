@@ -16,11 +16,14 @@ extension Core where Ring: ~Copyable {
     /// 7. **Background** before the flush, so that what it produces leaves with the same enter.
     /// 8. **Flush** last: at most one send per connection per turn, with all its replies in it.
     mutating func turn() {
-        if state.handOver.isHome {
+        if !state.handOver.isHome {
+            guard waitForShard() else { return }
+        } else if state.tuning.slowTurnNanos == 0 {
             ring.turn(until: state.deadlineOfSleep(), into: &events)
-        } else if !waitForShard() {
-            return
+        } else {
+            enterKernelTimed()
         }
+        let evictedBefore = state.statistics.counters.evictionCycles
         if state.coreCount > 1 { state.office.wokeUp() }
         state.instant = ring.now()
         state.admin.ring = ring.counters
@@ -36,8 +39,10 @@ extension Core where Ring: ~Copyable {
             state.drainOlderMail()
             state.drainMail()
         }
+        state.enter(.receive)
         receive()
         executeBatch()
+        state.enter(.commands)
         state.drainMail()
         if state.arrival != nil { adoptArrival() }
         if state.active.contains(.replication) { state.advancePrimaryLink() }
@@ -46,6 +51,7 @@ extension Core where Ring: ~Copyable {
         if acceptPacing.isOverloaded { paceAccepts() }
         if state.exclusive.isLocked { runExclusiveStep() }
         let round = state.background.nextRound
+        state.enter(.background)
         state.runBackground()
         if state.background.nextRound != round {
             ring.trim()
@@ -53,6 +59,7 @@ extension Core where Ring: ~Copyable {
         }
         flush()
         if state.handOver.isHolding { settleBorrowedShards() }
+        if state.slice.timer.phase != nil { state.endTimedTurn(evictedBefore: evictedBefore) }
         state.statistics.counters.noteTurn(cycles: Cycles.now() &- cyclesAtBegin)
         if state.statistics.turnTimes.isOn {
             state.statistics.turnTimes.note(threadNanos: ring.processorNanos())

@@ -49,6 +49,7 @@ extension CoreTuning {
         slowLogEntriesMax = Int(settings.slowLogEntriesMax)
         tracksLatency = settings.latencyTracking
         coalesceMicros = settings.coalesceMicros
+        slowTurnNanos = UInt64(settings.slowTurnMicros) * 1000
         migratesConnections = settings.io.migratesConnections && settings.io.steering == .no
         realtime = settings.realtime
         timeoutSeconds = Int64(settings.clientTimeoutSeconds)

@@ -23,6 +23,8 @@ struct CoreTuning: Sendable {
     var evictionCycles = UInt64.max
     /// How long a request may wait for others; 0: not at all.
     var coalesceMicros: UInt32 = 0
+    /// 0: turns are not timed.
+    var slowTurnNanos: UInt64 = 0
     /// When it runs before all else on its CPU, if it leaves others some time there.
     var realtime = Settings.Realtime.no
     /// How long a turn works for some before others have their turn.

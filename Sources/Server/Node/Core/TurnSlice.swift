@@ -18,6 +18,8 @@ struct TurnSlice {
     /// So many microseconds the core does nothing at all at the beginning of its next turn (DEBUG SLEEP).
     var standstillMicros: UInt32 = 0
 
+    var timer = TurnTimer()
+
     init(length: UInt64) { self.length = length }
 
     /// The next kind of thing has its turn.

@@ -1,3 +1,4 @@
+import Hooks
 import Reactor
 
 /// What has background work in a core's loop, in the order in which it runs.
@@ -13,6 +14,17 @@ enum Feature: UInt16, CaseIterable {
     case blocking
     case replication
     case caching
+
+    var phase: TurnPhase {
+        switch self {
+        case .memory: .eviction
+        case .aof: .aof
+        case .snapshots: .snapshot
+        case .regions, .replication: .replication
+        case .blocking: .commands
+        case .diskWaits, .cluster, .migration, .pause, .caching: .background
+        }
+    }
 }
 
 /// The features that are in use on a core. An adapter inserts its feature whenever it has called it, and the loop removes one that is
@@ -40,6 +52,7 @@ extension CoreState {
     mutating func runFeatures() {
         var last: Feature?
         while let feature = active.first(after: last) {
+            enter(feature.phase)
             run(feature)
             if !isInUse(feature) { active.remove(feature) }
             last = feature

@@ -12,6 +12,7 @@ enum MetricList {
             parts["name"].map { String($0) }
         },
         RowFamily(prefix: HealthFinding.fieldPrefix, label: "condition", limit: 64) { name, _ in name },
+        RowFamily(prefix: "slowturn_", label: "phase", limit: 32) { name, _ in name },
         RowFamily(prefix: "db", label: "db", limit: 64),
         RowFamily(prefix: "cmdstat_", label: "command", limit: 1024) { name, _ in name },
         // A script can make an error code of any text, a key's name included.
@@ -173,6 +174,11 @@ enum MetricList {
         .counter("core_commands_total", "core*.commands", "Commands that a core executed."),
         .counter("core_hops_total", "core*.hops", "Requests that a core sent to other cores."),
         .counter("core_hops_served_total", "core*.hops_served", "Requests executed for other cores."),
+        .counter(
+            "slow_turns_total", "slowturn_*.turns",
+            "Turns of at least slow-turn-usecs, by their longest phase."),
+        .counter(
+            "slow_turn_seconds_total", "slowturn_*.usec", per: 1e6, "Time that slow turns spent in a phase."),
         .gauge("core_clients", "core*.clients", "Connections on a core."),
         .gauge("core_keys", "core*.keys", "Keys in a core's shard."),
         .gauge("core_memory_bytes", "core*.bytes", "Memory of a core's shard."),
