@@ -104,3 +104,14 @@ def test_extreme_arguments_are_accepted_or_refused_as_by_redis(node, oracle):
                 if name.startswith(("GEO", "LPOS")) and got[:1] == b"-" and is_refused:
                     continue
                 assert agree(command, got, wanted) or got[:1] == wanted[:1] == b"*", command
+
+
+@pytest.mark.parametrize(
+    "weight, is_number",
+    [(b"", True), (b" 1", True), (b"\t\n1", True), (b"1\0x", True), (b"\0", True), (b" ", False), (b"1 ", False), (b"1e999", False), (b"nan", False)],
+)
+def test_sort_reads_weights_as_strtod_does(node, weight, is_number):
+    with node.connect() as client:
+        client.pipeline([("RPUSH", "list", "late", "early"), ("SET", "w-late", 2), ("SET", "w-early", weight)])
+        found = client.ask("SORT", "list", "BY", "w-*")
+    assert found == ([b"early", b"late"] if is_number else "ERR One or more scores can't be converted into double")

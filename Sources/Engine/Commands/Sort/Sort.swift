@@ -272,7 +272,16 @@ struct Sort: SpanningCommand {
         .message("ERR One or more scores can't be converted into double")
     }
 
-    private static func score(_ text: RawSpan) -> Double? { text.isEmpty ? 0 : Score.parse(text) }
+    /// As strtod reads it: it may begin with blanks, and ends at a zero byte.
+    private static func score(_ text: RawSpan) -> Double? {
+        if let score = Score.parse(text) { return score }
+        let number = text.cString(atMost: text.byteCount)
+        var start = 0
+        while start < number.byteCount,
+            number.byte(at: start) == 0x20 || 0x09...0x0D ~= number.byte(at: start)
+        { start += 1 }
+        return number.isEmpty ? 0 : Score.parse(number.from(start))
+    }
 
     /// Equal weights are ordered by the elements' bytes.
     private func numericOrder(_ pieces: [Piece]) throws(CommandError) -> [Int] {
