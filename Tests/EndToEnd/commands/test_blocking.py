@@ -51,6 +51,42 @@ def test_waiters_are_served_in_order_before_the_next_command(node, block):
     assert ask(node, "LRANGE", "b", 0, -1) == [b"kept"] and blocked(node) == 0
 
 
+FILLS = {
+    "BLPOP {} {} 0": "RPUSH {} x",
+    "BRPOP {} {} 0": "RPUSH {} x",
+    "BLMPOP 0 2 {} {} LEFT": "RPUSH {} x",
+    "BZPOPMIN {} {} 0": "ZADD {} 1 x",
+    "BZMPOP 0 2 {} {} MAX": "ZADD {} 1 x",
+    "XREAD BLOCK 0 STREAMS {} {} $ $": "XADD {} 1-1 f x",
+}
+
+
+@pytest.mark.parametrize("wait", FILLS)
+@pytest.mark.parametrize("way", ["transaction", "script"])
+def test_keys_that_are_filled_at_one_instant_are_seen_together(node, block, wait, way):
+    for keys in ["ab", "ba"] * 6:
+        ask(node, "DEL", *keys)
+        waiter = block(node, wait.format(*keys))
+        fills = [FILLS[wait].format(key).split() for key in keys]
+        with node.connect() as client:
+            if way == "transaction":
+                client.pipeline([("MULTI",), *fills, ("EXEC",)])
+            else:
+                client.ask("EVAL", " ".join(f"redis.call{tuple(fill)}" for fill in fills), 0)
+        found = reply(waiter)
+        if wait.startswith("XREAD"):
+            assert b"".join(stream[0] for stream in found) == keys.encode()
+        else:
+            assert found[0] == keys[0].encode() and ask(node, "EXISTS", keys[1]) == 1
+
+
+def test_a_waiter_passes_over_a_key_that_a_transaction_gives_another_type(node, block):
+    waiter = block(node, "BLPOP a b 0")
+    with node.connect() as client:
+        client.pipeline([("MULTI",), ("SET", "a", "text"), ("RPUSH", "b", 1), ("EXEC",)])
+    assert reply(waiter) == [b"b", b"1"]
+
+
 def test_moves_keep_their_order_and_wake_the_next_list(node, block):
     first, second, third = block(node, "BLMOVE a b LEFT RIGHT 0"), block(node, "BLPOP a 0"), block(node, "BRPOPLPUSH b a 0")
     ask(node, "RPUSH", "a", 1, 2)

@@ -55,10 +55,7 @@ struct FirstPop: SpanningCommand {
     ) throws(CommandError) {
         let request = try FirstPop(call, version: reply.version)
         for index in request.keys {
-            // A client that is blocked already does not mind what else its other keys have become.
-            if call.isRetry, shard.find(call, key: index, .peek).map({ shard.kind(of: $0) }) != request.kind {
-                continue
-            }
+            if request.skips(index, of: call, on: &shard) { continue }
             var collection = try shard.writeCollection(request.kind, call, key: index)
             guard collection.exists else { continue }
             return request.pop(&collection, call, key: index, on: &shard, reply: &reply, journal: &journal)
@@ -66,10 +63,15 @@ struct FirstPop: SpanningCommand {
         request.replyEmpty(call, &reply)
     }
 
+    /// A client that is blocked already does not mind what else its other keys have become.
+    private func skips(_ index: Int, of call: borrowing Call, on shard: inout Shard) -> Bool {
+        call.isRetry && shard.find(call, key: index, .peek).map { shard.kind(of: $0) } != kind
+    }
+
     func read(
         _ call: borrowing Call, key index: Int, on shard: inout Shard, journal: inout Records
     ) throws(CommandError) -> Piece {
-        guard chosen == nil || chosen == index else { return nil }
+        guard chosen == nil || chosen == index, !skips(index, of: call, on: &shard) else { return nil }
         var collection = try shard.writeCollection(kind, call, key: index)
         guard collection.exists else { return nil }
         guard chosen == index else { return ReplyPart() }

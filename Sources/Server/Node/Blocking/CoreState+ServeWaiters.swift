@@ -86,7 +86,9 @@ extension CoreState {
                 _ = waiter.end()
                 release(waiter)
             } else {
-                retry(waiter, for: hash)
+                retry(
+                    waiter, for: hash,
+                    withAllKeys: needsAllKeys(waiter, wokenBy: next.keyIndex, after: holder))
             }
         }
         return true
@@ -138,8 +140,21 @@ extension CoreState {
         descriptor >= 0 && SocketAddress.hasHungUp(descriptor)
     }
 
+    /// Whether the reply may depend on another core's key. A transaction or script can fill several keys at one instant: a pop must then
+    /// take the first of them, and a read of streams all.
+    private func needsAllKeys(_ waiter: Waiter, wokenBy key: Int, after holder: Step?) -> Bool {
+        if waiter.wait.needsAllKeys { return true }
+        guard let holder, holder.work.pairs == nil else { return false }
+        let request = waiter.request
+        for other in waiter.wait.keys where other < key || waiter.wait.kind == .stream {
+            let core = owner(of: request.arguments[other])
+            if core != id, holder.parts.contains(where: { $0.core == core }) { return true }
+        }
+        return false
+    }
+
     /// Runs the command of a claimed waiter, here or as a step.
-    private mutating func retry(_ waiter: Waiter, for hash: KeyHash) {
+    private mutating func retry(_ waiter: Waiter, for hash: KeyHash, withAllKeys: Bool) {
         let request = waiter.request
         let keys = waiter.command.keyIndices(in: request.arguments)
         let call = Call(
@@ -147,7 +162,7 @@ extension CoreState {
             database: waiter.database, now: now, flags: waiter.flags,
             stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases)
         let profile = commands.profile(of: waiter.command)
-        if waiter.wait.needsAllKeys, keys.contains(where: { owner(of: request.arguments[$0]) != id }) {
+        if withAllKeys, keys.contains(where: { owner(of: request.arguments[$0]) != id }) {
             let planned = Planning(Plan(call, version: waiter.version, isAlone: false))
             planned.retried = (waiter, hash)
             let step = Step(
