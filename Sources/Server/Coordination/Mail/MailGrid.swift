@@ -3,13 +3,10 @@ import Reactor
 
 /// The messages of one turn from one core to another. Owned by one core at a time; the recipient reuses it for its own mail.
 final class Envelope: @unchecked Sendable {
-    var sender = CoreID(0)
+    /// It stays unopened until its fence is complete.
+    var stamp: (sender: CoreID, fence: Fence?) = (CoreID(0), nil)
     /// In reverse order: the recipient pops them.
     var messages: [Message] = []
-    /// It stays unopened until this is complete.
-    var fence: Fence?
-    /// Counts the envelopes that the recipient has taken out of its inbox.
-    var arrival: UInt64 = 0
     /// The address of the envelope that was posted before it; 0 if there is none. Only `Inbox` uses it.
     var below: UInt = 0
 }

@@ -28,6 +28,15 @@ package struct PostOffice: ~Copyable {
         let arrival: UInt64
     }
 
+    /// An envelope that has left the inbox. Its facts lie here, because each access to a field of a class is checked at run time.
+    private struct Received {
+        let envelope: Envelope
+        let sender: CoreID
+        let fence: Fence?
+        /// Counts the envelopes that this core has taken out of its inbox.
+        let arrival: UInt64
+    }
+
     /// Envelopes kept for reuse, and how many messages such a one may have room for.
     private static let spareEnvelopesMax = 256
     private static let spareMessagesMax = 256
@@ -52,7 +61,7 @@ package struct PostOffice: ~Copyable {
     private var isUnfenced: [Bool]
 
     /// By sender: what has been taken out of the inbox, oldest first.
-    private var queues: [[Envelope]]
+    private var queues: [[Received]]
     /// Those whose queue may hold something, each once, in the order in which they are served.
     private var senders: [CoreID] = []
     private var isSender: [Bool]
@@ -61,7 +70,7 @@ package struct PostOffice: ~Copyable {
     /// Envelopes that arrived before this one can only have been caused by fences that are in `due` or done.
     private var firstUnchecked: UInt64 = 0
     /// Fenced envelopes that are not in `due` yet.
-    private var fenced: [Envelope] = []
+    private var fenced: [Received] = []
     /// The next one is the last.
     private var due: [Due] = []
 
@@ -81,16 +90,15 @@ package struct PostOffice: ~Copyable {
     /// of a turn.
     package mutating func post(_ messages: inout [Message], to recipient: CoreID) {
         let envelope = spareEnvelopes.popLast() ?? Envelope()
-        envelope.sender = id
         if needsFence {
             let fence = openFence()
             fence.recipients.append(recipient)
-            envelope.fence = fence
             isUnfenced[recipient.index] = false
         } else if !isUnfenced[recipient.index], !messages.allSatisfy(\.isReplies) {
             isUnfenced[recipient.index] = true
             unfenced.append(recipient)
         }
+        envelope.stamp = (id, needsFence ? fence : nil)
         messages.reverse()
         swap(&messages, &envelope.messages)
         inboxes[recipient.index].push(envelope)
@@ -144,7 +152,7 @@ package struct PostOffice: ~Copyable {
                 due.removeLast()
                 continue
             }
-            if let message = pop(head) { return message }
+            if let message = pop(from: next.sender) { return message }
         }
         return nil
     }
@@ -155,7 +163,7 @@ package struct PostOffice: ~Copyable {
         guard let head = queues[sender.index].first, head.fence == nil, head.arrival < firstUnchecked else {
             return nil
         }
-        return pop(head)
+        return pop(from: sender)
     }
 
     /// No mail is waiting.
@@ -180,11 +188,11 @@ package struct PostOffice: ~Copyable {
         guard !inboxes[id.index].isEmpty else { return }
         inboxes[id.index].takeAll(into: &incoming)
         while let envelope = incoming.popLast() {
-            envelope.arrival = arrivals
+            let (sender, fence) = exchange(&envelope.stamp, with: (id, nil))
+            let received = Received(envelope: envelope, sender: sender, fence: fence, arrival: arrivals)
             arrivals += 1
-            let sender = envelope.sender
-            if envelope.fence != nil { fenced.append(envelope) }
-            queues[sender.index].append(envelope)
+            if fence != nil { fenced.append(received) }
+            queues[sender.index].append(received)
             guard !isSender[sender.index] else { continue }
             isSender[sender.index] = true
             senders.append(sender)
@@ -215,13 +223,16 @@ package struct PostOffice: ~Copyable {
     }
 
     /// The next message of the envelope at the head of its queue; nil if it came empty.
-    private mutating func pop(_ head: Envelope) -> Message? {
-        let message = head.messages.popLast()
-        guard head.messages.isEmpty else { return message }
-        queues[head.sender.index].removeFirst()
-        head.fence = nil
-        if spareEnvelopes.count < Self.spareEnvelopesMax, head.messages.capacity <= Self.spareMessagesMax {
-            spareEnvelopes.append(head)
+    private mutating func pop(from sender: CoreID) -> Message? {
+        func next(of messages: inout [Message]) -> (Message?, left: Int, room: Int) {
+            (messages.popLast(), messages.count, messages.capacity)
+        }
+        let envelope = queues[sender.index][0].envelope
+        let (message, left, room) = next(of: &envelope.messages)
+        guard left == 0 else { return message }
+        queues[sender.index].removeFirst()
+        if spareEnvelopes.count < Self.spareEnvelopesMax, room <= Self.spareMessagesMax {
+            spareEnvelopes.append(envelope)
         }
         return message
     }

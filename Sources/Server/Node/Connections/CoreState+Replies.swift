@@ -53,6 +53,7 @@ extension CoreState {
     }
 
     /// A reply of another core has come for the place `ticket` of a connection.
+    @inline(__always)
     mutating func fulfil(_ socket: SocketID, ticket: UInt32, with reply: RawSpan) {
         // Whoever is being closed for the output it does not read gets no more of it.
         guard isCurrent(socket) else { return }

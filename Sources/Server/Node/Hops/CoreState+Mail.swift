@@ -216,14 +216,9 @@ extension CoreState {
 
     /// Replies have come back: each goes to its place.
     private mutating func deliver(_ batch: HopBatch) {
-        precondition(
-            batch.origin == id && batch.body.replyEnds.count == batch.body.requests.count,
-            "a batch comes home with a reply to each request")
-        let bytes = batch.body.replies.buffer.count + batch.body.loans.byteCount
-        hopReplyBytes += (bytes / max(1, batch.body.requests.count) - hopReplyBytes) / 4
+        precondition(batch.origin == id, "a batch comes home")
         // A step to the next shard is asked for at the same time.
         let realTime = batch.timeOfHolders.map { stopTime(at: $0) }
-        for charge in batch.body.charges { charge?.release() }
         deliverAll(batch.body)
         if let realTime { letTimePass(from: realTime) }
         if batch.body.isAdopting { recycle(carried: exchange(&batch.body.bytes, with: ByteBuffer())) }
@@ -231,6 +226,10 @@ extension CoreState {
     }
 
     private mutating func deliverAll(_ body: borrowing HopBatch.Body) {
+        precondition(body.replyEnds.count == body.requests.count, "a batch has a reply to each request")
+        let bytes = body.replies.buffer.count + body.loans.byteCount
+        hopReplyBytes += (bytes / max(1, body.requests.count) - hopReplyBytes) / 4
+        for charge in body.charges { charge?.release() }
         for index in body.requests.indices {
             switch body.requests[index].asker {
             case .nobody: continue
