@@ -108,7 +108,8 @@ def test_extreme_arguments_are_accepted_or_refused_as_by_redis(node, oracle):
 
 @pytest.mark.parametrize(
     "weight, is_number",
-    [(b"", True), (b" 1", True), (b"\t\n1", True), (b"1\0x", True), (b"\0", True), (b" ", False), (b"1 ", False), (b"1e999", False), (b"nan", False)],
+    [(weight, True) for weight in (b"", b" 1", b"\t\n1", b"1\0x", b"\0")]
+    + [(weight, False) for weight in (b" ", b"1 ", b"1e999", b"nan")],
 )
 def test_sort_reads_weights_as_strtod_does(node, weight, is_number):
     with node.connect() as client:
