@@ -76,8 +76,10 @@ package struct LeaseTable {
         leases.capacity * MemoryLayout<(LeaseName, Lease)>.stride * 4 / 3 + stampede.byteCount
             + strays.byteCount
     }
+    /// Whether a client may be loading a key, under a lease or after its end.
+    package var hasLoaders: Bool { !leases.isEmpty || !strays.isEmpty }
     /// Whether `noteWrite` has to hear of writes.
-    package var watchesWrites: Bool { !leases.isEmpty || stampede.hasUnfilled || !strays.isEmpty }
+    package var watchesWrites: Bool { hasLoaders || stampede.hasUnfilled }
 
     /// False if the key certainly has no lease, which saves hashing it.
     package func mayConcern(_ key: RawSpan) -> Bool {
@@ -139,6 +141,12 @@ package struct LeaseTable {
     /// Whether the key's value may be from such a loader, and older than a read that is still waiting.
     package func hasStrayValue(_ name: LeaseName, at now: Int64) -> Bool {
         strays.mayHaveWritten(name, waitMillis: stampede.leaseMillis, at: now)
+    }
+
+    /// The token under which the oldest of the plain reads that are loading the key got its miss.
+    package func oldestPlainToken(of name: LeaseName, at now: Int64) -> Int64? {
+        strays.oldestToken(of: name, at: now)
+            ?? lease(on: name, at: now).flatMap { $0.kind == .explicit ? nil : $0.token }
     }
 
     /// A plain read of a leased key has been given the miss.

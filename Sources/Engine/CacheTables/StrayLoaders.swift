@@ -9,6 +9,8 @@ struct StrayLoaders {
         var count = 0
         var until = Int64.min
         var areVoided = false
+        /// Of the oldest lease that has been added since the key was last invalidated.
+        var token: Int64?
     }
 
     private var keys: [LeaseName: Loaders] = [:]
@@ -27,12 +29,18 @@ struct StrayLoaders {
         now < allUntil + waitMillis || keys[name].map { $0.areVoided && now < $0.until + waitMillis } == true
     }
 
+    /// The token of the oldest load that may still write the key, and that no known invalidation has overtaken.
+    func oldestToken(of name: LeaseName, at now: Int64) -> Int64? {
+        keys[name].flatMap { $0.count > 0 && now < $0.until ? $0.token : nil }
+    }
+
     /// A lease of plain reads ends while they load.
     mutating func add(_ lease: Lease, of name: LeaseName, countMax: Int) {
         guard keys.count < countMax || keys[name] != nil else { return }
         var loaders =
             keys[name].flatMap { $0.count > 0 && lease.grantedAt < $0.until ? $0 : nil } ?? Loaders()
         loaders.count += 1 + Int(lease.extraLoaders)
+        loaders.token = loaders.token ?? lease.token
         if !loaders.areVoided { loaders.until = lease.deadline }
         keys[name] = loaders
     }
@@ -41,7 +49,7 @@ struct StrayLoaders {
     /// - Parameter lease: the one that this has ended, which has been added.
     mutating func void(_ name: LeaseName, ending lease: Lease?) {
         guard var loaders = keys[name] else { return allUntil = max(allUntil, lease?.deadline ?? .min) }
-        (loaders.areVoided, loaders.until) = (true, lease?.deadline ?? loaders.until)
+        (loaders.areVoided, loaders.until, loaders.token) = (true, lease?.deadline ?? loaders.until, nil)
         keys[name] = loaders
     }
 

@@ -1,5 +1,6 @@
-/// The recent tag invalidations of one shard, kept while it has leases. Nobody knows the tags of a load until it is stored, so
-/// `LEASE.SET` asks here whether one of them was invalidated after its lease was granted. Tokens only grow, and serve as the clock.
+/// The recent tag invalidations of one shard, kept while keys are being loaded. Nobody knows the tags of a load until it is stored,
+/// so `LEASE.SET` and `TAG.SET` ask here whether one of them was invalidated after the key's lease was granted. Tokens only grow, and
+/// serve as the clock.
 ///
 /// Bound: twice `namesMax` tags, and `prefixesMax` prefixes. What is forgotten fences all tagged loads that began before it.
 package struct TagFence {

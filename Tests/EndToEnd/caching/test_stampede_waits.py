@@ -196,6 +196,45 @@ def test_an_invalidation_gives_waiting_reads_the_miss(cache):
                 assert [parse(reader.read()) for reader in readers] == [None] * 3
 
 
+@pytest.mark.parametrize("expiry", [(), ("EX", 600)])
+@pytest.mark.parametrize("invalidation, answer", [
+    ("TAG.INVALIDATE row:7", None), ("TAG.INVALIDATE row:7 SOFT", None), ("TAG.INVALIDATEPREFIX row:", None),
+    ("TAG.INVALIDATE row:8", b"old")])
+def test_a_store_whose_tag_was_invalidated_during_its_load_answers_no_waiting_read(cache, invalidation, answer, expiry):
+    with cache.connect() as loader:
+        for key in fresh_keys():
+            assert [loader.ask("GET", key), loader.ask(*invalidation.split())] == [None, b"OK"]
+            with cache.readers(key, 3) as readers:
+                loader.ask("TAG.SET", key, "old", *expiry, "TAGS", "other", "row:7")
+                assert [parse(reader.read()) for reader in readers] == [answer] * 3
+
+
+def test_an_invalidation_counts_for_as_long_as_the_load_and_not_for_later_loads(cache):
+    earlier, later = fresh_keys(3)[::2]
+    with cache.connect() as loader:
+        assert [loader.ask("GET", earlier), loader.ask("TAG.INVALIDATE", "row"), loader.ask("GET", later)] == [None, b"OK", None]
+        for key, answer in [(later, b"row"), (earlier, None)]:
+            with cache.readers(key, 1) as (reader,):
+                loader.ask("TAG.SET", key, "row", "TAGS", "row")
+                assert parse(reader.read()) == answer
+
+
+def test_the_tagged_store_of_a_second_loader_answers_no_read_that_waits_under_a_later_lease(cache):
+    [key] = fresh_keys(1)
+    with cache.connect() as loader:
+        assert loader.ask("GET", key) is None
+        cache.configure("stampede-lease-ms", 2500)
+        cache.configure("stampede-wait-factor", 3)
+        assert loader.ask("GET", key) is None
+        cache.configure("stampede-wait-factor", 0)
+        cache.configure("stampede-lease-ms", LONG)
+        store = ("TAG.SET", key, "old", "TAGS", "row")
+        assert [loader.ask(*store), loader.ask("TAG.INVALIDATE", "row"), loader.ask("GET", key)] == [b"OK", b"OK", None]
+        with cache.readers(key, 1) as (reader,):
+            loader.ask(*store)
+            assert parse(reader.read()) is None
+
+
 def is_leased(client, key):
     state, _, token = client.ask("LEASE.GET", key, LONG)
     if token:

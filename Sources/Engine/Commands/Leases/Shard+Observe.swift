@@ -68,7 +68,20 @@ extension Shard {
 
     private mutating func noteWrite(of key: RawSpan, _ name: LeaseName, by call: borrowing Call) {
         let prefix = observation.leases.stampede.prefixes.index(of: key)
+        // Only the store shows that an invalidation concerned the key. It then counts as a DEL just before the store.
+        if mayStoreInvalidatedLoad(call, name) {
+            observation.leases.noteWrite(of: name, prefix: prefix, .other, at: call.now.rawValue)
+        }
         observation.leases.noteWrite(of: name, prefix: prefix, Stampede.write(call), at: call.now.rawValue)
+    }
+
+    /// Whether the call stores a tag that was invalidated while a plain reader was loading the key.
+    private func mayStoreInvalidatedLoad(_ call: borrowing Call, _ name: LeaseName) -> Bool {
+        guard call.command == .tagSet,
+            let token = observation.leases.oldestPlainToken(of: name, at: call.now.rawValue),
+            let tags = try? Tags.list(ofSet: call)
+        else { return false }
+        return isFenced(token, storing: tags, in: call.database)
     }
 
     // The parts of a command on several cores do not pass `observe`, and their keyspace events would count as invalidations.

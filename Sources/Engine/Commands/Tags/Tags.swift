@@ -8,9 +8,8 @@ enum Tags {
     static func set(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter)
         throws(CommandError)
     {
-        let isSeconds = call.arguments[3].spells("ex")
-        let expires = isSeconds || call.arguments[3].spells("px")
-        let tags = try list(from: expires ? 5 : 3, of: call)
+        let (isSeconds, expires) = (call.arguments[3].spells("ex"), hasExpiry(call))
+        let tags = try list(ofSet: call)
         let options = SetOptions(
             expiry: expires ? .after(isSeconds ? .seconds : .milliseconds, at: 4) : .none)
         let (value, expiry) = (call.arguments[2], try options.expiryChange(call))
@@ -19,6 +18,15 @@ enum Tags {
         shard.notify("set", .string, call)
         if expires { shard.notify("expire", .generic, call) }
         reply.ok()
+    }
+
+    private static func hasExpiry(_ call: borrowing Call) -> Bool {
+        call.arguments[3].spells("ex") || call.arguments[3].spells("px")
+    }
+
+    /// The tags of a `TAG.SET`.
+    static func list(ofSet call: borrowing Call) throws(CommandError) -> TagList {
+        try list(from: hasExpiry(call) ? 5 : 3, of: call)
     }
 
     /// `TAGS tag [tag ...]`, from an argument to the last.

@@ -51,9 +51,7 @@ extension Shard {
     /// To be called when the first lease or tracking client has come, and some time after the last has gone.
     package mutating func updateObservation() {
         observation.isActive = !observation.leases.isEmpty || observation.tracking.hasClients
-        if observation.leases.count == observation.leases.implicitCount, !tagging.fence.isEmpty {
-            tagging.fence = TagFence()
-        }
+        if !observation.leases.hasLoaders, !tagging.fence.isEmpty { tagging.fence = TagFence() }
         let changes = KeyEventClasses(rawValue: .max).subtracting([.miss, .new, .channels, .replacements])
         observation.notesTypes = !observation.published.isDisjoint(with: .replacements)
         if !observation.notesTypes { observation.formerKinds = [:] }

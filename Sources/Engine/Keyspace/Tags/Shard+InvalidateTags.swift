@@ -7,7 +7,7 @@ extension Shard {
     package mutating func invalidate(_ invalidation: TagInvalidation, in index: DatabaseIndex) {
         let database = index.number
         tagging.counts.invalidations += 1
-        if !observation.leases.isEmpty { fenceLeases(invalidation, in: database) }
+        if observation.leases.hasLoaders { fenceLeases(invalidation, in: database) }
         guard databases[database].tags.names.count > 0 else { return }
         var hasMatched = false
         if invalidation.isByPrefix {
