@@ -89,6 +89,42 @@ def test_the_application_can_write_after_each_piece_of_advice(postgres, node1, n
         shop.run("CREATE TABLE second PARTITION OF products FOR VALUES FROM (100) TO (200)", writes)
 
 
+NOTHING = "ALTER TABLE products REPLICA IDENTITY NOTHING"
+BY_CODE = "CREATE UNIQUE INDEX by_code ON products (code); ALTER TABLE products REPLICA IDENTITY USING INDEX by_code"
+CODED = f"code int NOT NULL DEFAULT 0, {KEYED}"
+OTHER = "CREATE PUBLICATION other FOR TABLE products"
+# The schema, the column that the rule names, and the identity that is advised.
+IDENTITIES = {
+    "nothing": (table(KEYED, NOTHING), "id", "DEFAULT"),
+    "nothing, other list": (table(KEYED, f"{NOTHING}; {OTHER} (id)"), "id", "DEFAULT"),
+    "nothing, other filter": (table(KEYED, f"{NOTHING}; {OTHER} WHERE (name <> '')"), "id", "FULL"),
+    "another index": (table(CODED, BY_CODE), "id", "DEFAULT"),
+    "another index, which a subscriber uses": (table(CODED, f"{BY_CODE}; {OTHER}"), "id", "FULL"),
+    "stored": (table(KEYED + STORED, OWN), "category_id", "FULL"),
+    "other list": (table(KEYED, f"{OTHER} (id, category_id)"), "category_id", "USING INDEX"),
+}
+
+
+@pytest.mark.parametrize("name", IDENTITIES)
+def test_the_advised_identity_survives_a_dropped_column_or_comes_with_a_warning(postgres, node1, name):
+    schema, column, identity = IDENTITIES[name]
+    shop = Shop(postgres, f"CREATE TABLE barriers (id int PRIMARY KEY); {schema}; INSERT INTO products (id, category_id) VALUES (1, 2)")
+    follower = shop.follower(node1, rules=["--key", f"products=p:{{{column}}}"])
+
+    def repair(identity):
+        advice = follower.run_once("--check").stderr
+        assert f"ALTER TABLE products REPLICA IDENTITY {identity}" in advice
+        assert ("Dropping one of the index's columns" in advice) == (identity == "USING INDEX")
+        shop.run(*(line for line in advice.splitlines() if line.startswith("    ")), "UPDATE products SET name = 'x'")
+
+    repair(identity)
+    assert f"pg_drop_replication_slot('{shop.name}'); DROP PUBLICATION coronet;" in follower.run_once("--check").stdout
+    shop.run("ALTER TABLE products DROP COLUMN category_id CASCADE")
+    if identity == "USING INDEX":
+        repair("DEFAULT")
+    shop.run("UPDATE products SET name = 'y'")
+
+
 def test_check_without_a_row_that_it_can_read(postgres, node1):
     shop = Shop(postgres)
     shop.run(f"CREATE ROLE {shop.name} LOGIN REPLICATION PASSWORD 'secret'")

@@ -65,12 +65,14 @@ extension Database {
                     hasRowFilter: row["filter"] == "t", hasColumnList: row["list"] == "t",
                     isPublishedElsewhere: row["elsewhere"] == "t",
                     hasColumnListElsewhere: row["list_elsewhere"] == "t",
+                    hasRowFilterElsewhere: row["filter_elsewhere"] == "t",
                     hasIdentity: row["has_identity"] == "t", isLogged: row["logged"] == "t")
             if let name = row["column"] {
                 table.columns[name] = Setup.Column(
                     number: row["number"].flatMap { Int($0) } ?? 0, quotedName: row["quoted"] ?? "",
                     generation: .init(rawValue: row["generated"] ?? "") ?? .virtual,
                     isInIdentity: row["in_identity"] == "t", isInKey: row["in_key"] == "t",
+                    isInPrimaryKey: row["in_primary_key"] == "t",
                     fitsIndex: row["fits_index"] == "t", isLeftOut: row["left_out"] == "t",
                     isLeftOutElsewhere: row["left_out_elsewhere"] == "t")
             }
@@ -108,7 +110,7 @@ extension Database {
         FROM pg_class c WHERE c.oid = to_regclass($1) AND c.relkind IN ('r', 'p')
         """
 
-    /// One row for each table and each column that is named, generated or in the table's key. `entries` has the ways in which
+    /// One row for each table and each column that is named, generated or in a key of the table. `entries` has the ways in which
     /// publications contain a table: by itself, by a table that it is a partition of, by a schema, or with all tables.
     private var tablesQuery: String {
         """
@@ -130,19 +132,20 @@ extension Database {
             SELECT id, bool_or(own) AS published, bool_or(own AND direct AND filter) AS filter,
                 bool_or(own AND direct AND list IS NOT NULL) AS list, bool_or(NOT own AND updates) AS elsewhere,
                 bool_or(NOT own AND updates AND list IS NOT NULL) AS list_elsewhere,
+                bool_or(NOT own AND updates AND filter) AS filter_elsewhere,
                 jsonb_agg(list) FILTER (WHERE own AND direct AND list IS NOT NULL) AS own_lists,
                 jsonb_agg(list) FILTER (WHERE NOT own AND updates AND list IS NOT NULL) AS other_lists
             FROM entries GROUP BY id
         )
         SELECT c.oid AS id, c.oid::regclass AS name, c.relhassubclass AS parent, c.relpersistence = 'p' AS logged,
-            published AND c.relpersistence = 'p' AS published, filter, list, elsewhere, list_elsewhere,
+            published AND c.relpersistence = 'p' AS published, filter, list, elsewhere, list_elsewhere, filter_elsewhere,
             c.relreplident = 'f' OR i.indrelid IS NOT NULL AS has_identity,
             (SELECT quote_ident(name) FROM generate_series(1, 99) n, concat('coronet_identity_', c.oid, '_', n) name
              WHERE NOT EXISTS (SELECT FROM pg_class WHERE relname = name::name AND relnamespace = c.relnamespace)
              LIMIT 1) AS index_name,
             a.attname AS column, a.attnum AS number, quote_ident(a.attname) AS quoted, a.attgenerated AS generated,
             c.relreplident = 'f' OR i.indrelid IS NOT NULL AND a.attnum = ANY (k.numbers) AS in_identity,
-            a.attnum = ANY (k.numbers) AS in_key,
+            a.attnum = ANY (k.numbers) AS in_key, a.attnum = ANY (pk.numbers) AS in_primary_key,
             a.attnotnull AND (t.typtype = 'e' OR t.typname IN ('bool', 'int2', 'int4', 'int8', 'uuid', 'date', 'timestamp', 'timestamptz')
                 OR t.typname IN ('varchar', 'bpchar') AND a.atttypmod BETWEEN 5 AND 259) AS fits_index,
             EXISTS (SELECT FROM jsonb_array_elements(own_lists) l WHERE NOT l ? a.attname::text) AS left_out,
@@ -154,8 +157,12 @@ extension Database {
             SELECT (indkey::int2[])[0:indnkeyatts - 1] AS numbers FROM pg_index
             WHERE indrelid = c.oid AND indimmediate AND indisvalid AND (indexrelid = i.indexrelid OR i.indrelid IS NULL AND indisprimary)
         ) k ON true
+        LEFT JOIN LATERAL (
+            SELECT (indkey::int2[])[0:indnkeyatts - 1] AS numbers FROM pg_index
+            WHERE indrelid = c.oid AND indimmediate AND indisvalid AND indisprimary
+        ) pk ON true
         LEFT JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
-            AND (a.attname = ANY ($3::name[]) OR a.attgenerated <> '' OR a.attnum = ANY (k.numbers))
+            AND (a.attname = ANY ($3::name[]) OR a.attgenerated <> '' OR a.attnum = ANY (k.numbers || pk.numbers))
         LEFT JOIN pg_type t ON t.oid = a.atttypid
         """
     }

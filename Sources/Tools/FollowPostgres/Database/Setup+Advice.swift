@@ -79,6 +79,10 @@ extension Setup {
 
     // MARK: Tables
 
+    private static let indexRisk =
+        "Dropping one of the index's columns drops the index, and PostgreSQL then refuses UPDATE and DELETE, so run "
+        + "ALTER TABLE ... REPLICA IDENTITY DEFAULT before such a migration"
+
     private func sourceProblems(_ name: String, columns: Set<String>) -> [Problem] {
         guard let source = sources[name] else {
             let reason =
@@ -110,13 +114,15 @@ extension Setup {
                 : "PostgreSQL refuses UPDATE and DELETE on \(name), since its replica identity does not fit the publication"
             if let fixes {
                 if !fixes.isEmpty {
-                    problems.append(Problem(reason: reason + ":", fixes: fixes, effect: .hidesNames))
+                    let usesIndex = fixes.contains { $0.hasPrefix("CREATE UNIQUE INDEX") }
+                    let end = usesIndex ? ". Only an index can serve here. \(Self.indexRisk):" : ":"
+                    problems.append(Problem(reason: reason + end, fixes: fixes, effect: .hidesNames))
                 }
             } else {
                 let advice =
                     ". REPLICA IDENTITY FULL would make PostgreSQL refuse updates, because of a generated column or the column "
                     + "list of another publication. It needs a unique index of NOT NULL columns that includes the rules' "
-                    + "columns, and REPLICA IDENTITY USING INDEX."
+                    + "columns, and REPLICA IDENTITY USING INDEX. \(Self.indexRisk)."
                 problems.append(
                     Problem(
                         reason: reason + advice, effect: .hidesNames,
@@ -151,17 +157,30 @@ extension Setup {
         isWritableIfPublished(table) || identityFixes(table) != nil
     }
 
-    /// Empty if the identity is right. Nil if no statement is known to be safe.
+    /// Whether the primary key shows what the rules need, and takes nothing from another publication or its subscribers.
+    private func primaryKeySuffices(_ table: Table) -> Bool {
+        let key = table.columns.values.filter(\.isInPrimaryKey)
+        return !key.isEmpty && key.allSatisfy { $0.generation == .never && !$0.isLeftOutElsewhere }
+            && table.columns.values.allSatisfy { $0.isInPrimaryKey || !$0.isNamed || $0.generation != .never }
+            && !table.hasRowFilterElsewhere
+            && (!table.isPublishedElsewhere
+                || table.columns.values.allSatisfy { $0.isInKey == $0.isInPrimaryKey })
+    }
+
+    /// Empty if the identity is right. Nil if no statement is known to be safe. An index comes last, because a migration can
+    /// drop it unnoticed.
     private func identityFixes(_ table: Table) -> [String]? {
         let columns = table.columns.values.sorted { $0.number < $1.number }
         let named = columns.filter { $0.isNamed && $0.generation == .never }
         if isWritableIfPublished(table), named.allSatisfy(\.isInIdentity) { return [] }
+        if primaryKeySuffices(table) { return ["ALTER TABLE \(table.name) REPLICA IDENTITY DEFAULT;"] }
         let generated = checksGeneratedColumns ? Set(columns.map(\.generation)).subtracting([.never]) : []
         let full = "ALTER TABLE \(table.name) REPLICA IDENTITY FULL;"
         let allowsFull =
             !table.hasColumnListElsewhere && !generated.contains(.virtual)
             && (generated.isEmpty || !table.isPublishedElsewhere)
         if allowsFull, generated.isEmpty || publication?.hasStoredColumns != false { return [full] }
+        if allowsFull { return ["\(alter) SET (publish_generated_columns = stored);", full] }
         // The old key stays in the identity, so the index is unique, and the row filters of other publications stay valid.
         let (key, added) = (columns.filter(\.isInKey), named.filter { !$0.isInKey })
         if !key.isEmpty, key.allSatisfy({ $0.generation == .never }), added.allSatisfy(\.fitsIndex),
@@ -173,7 +192,7 @@ extension Setup {
                 "ALTER TABLE \(table.name) REPLICA IDENTITY USING INDEX \(table.freeIndexName);",
             ]
         }
-        return allowsFull ? ["\(alter) SET (publish_generated_columns = stored);", full] : nil
+        return nil
     }
 
     // MARK: The publication

@@ -16,6 +16,8 @@ struct Setup: Equatable {
         var isInIdentity = true
         /// It is in the identity's index, or else in the primary key.
         var isInKey = false
+        /// A deferrable one does not count, since it cannot be the identity.
+        var isInPrimaryKey = false
         /// It is never NULL, and no value is too long for an index.
         var fitsIndex = false
         /// By the column list of the follower's publication, and by that of another one.
@@ -36,9 +38,10 @@ struct Setup: Equatable {
         /// Another publication has its updates or deletes.
         var isPublishedElsewhere = false
         var hasColumnListElsewhere = false
+        var hasRowFilterElsewhere = false
         var hasIdentity = true
         var isLogged = true
-        /// Those that are named, generated or in the key.
+        /// Those that are named, generated, in the key or in the primary key.
         var columns: [String: Column] = [:]
 
         /// How a publication names it without its children.

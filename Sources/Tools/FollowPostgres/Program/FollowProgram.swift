@@ -106,7 +106,8 @@ package enum FollowProgram {
     private static func warnings(_ setup: Setup, _ options: FollowOptions) -> [String] {
         guard !setup.hasRetentionLimit else { return [] }
         let drop =
-            "When you stop following for good, run: SELECT pg_drop_replication_slot('\(options.slot)');"
+            "When you stop following for good, run: SELECT pg_drop_replication_slot('\(options.slot)'); "
+            + "DROP PUBLICATION \(setup.publicationName);"
         return [
             "An abandoned slot keeps all of PostgreSQL's log and fills the database's disk. \(drop) To limit the log that "
                 + "slots keep, also those of standbys, run: ALTER SYSTEM SET max_slot_wal_keep_size = '10GB'; SELECT pg_reload_conf();"
