@@ -65,6 +65,8 @@ def test_every_query_has_data_from_a_local_cluster(local, tmp_path):  # noqa: F8
     run = local("--port", port, "--metrics-port", first, "--primaries", 1, "--", "--hotkeys-min-rate", 10)
     run.ready()
     run.wait_for(f"Browser: +http://127.0.0.1:{first}/")
+    # A healthy node has no series of coronet_health_condition, so give one an unsaved setting.
+    subprocess.run(["redis-cli", "-p", str(port), "CONFIG", "SET", "timeout", "600"], check=True, timeout=30)
     panels = json.loads((FOLDER / "dashboard.json").read_text())["panels"]
     queries = {target["expr"] for panel in panels for target in panel.get("targets", [])}
     assert len(queries) > 30
