@@ -129,6 +129,19 @@ private func failure(_ body: () throws -> Void) -> String {
         #expect(try status(link: "down").servesAllSlots)
         #expect(try status(primaryAnswers: false).servedSlotCount == 0)
     }
+
+    @Test(arguments: [("fail?", true), ("fail", true), ("master", false)])
+    func onlyAPrimaryThatTheClusterMissesIsAnOutage(flags: String, isOutage: Bool) throws {
+        let view = try ClusterView(parsing: line(1, "myself", of: "n2") + line(2, flags, slots: "0-16383"))
+        let status = ClusterStatus(view: view, host: "10.0.0.1") { member in
+            guard member.id == "n1" else { throw AdminError("silent") }
+            return NodeState(view: view, info: ["cluster_state": "fail", "db0": "keys=6"])
+        }
+        // Without a majority, FORCE would not work.
+        let advice =
+            "TAKEOVER to one: the shard then keeps only what that replica has (replica 10.0.0.1:6379 has 6 keys)"
+        #expect(status.problems.first?.hasSuffix(advice) == isOutage)
+    }
 }
 
 @Suite struct LocalClusterTests {

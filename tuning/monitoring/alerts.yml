@@ -9,7 +9,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer scrapes"
           runbook: |
-            Run `coronet cluster status` against another node: has a replica taken over?
+            Run `coronet cluster status NODE` against another node: has a replica taken over?
             If the process is gone, read the end of its log and start it again.
             If /healthz answers but /metrics gives 503, one core is blocked; look at SLOWLOG GET afterwards.
 
@@ -20,8 +20,8 @@ groups:
         annotations:
           summary: "{{ $value }} hash slots have no reachable primary"
           runbook: |
-            Requests for these slots fail. `coronet cluster status` names the node.
-            Restart it, or run CLUSTER FAILOVER FORCE on its replica.
+            Requests for these slots fail. `coronet cluster status NODE` names the node.
+            Restart it. Only if it is gone for good, run CLUSTER FAILOVER FORCE on its replica: the shard then keeps only what that replica has.
             If only some nodes report this, they are cut off from the others: check the cluster bus port.
 
       # These two cover every condition of INFO health. Loading is left out, since a large node takes minutes at each start.
@@ -32,7 +32,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses requests: {{ $labels.condition }}"
           runbook: |
-            INFO health on the node, its status page and `coronet cluster check` give the cause and the remedy.
+            INFO health on the node, its status page and `coronet cluster check NODE` give the cause and the remedy.
 
       - alert: CoronetAtRisk
         expr: coronet_health_condition == 1 or coronet_health_condition{condition="data_not_loaded"}
@@ -41,7 +41,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not ready for a failover or restart: {{ $labels.condition }}"
           runbook: |
-            INFO health on the node, its status page and `coronet cluster check` give the cause and the remedy.
+            INFO health on the node, its status page and `coronet cluster check NODE` give the cause and the remedy.
 
       - alert: CoronetSettingsDiffer
         expr: count by (cluster) (count_values by (cluster) ("digest", coronet_shared_settings_digest and coronet_cluster_up)) > 1
@@ -50,8 +50,8 @@ groups:
         annotations:
           summary: "The members of the cluster differ in settings"
           runbook: |
-            A failover would change how the cluster behaves. `coronet cluster check` names the settings and the nodes.
-            Set them alike with `coronet cluster config set`.
+            A failover would change how the cluster behaves. `coronet cluster check NODE` names the settings and the nodes.
+            Set them alike with `coronet cluster config set NODE NAME VALUE`.
 
       - alert: CoronetVersionsDiffer
         expr: count by (cluster) (count by (cluster, version) (coronet_version_info and ignoring (version) coronet_cluster_up)) > 1
@@ -60,7 +60,7 @@ groups:
         annotations:
           summary: "The members of the cluster run {{ $value }} versions"
           runbook: |
-            Finish the upgrade with `coronet cluster restart`. `coronet cluster check` names the nodes.
+            Finish the upgrade with `coronet cluster restart NODE --command COMMAND`. `coronet cluster check NODE` names the nodes.
 
       - alert: CoronetSaveFailed
         expr: coronet_rdb_last_save_ok * coronet_aof_last_write_ok * coronet_aof_last_rewrite_ok == 0
@@ -71,7 +71,7 @@ groups:
           runbook: |
             The node may be refusing writes, and a restart would lose recent data.
             Its log names the file and the error. Check the free space and the permissions of `dir`.
-            Then run BGSAVE or BGREWRITEAOF, and check INFO persistence.
+            Writes to the AOF then resume by themselves. Repeat a failed BGSAVE or BGREWRITEAOF, and check INFO persistence.
 
       # A standalone node counts only if it has had a replica within a day.
       - alert: CoronetPrimaryWithoutReplica
@@ -88,7 +88,7 @@ groups:
           runbook: |
             Nothing can take over if this node fails. After a failover, restart the old primary: it returns as a replica.
             On a replica that is running, INFO replication gives the cause in master_link_last_error.
-            For a lost host, use `coronet cluster replace`.
+            For a lost host, use `coronet cluster replace DEAD NEW --via NODE`.
 
       - alert: CoronetReplicationLag
         expr: coronet_replica_lag_seconds > 0.1 and coronet_replica_online == 1

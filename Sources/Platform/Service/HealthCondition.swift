@@ -40,20 +40,31 @@ package enum HealthCondition: String, CaseIterable, Sendable {
         (.versionsDiffer, "coronet_version", "members differ in version"),
         (
             .settingsDiffer, "shared_settings_digest",
-            "members differ in settings, which `coronet cluster check` names"
+            "members differ in settings, which `coronet cluster check NODE` names"
         ),
     ]
 
-    /// The tools show it as the node's state, which they know of Redis members too.
+    /// Ends every message that advises FORCE or TAKEOVER. A replica that has restarted may be empty, and its old primary would copy it.
+    package static let forcedFailoverRisk = "the shard then keeps only what that replica has"
+
+    /// Of a replica whose `master_link_down_since_seconds` is -1.
+    package static func neverSynced(staysReplica: Bool) -> String {
+        "has not synced since it started or became a replica, so it may lack keys"
+            + (staysReplica ? " and does not take over by itself" : "")
+    }
+
+    /// `check` and `status` describe it themselves, with what the other members say, and for Redis members too.
     package var isState: Bool { self == .loading || self == .clusterDown || self == .primaryLinkDown }
 
     package var remedy: String {
         switch self {
         case .loading: "wait; INFO persistence shows the progress"
-        case .clusterDown: "start the missing primaries, or run CLUSTER FAILOVER FORCE on their replicas"
+        case .clusterDown:
+            "start any missing primaries, which `coronet cluster check NODE` names; force a failover to a replica only if its primary is gone for good, because \(Self.forcedFailoverRisk)"
         case .primaryLinkDown: "unless a sync is under way, read master_link_last_error in INFO replication"
         case .saveFailed: "fix the cause that the log names, usually a full disk, and run BGSAVE"
-        case .aofFailed: "fix the cause that the log names, usually a full disk, and run BGREWRITEAOF"
+        case .aofFailed:
+            "fix the cause that the log names, usually a full disk; refused writes then resume by themselves, and only a failed rewrite needs BGREWRITEAOF"
         case .diskLow: "free some space, or enlarge the disk"
         case .directoryUnusable: "restore the directory, its permissions or its mount"
         case .memoryFull: "raise maxmemory, delete keys, or choose an allkeys maxmemory-policy"
@@ -68,8 +79,8 @@ package enum HealthCondition: String, CaseIterable, Sendable {
             "apply the file's values with CONFIG SET or a restart, or keep the running ones with CONFIG REWRITE; the command line overrides the file"
         case .unsavedUsers:
             "run ACL LOAD to apply the ACL file, or ACL SAVE or CONFIG REWRITE to keep the running users"
-        case .settingsDiffer: "set them alike with `coronet cluster config set`"
-        case .versionsDiffer: "finish the upgrade with `coronet cluster restart`"
+        case .settingsDiffer: "set them alike with `coronet cluster config set NODE NAME VALUE`"
+        case .versionsDiffer: "finish the upgrade with `coronet cluster restart NODE --command COMMAND`"
         case .usersDiffer: "give all members the same ACL file or user lines"
         case .functionsDiffer: "run FUNCTION LOAD REPLACE on every primary"
         }

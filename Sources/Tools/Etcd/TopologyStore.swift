@@ -32,7 +32,7 @@ package final class TopologyStore {
         if let snapshot = seen.take() { try key.waitForChange(since: snapshot) }
         seen = try key.read()
         guard let value = seen?.value else {
-            throw EtcdError("etcd has no key \(name); run coronet cluster publish")
+            throw EtcdError("etcd has no key \(name); run coronet cluster publish NODE --etcd URL")
         }
         return try decode(value)
     }

@@ -178,8 +178,10 @@ struct ClusterCheckCommand: ParsableCommand {
     @OptionGroup var login: ClusterLogin
 
     func run() throws {
-        let check = ClusterCommand.perform { try ClusterCheck(asking: node, client: login.client) }
+        let check = ClusterCommand.perform {
+            try ClusterCheck(asking: node, isStrict: strict, client: login.client)
+        }
         for line in check.lines { Terminal.say(line) }
-        if !check.hasPassed || strict && check.hasWarnings { throw ExitCode.failure }
+        if !check.hasPassed { throw ExitCode.failure }
     }
 }

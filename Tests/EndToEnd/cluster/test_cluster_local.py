@@ -163,5 +163,7 @@ def test_bad_options_and_busy_ports_create_nothing(scratch):
         assert message in admin(*common, *arguments, status=1)
     for busy in (port + 5, port + BUS_OFFSET):
         with socket.create_server(("127.0.0.1", busy)):
-            assert f"127.0.0.1:{busy}: Address already in use" in admin(*common, status=1)
+            output = admin(*common, status=1)
+            assert f"127.0.0.1:{busy}: Address already in use" in output
+            assert (f"the bus port of 127.0.0.1:{port}" in output) == (busy == port + BUS_OFFSET)
     assert not list(scratch.iterdir())

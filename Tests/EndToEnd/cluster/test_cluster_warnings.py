@@ -19,7 +19,7 @@ def test_a_zone_risk_after_a_failover_is_reported_and_mended(cluster):
     eventually(lambda: first.myself().primary, "no failover")
     cluster.settle()
     for output in (admin("status", first.endpoint), admin("check", first.endpoint), admin("check", first.endpoint, "--strict", status=1)):
-        assert risk in output and "rebalance --by zone" in output
+        assert risk in output and f"`coronet cluster rebalance {first} --by zone`" in output
     output = admin("rebalance", first.endpoint, "--by", "zone", "--yes")
     assert f"Hand over from {replica} to {first}" in output and risk not in output
     assert replica.myself().primary == first.id

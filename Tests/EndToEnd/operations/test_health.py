@@ -5,12 +5,13 @@ import datetime
 import json
 import os
 import re
+import socket
 import subprocess
 
 import pytest
 
 from support import settings, tls
-from support.cluster import admin
+from support.cluster import admin, eventually
 from support.configured import FileNode
 from support.freezing import frozen
 from support.metrics import Port
@@ -80,11 +81,84 @@ def test_all_tools_show_the_same_conditions(cluster):
     admin("check", well.endpoint, "--strict")
 
 
+def test_a_shard_that_dies_and_whose_replica_returns_empty(cluster):
+    port = Port()
+    lost, seed, _, replica = cluster.add(cores=1), cluster.add({"metrics-port": port.number}, cores=1), *cluster.start(2, cores=1)
+    cluster.form(primaries=3)
+    key = next(lost.keys())
+    lost.run("SET", key, "kept")
+    lost.run("SAVE")
+    replica.kill()
+    lost.kill()
+    eventually(lambda: all("fail" in node.view()[dead.id].flags for node in cluster.live for dead in (lost, replica)), "not failed")
+    for node in cluster.live:
+        reports(node, "cluster_down", 2, "keeps only what that replica has")
+    message = conditions(seed.info("health"))["cluster_down"].split("message=")[1]
+    check, status, screen = admin("check", seed.endpoint, status=1), admin("status", seed.endpoint, status=1), top(seed)
+    assert ", 0 of 16384 slots served" in status and ", 0 of 16384 slots served" in screen
+    assert " ".join(screen.split()).count(f" and 1 more: {message}") == 1
+    assert [each["message"] for each in json.loads(port.get("/status.json").text)["findings"]] == [message]
+    for output in (check, status):
+        assert f"Problem: the shard of {lost} (5461 slots) has no live node; start {lost}, then {replica};" in output
+        assert output.count("the cluster as down") == output.count("Connection refused") == 1 and "share by weight" not in output
+
+    for snapshot in replica.directory.glob("*.rdb"):
+        snapshot.unlink()
+    replica.start()
+    never = "has not synced since it started or became a replica, so it may lack keys and does not take over by itself"
+    reports(replica, "primary_link_down", 1, never)
+    eventually(lambda: not seed.view()[replica.id].flags & {"fail", "fail?"}, "the replica is still failed")
+    check = admin("check", seed.endpoint, status=1)
+    assert f"FORCE to one: the shard then keeps only what that replica has (replica {replica} has 0 keys and has not synced)" in check
+    assert never in check and never in " ".join(top(seed).split())
+    assert "keeps only what this replica has" in replica.ask("CLUSTER", "FAILOVER")
+    spare = cluster.add(cores=1)
+    assert "keeps only what that replica has" in admin("replace", lost.endpoint, spare.endpoint, "--via", seed.endpoint, status=1)
+    lost.start()
+    eventually(lambda: lost.ask("GET", key) == b"kept", "following the advice did not bring the key back")
+
+
+def test_a_stale_masterauth_is_a_warning_and_then_the_reason_of_a_problem(cluster):
+    primary, replica = cluster.start(2, {**STEADY, "requirepass": "secret", "masterauth": "secret"}, cores=1)
+    cluster.form(primaries=1)
+    login = {"REDISCLI_AUTH": "secret"}
+    replica.run("CONFIG", "SET", "masterauth", "stale")
+    assert admin("check", primary.endpoint, environment=login).splitlines()[-1].startswith("OK")
+    output = admin("check", primary.endpoint, "--strict", status=1, environment=login)
+    assert re.search(r"Found \d warnings?, and --strict allows none.\n$", output)
+    primary.run("CLIENT", "KILL", "TYPE", "replica")
+    reports(replica, "primary_link_down", 1, "refuses its masteruser and masterauth with WRONGPASS")
+    output = admin("check", primary.endpoint, status=1, environment=login)
+    assert re.search(rf"Problem: {replica} is not in sync with its primary \(.*WRONGPASS", output) and "has not synced" not in output
+
+
+def messages():
+    """The lines of the program and of the alert rules that hold text for the operator."""
+    lines = [line for path in (settings.ROOT / "Sources").rglob("*.swift") for line in path.read_text().splitlines() if '"' in line]
+    alerts = (settings.ROOT / "tuning/monitoring/alerts.yml").read_text().splitlines()
+    return [line for line in lines if not line.lstrip().startswith("//")] + alerts
+
+
+def test_advice_to_force_a_failover_names_its_risk():
+    advice = [line for line in messages() if re.search(r"FAILOVER (FORCE|TAKEOVER|\\\()|force a failover", line)]
+    assert len(advice) >= 5 and [line for line in advice if not re.search("forcedFailoverRisk|keeps only what", line)] == []
+
+
+def test_suggested_commands_have_all_their_arguments():
+    commands = {command for line in messages() for command in re.findall("`coronet cluster (?!local)([^`]+)`", line)}
+    assert len(commands) >= 8
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        address = f"127.0.0.1:{closed.getsockname()[1]}"
+        for command in {re.sub(r"\\\(.*?\)|NODE|NEW|DEAD", address, each).replace("COMMAND", "true{port}") for each in commands}:
+            assert "Connection refused" in admin(*command.split(), status=1), command
+
+
 def test_a_full_disk(start, tmp_path):
     with small_disk(tmp_path / "disk") as disk:
         node = start({"dir": disk, "save": "3600 1"})
         ask(node, "SET", "large", os.urandom(2 << 20))
-        reports(node, "disk_low", 1)
+        reports(node, "disk_low", 1, "MB; free some space")
         ask(node, "BGSAVE")
         reports(node, "save_failed", 2, "MISCONF")
         ask(node, "CONFIG", "SET", "stop-writes-on-bgsave-error", "no")
@@ -102,6 +176,7 @@ def test_an_aof_that_cannot_grow(start, tmp_path):
         with node.connect() as writer:
             writer.send(b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$400000\r\n" + bytes(400_000) + b"\r\n")
             reports(node, "aof_failed", 2, "MISCONF")
+            reports(node, "aof_failed", 2, "resume by themselves")
             (disk / "other").unlink()
             reports(node, "aof_failed", 0)
 
@@ -155,7 +230,7 @@ def test_replicas(start):
     ask(replica, "ACL", "SETUSER", "copier", "+psync", "+replconf")
     reports(replica, "node_login_fails", 0)
     ask(replica, "CONFIG", "SET", "masterauth", "stale")
-    reports(replica, "node_login_fails", 1, "is refused")
+    reports(replica, "node_login_fails", 1, "match none of its own users")
     ask(replica, "REPLICAOF", "127.0.0.1", free_port())
     reports(replica, "primary_link_down", 1)
 

@@ -39,9 +39,7 @@ struct NodeHealth {
         case .loading: report.cores.contains(where: \.isLoading) ? (true, "it is loading its data") : nil
         case .clusterDown:
             report.cores.first?.cluster?.isUp == false ? (true, "it sees the cluster as down") : nil
-        case .primaryLinkDown:
-            isPrimary || report.features.primaryLink == .up
-                ? nil : (!settings.replication.servesStaleData, "it is not in sync with its primary")
+        case .primaryLinkDown: linkFailure
         case .saveFailed: saveFailure
         case .aofFailed: aofFailure
         case .diskLow: diskShortage
@@ -89,7 +87,7 @@ struct NodeHealth {
         guard writesFiles, let free = probe.freeBytes, free < needed else { return nil }
         return (
             false,
-            "its disk has \(FixedText.human(free)) free, and its next files may need \(FixedText.human(needed))"
+            "its disk has \(FixedText.size(free)) free, and its next files may need \(FixedText.size(needed))"
         )
     }
 
@@ -108,16 +106,16 @@ struct NodeHealth {
         let hasRefused = report.cores.contains { $0.lackedRoomMillisAgo ?? .max < Self.refusalMillis }
         guard !canEvict || hasRefused, Self.isNear(used, limit) else { return nil }
         let cause =
-            "it uses \(FixedText.human(used)) of maxmemory \(FixedText.human(limit)) and can evict nothing"
+            "it uses \(FixedText.size(used)) of maxmemory \(FixedText.size(limit)) and can evict nothing"
         let refuses = isPrimary && (used >= limit || hasRefused)
         return (refuses, cause + (refuses ? ", so it refuses writes with OOM" : ""))
     }
 
     private var overcommitment: Outcome {
         let limit = min(report.facts.machineBytes, Int(clamping: probe.memoryLimitBytes ?? .max))
-        let available = "the \(FixedText.human(limit)) that its machine or container has"
+        let available = "the \(FixedText.size(limit)) that its machine or container has"
         if Self.isNear(report.facts.residentBytes, limit) {
-            return (false, "it takes \(FixedText.human(report.facts.residentBytes)) of \(available)")
+            return (false, "it takes \(FixedText.size(report.facts.residentBytes)) of \(available)")
         }
         return limit > 0 && settings.maxMemoryBytes > limit ? (false, "maxmemory is above \(available)") : nil
     }
@@ -137,6 +135,24 @@ struct NodeHealth {
                 let pairs = line.value.split(separator: ",").map { $0.split(separator: "=", maxSplits: 1) }
                 return Dictionary(pairs.filter { $0.count == 2 }.map { ($0[0], $0[1]) }) { $1 }
             }
+    }
+
+    private var linkFailure: Outcome {
+        guard !isPrimary, report.features.primaryLink != .up else { return nil }
+        let fields = report.features.replication
+        var cause = "it is not in sync with its primary"
+        // Only the code, since the error may name a path or quote the peer.
+        let words = (fields["master_link_last_error"] ?? "").split { !$0.isLetter }
+        if report.features.primaryLink != .syncing,
+            let code = ["WRONGPASS", "NOAUTH", "NOPERM"].first(where: { words.contains($0[...]) })
+        {
+            cause += ", which refuses its masteruser and masterauth with \(code)"
+        }
+        if fields["master_link_down_since_seconds"] == "-1" {
+            let staysReplica = settings.cluster.isOn && settings.cluster.replicaValidityFactor != 0
+            cause += "; it \(HealthCondition.neverSynced(staysReplica: staysReplica))"
+        }
+        return (!settings.replication.servesStaleData, cause)
     }
 
     private var replicaShortage: Outcome {
@@ -181,11 +197,11 @@ struct NodeHealth {
                 name: Array((login.user.isEmpty ? "default" : login.user).utf8),
                 password: Array(login.password.utf8))
         if let user, user.mayRun(CommandID.psync), user.mayRun(CommandID.replconf) { return nil }
-        let fault = user == nil ? "is refused" : "may not run PSYNC and REPLCONF"
-        return (
-            false,
-            "its login to other nodes \(fault) by its own users, so its next link to a node with the same users fails"
-        )
+        let fault =
+            user == nil
+            ? "its masteruser and masterauth match none of its own users"
+            : "its masteruser may not run PSYNC and REPLCONF"
+        return (false, "\(fault), so new replication links will fail")
     }
 
     // MARK: Files

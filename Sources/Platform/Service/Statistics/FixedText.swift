@@ -32,6 +32,15 @@ package enum FixedText {
         return decimals(size, 2) + "P"
     }
 
+    /// For messages: `512B`, `1.5KB`, `256MB`, in powers of 1024.
+    package static func size(_ bytes: Int) -> String {
+        for (unit, shift) in [("TB", 40), ("GB", 30), ("MB", 20), ("KB", 10)] where bytes >> shift > 0 {
+            let tenths = Int((Double(bytes) * 10 / Double(Int(1) << shift)).rounded())
+            return tenths % 10 == 0 ? "\(tenths / 10)\(unit)" : "\(tenths / 10).\(tenths % 10)\(unit)"
+        }
+        return "\(bytes)B"
+    }
+
     /// A part of a whole, in percent: `57.28%`.
     package static func percent(_ part: Int, of whole: Int) -> String {
         decimals(whole > 0 ? Double(part) * 100 / Double(whole) : 0, 2) + "%"

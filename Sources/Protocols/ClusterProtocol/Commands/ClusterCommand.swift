@@ -185,7 +185,9 @@ extension ClusterMachine {
             return replace(head)
         }
         guard option != nil || !head.hasFailed && head.isConnected else {
-            throw CommandFailure("Master is down or failed, please use CLUSTER FAILOVER FORCE")
+            throw CommandFailure(
+                "Master is down or failed, please use CLUSTER FAILOVER FORCE if it is gone for good; the shard then keeps only what this replica has"
+            )
         }
         beginManualFailover(from: head, isForced: option != nil)
     }

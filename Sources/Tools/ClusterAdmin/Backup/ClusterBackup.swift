@@ -1,6 +1,7 @@
 import Backup
 import Glibc
 import Reactor
+import Service
 
 /// `coronet cluster backup`: downloads a snapshot of each shard, one after the other.
 ///
@@ -77,7 +78,7 @@ package final class ClusterBackup {
             manifest.shards.append(file)
         }
         try directory.finish(manifest)
-        let size = ClusterStatus.size(manifest.shards.reduce(0) { $0 + $1.bytes })
+        let size = FixedText.size(manifest.shards.reduce(0) { $0 + $1.bytes })
         say("Backup complete: \(counted(shards.count, "shard")), \(size) in \(directory.path).")
     }
 
@@ -93,7 +94,7 @@ package final class ClusterBackup {
             do {
                 let download = try directory.download(shard: number)
                 try receive(download, from: source, of: shard) { isLast in
-                    progress("\(title): \(ClusterStatus.size(download.receivedBytes))", isLast)
+                    progress("\(title): \(FixedText.size(download.receivedBytes))", isLast)
                 }
                 return try download.finish(source: "\(source.address)", slots: shard.slots)
             } catch let error as BackupError {

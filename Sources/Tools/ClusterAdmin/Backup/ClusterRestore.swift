@@ -1,5 +1,6 @@
 import Backup
 import Reactor
+import Service
 import Wire
 
 /// `coronet cluster restore`: writes the keys of a backup to whichever primaries own their slots. Making one reads every file to its
@@ -42,7 +43,7 @@ package struct ClusterRestore {
                 continue
             }
             warnings.append(
-                "\(shard.primary.address) needs about \(ClusterStatus.size(needed)) and has maxmemory \(ClusterStatus.size(limit)), so it will evict keys or refuse them"
+                "\(shard.primary.address) needs about \(FixedText.size(needed)) and has maxmemory \(FixedText.size(limit)), so it will evict keys or refuse them"
             )
         }
         let age = max(0, SystemClock.wallNanos / 1_000_000_000 - max(0, manifest.createdSeconds))

@@ -1,3 +1,4 @@
+import Service
 import Wire
 
 /// A primary with its slots and replicas, at a time when no slot of the cluster is changing its owner.
@@ -15,7 +16,9 @@ struct ShardState {
         }
         try survey.requireAllOwners()
         guard survey.unfinished.isEmpty else {
-            throw AdminError("slots are moving; `coronet cluster rebalance` finishes a move that has stopped")
+            throw AdminError(
+                "slots are moving; `coronet cluster rebalance \(survey.status.askedNode)` finishes a move that has stopped"
+            )
         }
         let primaries = survey.primaries.filter { !$0.member.slots.isEmpty }
         for node in primaries {
@@ -65,7 +68,7 @@ extension AdminClient {
             let behind =
                 (NodeState.count(goal["master_repl_offset"]) ?? 0)
                 - (NodeState.count(own["slave_repl_offset"]) ?? 0)
-            return behind > 0 ? "it is \(ClusterStatus.size(behind)) behind" : nil
+            return behind > 0 ? "it is \(FixedText.size(behind)) behind" : nil
         }
     }
 }

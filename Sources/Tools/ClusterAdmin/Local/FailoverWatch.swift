@@ -1,4 +1,5 @@
 import Reactor
+import Service
 
 /// Follows the slots of a node that has ended until another node owns them. Pure.
 struct FailoverWatch {
@@ -31,7 +32,7 @@ struct FailoverWatch {
             }
             if view.members.count(where: { !$0.slots.isEmpty }) < 3 {
                 return
-                    "Automatic failover needs 3 primaries; run CLUSTER FAILOVER TAKEOVER on a replica first."
+                    "Automatic failover needs 3 primaries; run CLUSTER FAILOVER TAKEOVER on a replica first; \(HealthCondition.forcedFailoverRisk)."
             }
         }
         guard tenths >= Self.patienceSeconds * 10 else { return nil }

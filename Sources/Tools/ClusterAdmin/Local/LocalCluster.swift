@@ -10,6 +10,8 @@ package final class LocalCluster {
     private struct Interrupted: Error {}
 
     private static let timeoutSeconds = 120
+    /// Where Linux's default `ip_local_port_range` begins.
+    private static let ephemeralPortMin: UInt16 = 32768
 
     private let options: LocalOptions
     private let directory: LocalDirectory
@@ -56,7 +58,12 @@ package final class LocalCluster {
                     close(try Listener.tcp(host: node.host, port: port, reusePort: false))
                 } catch {
                     let advice = stored == nil ? "choose another --port" : "is this cluster already running?"
-                    throw AdminError("\(error); \(advice)")
+                    let role = port == node.port ? "" : " (the bus port of \(node))"
+                    let hint =
+                        port < Self.ephemeralPortMin
+                        ? ""
+                        : "\nAn outgoing connection can also hold a port from \(Self.ephemeralPortMin) up, until a minute after it closes."
+                    throw AdminError("\(error)\(role); \(advice)\(hint)")
                 }
             }
         }
@@ -125,7 +132,7 @@ package final class LocalCluster {
             [$0.label, $0.role, $0.slotsText, $0.state?.info["process_id"] ?? "-"]
         }
         let bytes = Int(settings["maxmemory"]) ?? 0
-        let limit = bytes > 0 ? ClusterStatus.size(bytes) : "unlimited"
+        let limit = bytes > 0 ? FixedText.size(bytes) : "unlimited"
         let isKept = options.directory != nil && (settings["save"] != "" || settings["appendonly"] == "yes")
         let environment = layout.hasPassword ? "REDISCLI_AUTH=PASSWORD " : ""
         let files = options.tlsFiles.map { " \($0.option) \(Self.shellWord($0.path))" }.joined()

@@ -12,7 +12,8 @@ struct NodeState {
     var keyCount: Int { Self.count(Self.parts(of: info["db0"] ?? "")["keys"]) ?? 0 }
     var isClusterUp: Bool { info["cluster_state"] == "ok" }
     var isLinkUp: Bool { info["master_link_status"] == "up" }
-    /// Without those that its state shows.
+    var hasNeverSynced: Bool { info["master_link_down_since_seconds"] == "-1" }
+    /// Without those that `ClusterStatus.problems` describes.
     var findings: [HealthFinding] { HealthFinding.all(in: info).filter { !$0.isState } }
 
     func number(_ field: String) -> Int? { Self.count(info[field]) }
@@ -56,7 +57,7 @@ extension AdminClient {
         let settings = try settings(
             [
                 "cluster-enabled", "availability-zone", "cluster-weight", "cluster-stripe-width",
-                "cluster-announce-ip",
+                "cluster-announce-ip", "cluster-replica-validity-factor",
             ] + HealthCondition.sharedDirectives,
             of: node)
         guard info["cluster_enabled"] == "1", settings?["cluster-enabled"] != "no" else {

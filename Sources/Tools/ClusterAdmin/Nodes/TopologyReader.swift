@@ -97,7 +97,9 @@ package final class TopologyReader {
         let state = NodeState.fields(of: try client.run(["CLUSTER", "INFO"], on: address))
         let view = try client.view(from: address)
         guard view.members.contains(where: { !$0.slots.isEmpty }) else {
-            throw AdminError("\(address): no slots are assigned; run coronet cluster create")
+            throw AdminError(
+                "\(address): no slots are assigned; run coronet cluster create with the addresses of all nodes"
+            )
         }
         let cores = try corePorts.first.map {
             try client.view(from: NodeAddress(host: address.host, port: $0))

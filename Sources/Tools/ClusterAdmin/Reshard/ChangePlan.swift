@@ -1,4 +1,5 @@
 import Glibc
+import Service
 import Wire
 
 /// What `coronet cluster add | remove | rebalance | replace` will do. Making a plan changes nothing, and leaves out the steps that
@@ -70,7 +71,7 @@ package struct ChangePlan {
         if survey.status.entries.count == 1, entry.member.slots.isEmpty { return }
         guard entry.state != nil || entry.member.slots.isEmpty else {
             throw AdminError(
-                "\(name) owns slots and does not answer; wait for a failover, or use `coronet cluster replace`"
+                "\(name) owns slots and does not answer; wait for a failover, or use `coronet cluster replace \(name) NEW --via \(survey.status.askedNode)`"
             )
         }
         if !entry.member.slots.isEmpty
@@ -101,7 +102,8 @@ package struct ChangePlan {
         let primaries = survey.primaries
         if measure == .zone {
             guard survey.unfinished.isEmpty else {
-                throw AdminError("slots are moving; `coronet cluster rebalance` without --by finishes that")
+                throw AdminError(
+                    "slots are moving; `coronet cluster rebalance \(member)` without --by finishes that")
             }
             let better = survey.betterPrimaries
             steps = primaries.compactMap { old in better[old.id].map { .handOver(from: old, to: $0) } }
@@ -125,16 +127,22 @@ package struct ChangePlan {
             throw AdminError(
                 member == nil
                     ? "\(address) does not know \(name); name a working member with --via"
-                    : "\(name) is not a member; `coronet cluster status` lists addresses and IDs")
+                    : "\(name) is not a member; `coronet cluster status \(survey.status.askedNode)` lists addresses and IDs"
+            )
         }
         guard entry.state == nil else {
-            throw AdminError("\(name) still answers; use `coronet cluster add`, then `remove`")
+            throw AdminError(
+                "\(name) still answers; use `coronet cluster add \(address) \(entry.member.address)`, then `coronet cluster remove \(entry.member.address)`"
+            )
         }
         let (dead, new) = (entry.member, try admit(address))
         if !dead.slots.isEmpty {
             if let replica = survey.replicas(of: dead.id).first {
                 throw AdminError(
-                    "\(replica.address) is a replica of \(name); wait for the failover, or send it CLUSTER FAILOVER TAKEOVER"
+                    "\(replica.address) is a replica of \(name), and has \(counted(replica.state.keyCount, "key"))"
+                        + (replica.state.hasNeverSynced
+                            ? "; it has not synced, so start \(name) if you can" : "; wait for the failover")
+                        + ", or send the replica CLUSTER FAILOVER TAKEOVER: \(HealthCondition.forcedFailoverRisk)"
                 )
             }
             // One of two primaries is no majority, so it can only suspect the other.

@@ -4,9 +4,12 @@ import Wire
 package struct ClusterCheck {
     private var problems: [String]
     private let warnings: [String]
+    /// A warning fails the check too.
+    private let isStrict: Bool
     private var notes: [String] = []
 
-    package init(asking member: NodeAddress, client: AdminClient) throws {
+    package init(asking member: NodeAddress, isStrict: Bool, client: AdminClient) throws {
+        self.isStrict = isStrict
         let survey = try ClusterSurvey(asking: member, client: client)
         let (owners, primaries) = (survey.owners, survey.primaries)
         let totalWeight = primaries.reduce(0) { $0 + $1.capacity.weight }
@@ -30,7 +33,8 @@ package struct ClusterCheck {
                     "\(node.address) holds \(counted(strays, "key")) in slots that it does not own")
             }
             let (owned, share) = (node.member.slotCount, Slot.count * node.capacity.weight / totalWeight)
-            if abs(owned - share) > max(node.capacity.stripeWidth, share / 20) {
+            // The weight of an owner that does not answer is unknown.
+            if status.hasAllOwners, abs(owned - share) > max(node.capacity.stripeWidth, share / 20) {
                 notes.append(
                     "\(node.address) owns \(counted(owned, "slot")); its share by weight is \(share)")
             }
@@ -40,14 +44,15 @@ package struct ClusterCheck {
         }
     }
 
-    package var hasPassed: Bool { problems.isEmpty }
-    package var hasWarnings: Bool { !warnings.isEmpty }
+    package var hasPassed: Bool { problems.isEmpty && (!isStrict || warnings.isEmpty) }
 
     package var lines: [String] {
         let verdict =
             hasPassed
             ? "OK: all nodes agree, and every slot has one owner."
-            : "Found \(counted(problems.count, "problem"))."
+            : problems.isEmpty
+                ? "Found \(counted(warnings.count, "warning")), and --strict allows none."
+                : "Found \(counted(problems.count, "problem"))."
         return notes.map { "Note: \($0)" } + warnings.map { "Warning: \($0)" }
             + problems.map { "Problem: \($0)" } + [verdict]
     }

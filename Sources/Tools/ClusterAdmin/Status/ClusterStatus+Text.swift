@@ -37,7 +37,7 @@ extension ClusterStatus {
     private static func memory(_ state: NodeState) -> String? {
         guard let used = state.number("used_memory") else { return nil }
         let limit = state.number("maxmemory") ?? 0
-        return limit > 0 ? "\(size(used))/\(size(limit))" : size(used)
+        return FixedText.size(used) + (limit > 0 ? "/\(FixedText.size(limit))" : "")
     }
 
     /// What the replica has not acknowledged, as its primary reports it. Only Coronet reports a time.
@@ -53,17 +53,8 @@ extension ClusterStatus {
         guard let applied = NodeState.count(link?["offset"]) ?? state.number("slave_repl_offset") else {
             return nil
         }
-        let bytes = Self.size(max(0, written - applied))
+        let bytes = FixedText.size(max(0, written - applied))
         return NodeState.count(link?["lag_ms"]).map { "\(bytes)/\($0)ms" } ?? bytes
-    }
-
-    /// `512B`, `1.5KB`, `256MB`, in powers of 1024.
-    static func size(_ bytes: Int) -> String {
-        for (unit, shift) in [("TB", 40), ("GB", 30), ("MB", 20), ("KB", 10)] where bytes >> shift > 0 {
-            let tenths = Int((Double(bytes) * 10 / Double(Int(1) << shift)).rounded())
-            return tenths % 10 == 0 ? "\(tenths / 10)\(unit)" : "\(tenths / 10).\(tenths % 10)\(unit)"
-        }
-        return "\(bytes)B"
     }
 }
 

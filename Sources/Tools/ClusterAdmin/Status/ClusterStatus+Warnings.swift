@@ -28,7 +28,7 @@ extension ClusterStatus {
         }
     }
 
-    /// A replica that does not answer protects nothing.
+    /// A replica that does not answer protects nothing. While an owner does not, its zone is unknown and nothing can be moved.
     private var risks: [String] {
         func site(_ entry: Entry) -> ReplicaPlacement.Site {
             ReplicaPlacement.Site(host: entry.member.address.host, zone: entry.state?.zone ?? "")
@@ -38,11 +38,13 @@ extension ClusterStatus {
             return Exposure.Shard(
                 name: "\(primary.member.address)", primary: site(primary), replicas: replicas.map(site))
         }
-        guard shards.contains(where: { !$0.replicas.isEmpty }) else { return [] }
+        guard hasAllOwners, shards.contains(where: { !$0.replicas.isEmpty }) else { return [] }
         let risks = Exposure.warnings(shards).map { TopTable.printable($0.utf8) }
         let better = PrimarySpread.choose(shards.map { [$0.primary] + $0.replicas })
         guard better.contains(where: { $0 > 0 }) else { return risks }
-        return risks + ["the primaries are spread unevenly; run `coronet cluster rebalance --by zone`"]
+        return risks + [
+            "the primaries are spread unevenly; run `coronet cluster rebalance \(askedNode) --by zone`"
+        ]
     }
 }
 

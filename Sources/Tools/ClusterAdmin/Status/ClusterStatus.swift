@@ -9,6 +9,9 @@ package struct ClusterStatus {
         var failure: (any Error)?
 
         var isPrimary: Bool { member.primaryID == nil }
+        var isMarkedFailing: Bool { !member.flags.isDisjoint(with: ["fail", "fail?"]) }
+        /// Neither this program nor the cluster reaches it.
+        var isDead: Bool { state == nil && !(failure is NodeIsLoading) && isMarkedFailing }
     }
 
     let view: ClusterView
@@ -68,25 +71,11 @@ package struct ClusterStatus {
 
     package var servesAllSlots: Bool { servedSlotCount == Slot.count }
 
-    /// Empty for a healthy cluster.
-    var problems: [String] {
-        let unassigned = Slot.count - view.members.reduce(0) { $0 + $1.slotCount }
-        return entries.compactMap(problem)
-            + (unassigned > 0 ? ["no node owns \(counted(unassigned, "slot"))"] : [])
-    }
+    /// Whether every member that owns slots could be read.
+    var hasAllOwners: Bool { entries.allSatisfy { $0.state != nil || $0.member.slots.isEmpty } }
 
-    private func problem(of entry: Entry) -> String? {
-        guard let state = entry.state else { return entry.failure.map { "\($0)" } }
-        let node = entry.member.address
-        if !entry.member.flags.isDisjoint(with: ["fail", "fail?"]) {
-            return "\(node) answers, but is marked as failing"
-        }
-        if !state.view.agrees(with: view) {
-            return "\(node) has a different view of the members, roles or slots"
-        }
-        if !state.isClusterUp { return "\(node) reports the cluster as down" }
-        if !entry.isPrimary && !state.isLinkUp { return "\(node) is not in sync with its primary" }
-        let open = state.view.myself.openSlotCount
-        return open > 0 ? "\(node) is importing or migrating \(counted(open, "slot"))" : nil
+    /// The node that was asked, as the argument of the commands that messages suggest.
+    var askedNode: NodeAddress {
+        (entries.first { $0.member.id == view.myself.id }?.member ?? view.myself).address
     }
 }

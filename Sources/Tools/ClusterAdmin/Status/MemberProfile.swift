@@ -122,7 +122,7 @@ struct MemberProfile {
             return nil
         }
         return difference("maxmemory", profiles) { profile in
-            profile.state.number("maxmemory").map { $0 == 0 ? "no limit" : ClusterStatus.size($0) }
+            profile.state.number("maxmemory").map { $0 == 0 ? "no limit" : FixedText.size($0) }
         }
     }
 

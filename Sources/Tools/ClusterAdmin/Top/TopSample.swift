@@ -51,6 +51,11 @@ extension TopSample {
     init(of node: NodeAddress, client: AdminClient) throws {
         self.init(info: NodeState.fields(of: try client.run(["INFO", "everything"], on: node)))
         guard info["proxy_epoch"] == nil else { return }
+        if isClustered, info["cluster_up"] == nil {
+            // Redis says this only in CLUSTER INFO.
+            let fields = NodeState.fields(of: try client.request(["CLUSTER", "INFO"], on: node).text)
+            info["cluster_up"] = fields["cluster_state"].map { $0 == "ok" ? "1" : "0" }
+        }
         // Without the permission, or while the node loads, these two stay empty.
         calls = Self.calls(in: try client.request(["LATENCY", "HISTOGRAM"], on: node))
         guard info["hot_keys"] != nil, case .array(let rows) = try client.request(["HOTKEYS"], on: node)

@@ -18,6 +18,10 @@ struct TopTable {
 
         var isPrimary: Bool { reading.now?.isPrimary ?? (member?.primaryID == nil) }
         var isFailing: Bool { member?.flags.isDisjoint(with: ["fail", "fail?"]) == false }
+        var acceptsCommands: Bool {
+            guard let info = reading.now?.info else { return false }
+            return !isFailing && info["cluster_up"] != "0" && info["loading"] != "1"
+        }
     }
 
     private static let findingsMax = 6
@@ -62,7 +66,7 @@ struct TopTable {
             return values.isEmpty ? nil : values.reduce(0, +)
         }
         let answering = rows.filter { $0.reading.now != nil }
-        let served = answering.filter { !$0.isFailing }.reduce(0) { $0 + ($1.member?.slotCount ?? 0) }
+        let served = rows.filter(\.acceptsCommands).reduce(0) { $0 + ($1.member?.slotCount ?? 0) }
         var title = "coronet top: \(answering.count) of \(counted(rows.count, "node")) up"
         if !members.isEmpty { title += ", \(served) of \(Slot.count) slots served" }
         let all = rows.map(\.reading)
@@ -123,12 +127,20 @@ struct TopTable {
         return HealthFinding.all(in: info).first.map { $0.isFailing ? "refusing" : "warning" } ?? "ok"
     }
 
-    /// Each condition with its remedy, broken into lines that fit.
+    /// Each condition with its remedy, once for all nodes that have it, broken into lines that fit.
     private func health(_ rows: [Row]) -> [Line] {
-        let findings = rows.flatMap { row in
-            HealthFinding.all(in: row.reading.now?.info ?? [:]).filter { !$0.isState }.map {
-                (row.address, $0)
+        var groups: [(nodes: [NodeAddress], finding: HealthFinding)] = []
+        for row in rows {
+            for finding in HealthFinding.all(in: row.reading.now?.info ?? [:]) {
+                if let index = groups.firstIndex(where: { $0.finding == finding }) {
+                    groups[index].nodes.append(row.address)
+                } else {
+                    groups.append(([row.address], finding))
+                }
             }
+        }
+        let findings = groups.map { nodes, finding in
+            ("\(nodes[0])" + (nodes.count > 1 ? " and \(nodes.count - 1) more" : ""), finding)
         }
         var texts = findings.filter(\.1.isFailing).map { "Problem: \($0): \($1.message)" }
         for (condition, field, cause) in HealthCondition.comparisons

@@ -111,10 +111,19 @@ extension Page {
         }
 
         const findings = node => node.status?.findings ?? [];
+        const isRefusing = node => findings(node).some(each => each.failing);
 
         // What the nodes report, and the values that should be the same on all. Returns them, the failing ones first.
         function drawHealth(nodes, status) {
-          const own = nodes.flatMap(node => findings(node).map(each => ({...each, message: `${node.name}: ${each.message}`})));
+          const groups = new Map();
+          for (const node of nodes) {
+            for (const each of findings(node)) {
+              const key = [each.failing, each.message].join();
+              groups.set(key, {...each, names: [...groups.get(key)?.names ?? [], node.name]});
+            }
+          }
+          const own = [...groups.values()].map(({failing, message, names}) =>
+            ({failing, message: `${names[0]}${names.length > 1 ? ` and ${names.length - 1} more` : ""}: ${message}`}));
           const differing = status.comparisons.filter(mine => mine.value !== null && nodes.some(node =>
             (node.status?.comparisons?.find(each => each.message === mine.message)?.value ?? mine.value) !== mine.value));
           const all = [...own.filter(each => each.failing), ...differing, ...own.filter(each => !each.failing)];
@@ -135,8 +144,8 @@ extension Page {
               : node.metricsPort ? html("a", {href: pageOf(node)}, node.name) : node.name;
             return shown([
               [dot(node.color, role), name], role,
-              node.failing ? span("bad", "failing") : problem ? span("warn", problem)
-                : findings(node).some(each => each.failing) ? span("bad", "refusing")
+              node.failing ? span("bad", "failing") : problem ? span(isRefusing(node) ? "bad" : "warn", problem)
+                : isRefusing(node) ? span("bad", "refusing")
                 : findings(node).length ? span("warn", "warning") : span("good", "ok"),
               node.primary ? "–" : whole(slotCount(node.slots)), count(node.value("keys")),
               count(node.rate("commands_total")), percent(hitRate([node])), micros(p99([node])),
@@ -207,7 +216,12 @@ extension Page {
             ({slots, name: `core ${core}`, color: COLORS[core % COLORS.length]}));
           const owners = isCluster ? nodes.filter(node => node.slots.length) : cores;
           const noun = isCluster ? ["primary", "primaries"] : ["core", "cores"];
-          const served = drawRing(owners, drawMigrations(nodes), `by ${owners.length} ${noun[+(owners.length !== 1)]}`);
+          const slotsOf = list => slotCount(list.flatMap(owner => owner.slots));
+          const live = owners.filter(owner => !owner.failing), uncovered = SLOTS - slotsOf(live);
+          // An owner that sees the cluster as down serves nothing. This node's view stands in for one that cannot be read.
+          const serving = live.filter(owner => (owner.status ?? status).metrics.cluster_up !== 0);
+          const share = serving.length < owners.length ? `${serving.length} of ${owners.length}` : owners.length;
+          drawRing(owners, drawMigrations(nodes), slotsOf(serving), `by ${share} ${noun[+(owners.length !== 1)]}`);
           drawNodes(nodes, status.proxy);
           charts ??= status.proxy ? proxyCharts() : nodeCharts();
           for (const chart of charts) chart.add(status.proxy ? [self] : nodes);
@@ -220,8 +234,9 @@ extension Page {
           document.title = `Coronet ${name}`;
           const failing = nodes.filter(node => node.failing).length;
           const conditions = drawHealth(nodes, status);
-          if (served < SLOTS) showState("bad", `${whole(SLOTS - served)} slots uncovered`);
-          else if (status.notReady) showState("warn", `Not ready: ${status.notReady}`);
+          const down = status.metrics.cluster_up === 0 ? "Cluster down: " : "";
+          if (uncovered) showState("bad", `${down}${whole(uncovered)} slots uncovered`);
+          else if (status.notReady) showState(isRefusing(self) ? "bad" : "warn", `Not ready: ${status.notReady}`);
           else if (failing) showState("warn", `${failing} of ${nodes.length} nodes failing`);
           else if (conditions[0]?.failing) showState("bad", "Refusing requests");
           else if (conditions.length) showState("warn", `${conditions.length} warning${conditions.length > 1 ? "s" : ""}`);

@@ -68,7 +68,7 @@ extension Page {
         }
 
         // Outside, the owner of each slot; inside, each owner's share.
-        function drawRing(owners, moves, caption) {
+        function drawRing(owners, moves, served, caption) {
           const stroke = owner => owner.failing ? "#d6404d" : owner.color;
           let start = 0;
           const shares = owners.map(owner => {
@@ -76,7 +76,6 @@ extension Page {
             start += slotCount(owner.slots);
             return svg("path", {class: "share", d: arcs([[first + gap / 2, start - 1 - gap / 2]], 83), stroke: stroke(owner)});
           });
-          const served = slotCount(owners.filter(owner => !owner.failing).flatMap(owner => owner.slots));
           const parts = [
             svg("circle", {r: 106}), ...shares,
             ...owners.map(owner => svg(
@@ -91,7 +90,6 @@ extension Page {
           if (old.length !== parts.length || parts.some((part, index) => !part.isEqualNode(old[index]))) {
             $("ring").replaceChildren(...parts);
           }
-          return served;
         }
 
         // The last minute of one figure.

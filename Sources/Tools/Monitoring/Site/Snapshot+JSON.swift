@@ -28,7 +28,7 @@ extension Snapshot {
                 "state": .text(move.state), "keys": .integer(move.keysSent),
             ])
         }
-        let findings = fields.findings.filter { !$0.isState }.map {
+        let findings = fields.findings.map {
             JSON.object(["failing": .flag($0.isFailing), "message": .text($0.message)])
         }
         let comparisons = HealthCondition.comparisons.map { condition, field, cause in
