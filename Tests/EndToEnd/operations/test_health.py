@@ -111,7 +111,7 @@ def test_a_shard_that_dies_and_whose_replica_returns_empty(cluster):
     check = admin("check", seed.endpoint, status=1)
     assert f"FORCE to one: the shard then keeps only what that replica has (replica {replica} has 0 keys and has not synced)" in check
     assert never in check and never in " ".join(top(seed).split())
-    assert "keeps only what this replica has" in replica.ask("CLUSTER", "FAILOVER")
+    assert replica.ask("CLUSTER", "FAILOVER") == "ERR Master is down or failed, please use CLUSTER FAILOVER FORCE"
     spare = cluster.add(cores=1)
     assert "keeps only what that replica has" in admin("replace", lost.endpoint, spare.endpoint, "--via", seed.endpoint, status=1)
     lost.start()
@@ -141,6 +141,8 @@ def messages():
 
 def test_advice_to_force_a_failover_names_its_risk():
     advice = [line for line in messages() if re.search(r"FAILOVER (FORCE|TAKEOVER|\\\()|force a failover", line)]
+    # Redis's error reply keeps its text, which programs may compare.
+    advice = [line for line in advice if "Master is down or failed" not in line]
     assert len(advice) >= 5 and [line for line in advice if not re.search("forcedFailoverRisk|keeps only what", line)] == []
 
 

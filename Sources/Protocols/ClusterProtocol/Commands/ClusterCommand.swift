@@ -185,9 +185,7 @@ extension ClusterMachine {
             return replace(head)
         }
         guard option != nil || !head.hasFailed && head.isConnected else {
-            throw CommandFailure(
-                "Master is down or failed, please use CLUSTER FAILOVER FORCE if it is gone for good; the shard then keeps only what this replica has"
-            )
+            throw CommandFailure("Master is down or failed, please use CLUSTER FAILOVER FORCE")
         }
         beginManualFailover(from: head, isForced: option != nil)
     }
