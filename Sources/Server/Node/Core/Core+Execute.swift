@@ -10,8 +10,8 @@ extension Core where Ring: ~Copyable {
     mutating func executeBatch() {
         guard !batch.sources.isEmpty else { return }
         let outer = state.slice.timer.phase
-        state.enter(.commands)
-        defer { if let outer { state.enter(outer) } }
+        state.slice.timer.enter(.commands)
+        defer { if let outer { state.slice.timer.enter(outer) } }
         state.beginPrefetch(of: batch)
         for index in batch.sources.indices { execute(batch.sources[index]) }
         for index in batch.sources.indices where batch.sources[index].isFinished {

@@ -6,17 +6,17 @@ extension Core where Ring: ~Copyable {
     /// Hands each connection's replies to the ring, at most one send in flight per connection: everything that
     /// comes meanwhile gathers in the reply buffer and leaves with the next one. Then closes what has to close.
     mutating func flush() {
-        state.enter(.replies)
+        state.slice.timer.enter(.replies)
         state.prepareMail()
         if state.active.contains(.replication) {
-            state.enter(.replication)
+            state.slice.timer.enter(.replication)
             flushFeeds()
         }
         if state.writesAOF || state.feedsAOF {
-            state.enter(.aof)
+            state.slice.timer.enter(.aof)
             writeAOF()
         }
-        state.enter(.replies)
+        state.slice.timer.enter(.replies)
         if state.feedsAOF { state.followAOF() }
         // No client may see an effect of this turn before its fence.
         if state.office.needsFence { wakePeers() }

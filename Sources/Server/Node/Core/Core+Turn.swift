@@ -39,10 +39,10 @@ extension Core where Ring: ~Copyable {
             state.drainOlderMail()
             state.drainMail()
         }
-        state.enter(.receive)
+        state.slice.timer.enter(.receive)
         receive()
         executeBatch()
-        state.enter(.commands)
+        state.slice.timer.enter(.commands)
         state.drainMail()
         if state.arrival != nil { adoptArrival() }
         if state.active.contains(.replication) { state.advancePrimaryLink() }
@@ -51,7 +51,7 @@ extension Core where Ring: ~Copyable {
         if acceptPacing.isOverloaded { paceAccepts() }
         if state.exclusive.isLocked { runExclusiveStep() }
         let round = state.background.nextRound
-        state.enter(.background)
+        state.slice.timer.enter(.background)
         state.runBackground()
         if state.background.nextRound != round {
             ring.trim()
@@ -59,7 +59,7 @@ extension Core where Ring: ~Copyable {
         }
         flush()
         if state.handOver.isHolding { settleBorrowedShards() }
-        if state.slice.timer.phase != nil { state.endTimedTurn(evictedBefore: evictedBefore) }
+        if state.slice.timer.phase != nil { endTimedTurn(evictedBefore: evictedBefore) }
         state.statistics.counters.noteTurn(cycles: Cycles.now() &- cyclesAtBegin)
         if state.statistics.turnTimes.isOn {
             state.statistics.turnTimes.note(threadNanos: ring.processorNanos())

@@ -52,7 +52,7 @@ extension CoreState {
     mutating func runFeatures() {
         var last: Feature?
         while let feature = active.first(after: last) {
-            enter(feature.phase)
+            slice.timer.enter(feature.phase)
             run(feature)
             if !isInUse(feature) { active.remove(feature) }
             last = feature

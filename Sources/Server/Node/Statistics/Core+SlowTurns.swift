@@ -12,29 +12,30 @@ extension Core where Ring: ~Copyable {
         state.slice.timer.begin(
             at: SystemClock.monotonic.nanoseconds, cpu: SystemClock.threadNanos, cpuBeforeCall: before)
     }
-}
-
-extension CoreState {
-    @inline(__always)
-    mutating func enter(_ phase: TurnPhase) { if slice.timer.phase != nil { change(to: phase) } }
-
-    @inline(never)
-    private mutating func change(to phase: TurnPhase?) {
-        slice.timer.enter(phase, at: SystemClock.monotonic.nanoseconds) { SystemClock.threadNanos }
-    }
 
     /// - Parameter evictedBefore: `evictionCycles` when the turn began.
     @inline(never)
     mutating func endTimedTurn(evictedBefore: UInt64) {
-        change(to: nil)
-        let total = slice.timer.total
-        guard tuning.slowTurnNanos > 0, total >= tuning.slowTurnNanos else { return }
+        state.slice.timer.readClocks(before: nil)
+        let total = state.slice.timer.total
+        guard state.tuning.slowTurnNanos > 0, total >= state.tuning.slowTurnNanos else { return }
         // CONFIG RESETSTAT may have lowered the count.
         let evicted =
-            statistics.counters.evictionCycles - min(statistics.counters.evictionCycles, evictedBefore)
-        slice.timer.moveToEviction(atLeast: UInt64(Cycles.micros(evicted) * 1000))
-        let phase = slice.timer.longest
-        statistics.slowTurns.add(nanosByPhase: slice.timer.nanos, longest: phase.rawValue)
-        noteLatency(Cycles.ticks(micros: Int64(total / 1000)), of: .turn(phase))
+            state.statistics.counters.evictionCycles
+            - min(state.statistics.counters.evictionCycles, evictedBefore)
+        state.slice.timer.moveToEviction(atLeast: UInt64(Cycles.micros(evicted) * 1000))
+        let phase = state.slice.timer.longest
+        state.statistics.slowTurns.add(nanosByPhase: state.slice.timer.nanos, longest: phase.rawValue)
+        state.noteLatency(Cycles.ticks(micros: Int64(total / 1000)), of: .turn(phase))
+    }
+}
+
+extension TurnTimer {
+    @inline(__always)
+    mutating func enter(_ next: TurnPhase) { if phase != nil { readClocks(before: next) } }
+
+    @inline(never)
+    fileprivate mutating func readClocks(before next: TurnPhase?) {
+        enter(next, at: SystemClock.monotonic.nanoseconds) { SystemClock.threadNanos }
     }
 }
