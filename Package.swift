@@ -14,6 +14,8 @@ let house: [SwiftSetting] = [
 let orderedFunctions: LinkerSetting = .unsafeFlags(
     [
         "-use-ld=lld", "-Xlinker", "--no-warn-symbol-ordering",
+        // Coordination exports its specializations of Array, and the static SwiftOnoneSupport has some of the same.
+        "-Xlinker", "--allow-multiple-definition",
         "-Xlinker",
         "--symbol-ordering-file=\(Context.packageDirectory)/Sources/Tools/coronet/functions.order",
     ], .when(configuration: .release))
