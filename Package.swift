@@ -45,7 +45,8 @@ let hooksAndBelow: [Target.Dependency] = [
 /// What a feature may use: the layers below it, and so neither Node nor another feature.
 let belowFeatures: [Target.Dependency] = hooksAndBelow + ["TLS", "Access", "Configuration", "Service"]
 let features: [Target.Dependency] = [
-    "Admin", "Caching", "Cluster", "MemoryBudget", "Migration", "Persistence", "Placement", "PubSub",
+    "Admin", "Caching", "Cluster", "Compression", "MemoryBudget", "Migration", "Persistence", "Placement",
+    "PubSub",
     "Regions",
     "Replication",
     "Scripting",
@@ -141,12 +142,13 @@ let package = Package(
     targets: [
         // The C the house stands on.
         .target(
-            name: "CShims", path: "CShims", exclude: ["curl", "lua", "microhttpd", "openssl"],
+            name: "CShims", path: "CShims", exclude: ["curl", "lua", "microhttpd", "openssl", "zstd"],
             linkerSettings: [.linkedLibrary("uring"), .linkedLibrary("numa"), .linkedLibrary("lzf")]),
         .systemLibrary(name: "COpenSSL", path: "CShims/openssl", providers: [.apt(["libssl-dev"])]),
         .systemLibrary(
             name: "CMicroHTTP", path: "CShims/microhttpd", providers: [.apt(["libmicrohttpd-dev"])]),
         .systemLibrary(name: "CCurl", path: "CShims/curl", providers: [.apt(["libcurl4-openssl-dev"])]),
+        .systemLibrary(name: "CZstd", path: "CShims/zstd", providers: [.apt(["libzstd-dev"])]),
         .target(
             name: "CLua", path: "CShims/lua",
             linkerSettings: [
@@ -190,6 +192,9 @@ let package = Package(
         module("Features/Admin", belowFeatures, for: .size),
         module("Features/Caching", hooksAndBelow + ["Access", "Configuration"], for: .speed),
         module("Features/Cluster", belowFeatures, for: .speed),
+        module(
+            "Features/Compression", ["CZstd", "Configuration", "Hooks", "Keyspace", "Reactor", "Wire"],
+            for: .speed),
         module("Features/MemoryBudget", belowFeatures, for: .speed),
         module("Features/Migration", hooksAndBelow, for: .speed),
         module("Features/Persistence", belowFeatures, for: .speed),
@@ -287,6 +292,7 @@ let package = Package(
         tests("Caching"),
         tests("Cluster"),
         tests("ClusterAdmin"), tests("ClusterProtocol", also: ["ClusterAdmin"]), tests("Commands"),
+        tests("Compression"),
         tests("Configuration"), tests("Coordination"), tests("Doctor"), tests("Durability"), tests("Etcd"),
         tests("FollowPostgres"),
         tests("Hooks"),

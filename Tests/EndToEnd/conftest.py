@@ -122,6 +122,12 @@ def start(request):
 
 
 @pytest.fixture
+def compressing(monkeypatch):
+    """Every node that the test starts compresses each string as soon as it is stored."""
+    monkeypatch.setattr(settings, "COMPRESS", True)
+
+
+@pytest.fixture
 def cluster():
     """An empty cluster of the test's own: `cluster.start(6)`, then `cluster.form(primaries=3)`."""
     with Cluster() as cluster:

@@ -128,7 +128,8 @@ def _read_some(end, received: bytearray, ending: bytes) -> bool:
 class Differential:
     """Runs chapters; remembers the running one so that a difference can be replayed and cut down."""
 
-    def __init__(self, ours, theirs, seed: int, say=print, left_out=()):
+    def __init__(self, ours, theirs, seed: int, say=print, left_out=(), batch: int = BATCH):
+        self.batch = batch
         self.pair = Pair(ours, theirs)
         self.seed = seed
         self.say = say
@@ -151,7 +152,7 @@ class Differential:
         done = 0
         self.pair.begin()
         while done < most:
-            commands = stream.batch(min(BATCH, most - done))
+            commands = stream.batch(min(self.batch, most - done))
             index = turns.randrange(len(PROTOCOLS))
             found = self.run_batch(index, commands)
             if found:

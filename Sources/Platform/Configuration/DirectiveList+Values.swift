@@ -1,6 +1,19 @@
 extension Directive {
     static let valueDirectives: [Directive] = [
         .init(
+            "value-compression", .flag, "no", .live, .honoured, .memory,
+            "keep string values that are not in use compressed, with dictionaries trained on them"),
+        .init(
+            "value-compression-idle", .natural, "60", .live, .honoured, .memory,
+            "seconds without use after which a value is compressed; 0 compresses every value at once"),
+        .init(
+            "value-compression-max-size", .memory(64...1 << 20), "131072", .live, .honoured, .memory,
+            "longest value that is compressed"),
+        .init(
+            "value-compression-min-saving", .integer(0...99), "20", .live, .honoured, .memory,
+            "percent of its memory that compressing a key must save; 0, for tests, compresses even what grows"
+        ),
+        .init(
             "hash-max-listpack-entries", alias: "hash-max-ziplist-entries", .large, "512", .live,
             .honoured, .values, "fields of a packed hash"),
         .init(

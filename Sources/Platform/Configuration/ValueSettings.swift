@@ -4,10 +4,12 @@ import Keyspace
 package struct ValueSettings: Sendable, Equatable {
     package var packing = PackingLimits()
     package let idempotence: IdempotenceLimits
+    package let compression: CompressionSettings
 
     package init(_ store: SettingsStore = SettingsStore()) {
         idempotence = IdempotenceLimits(
             seconds: store.integer("stream-idmp-duration"), count: store.integer("stream-idmp-maxsize"))
+        compression = CompressionSettings(store)
         packing.hashEntries = store.integer("hash-max-listpack-entries")
         packing.hashValue = Int(clamping: store.integer("hash-max-listpack-value") as UInt64)
         packing.intsetEntries = store.integer("set-max-intset-entries")

@@ -58,6 +58,13 @@ def test_faults(seed):
             run.heal()
 
 
+@pytest.mark.long
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("seed", QUICK_SEEDS)
+def test_with_every_value_compressed(seed, compressing):
+    test_faults(seed)
+
+
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("seed", seeds(QUICK_LINK_SEEDS, LONG_LINK_SEEDS))
 def test_links(seed):

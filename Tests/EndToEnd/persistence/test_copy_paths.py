@@ -451,3 +451,9 @@ def test_the_copy_is_whole(row, cluster):
     # A long run would otherwise keep gigabytes until it ends.
     for server in trial.servers:
         shutil.rmtree(server.directory)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("path", [path.name for path in OWN_PATHS])
+def test_with_every_value_compressed(path, cluster, compressing):
+    test_the_copy_is_whole(f"{path}-small-written", cluster)

@@ -137,3 +137,9 @@ def test_random_states_survive_every_copy(number):
             trial.rewrite(preamble)
             trial.check_files(expected, "appendonlydir", f"a rewrite with aof-use-rdb-preamble {preamble}", appendonly="yes")
         trial.check_replica(expected, follow(trial.start(), trial.source), "a full sync")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("number", range(settings.scaled(1, 10)))
+def test_with_every_value_compressed(number, compressing):
+    test_random_states_survive_every_copy(number)

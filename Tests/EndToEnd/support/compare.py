@@ -52,8 +52,10 @@ def _any_bulk(_, ours, theirs):
 
 def _object(arguments, ours, theirs):
     """Idle time passes (and is that of the server for the small numbers that Redis shares); access frequency is a
-    dice roll; who shares what is each server's own affair."""
+    dice roll; who shares what is each server's own affair. Under `value-compression` any string may be compressed."""
     kind = arguments[1].upper() if len(arguments) > 1 else b""
+    if kind == b"ENCODING":
+        return ours == b"$10\r\ncompressed\r\n" and theirs.split()[-1] in (b"raw", b"embstr", b"int")
     return kind in (b"IDLETIME", b"FREQ", b"REFCOUNT") and ours[:1] == b":"
 
 

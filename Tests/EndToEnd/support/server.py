@@ -28,6 +28,9 @@ OURS = ("io-backend", "cpus", "cpu-pinning", "huge-pages", "numa", "shard-reserv
         "aof-commit-method", "rdb-direct-min-size", "registered-files", "receive-bundles", "zero-copy-send-min-size",
         "busy-poll-usecs", "prefer-busy-poll", "connection-steering", "connection-migration", "core-realtime")
 
+EVERY_VALUE_COMPRESSED = {
+    "value-compression": "yes", "value-compression-idle": 0, "value-compression-min-saving": 0, "value-compression-max-size": "1mb"}
+
 
 class ServerFailed(AssertionError):
     """The server did not start, died, or did not stop as it should. Carries the end of its log."""
@@ -113,6 +116,8 @@ class Server:
             ("dir", self.directory),
             ("enable-debug-command", "yes"),
         ]
+        if settings.COMPRESS and self.binary == settings.CORONET and not self.is_redis:
+            defaults += EVERY_VALUE_COMPRESSED.items()
         given = {name for name, _ in self.directives}
         pairs = [pair for pair in defaults if pair[0] not in given] + self.directives
         if not self.is_redis and "cpus" not in given:

@@ -12,7 +12,8 @@ extension HyperLogLog {
         let id = try shard.writeString(call)
         let changed: Bool
         if let id, try isDense(shard.value(of: id)) {
-            changed = add(call, toDense: id, on: &shard)
+            guard let own = shard.unshare(id) else { throw .outOfMemory }
+            changed = add(call, toDense: own, on: &shard)
         } else if let raised = try add(call, toSparse: id, on: &shard) {
             changed = raised
         } else {

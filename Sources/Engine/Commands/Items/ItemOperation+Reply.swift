@@ -96,7 +96,7 @@ extension ItemOperation {
             case ("c", .some): text.field(" c", version)
             case ("c", nil) where request.verb == .ms: text.field(" c", 0)
             case ("f", let entry?): text.field(" f", shard.tag(of: entry).clientFlags)
-            case ("s", let entry?): text.field(" s", shard.value(of: entry).byteCount)
+            case ("s", let entry?): text.field(" s", shard.valueLength(of: entry))
             case ("h", .some): text.field(" h", before?.wasFetched == true ? 1 : 0)
             case ("l", .some): text.field(" l", before?.idleSeconds ?? 0)
             case ("t", let entry?):

@@ -19,7 +19,7 @@ extension Keys {
         }
         switch verb {
         case .objectEncoding:
-            reply.bulk(shard.encoding(of: id).name)
+            reply.bulk(shard.encodingName(of: id))
         case .objectFreq:
             guard call.flags.contains(.tracksFrequency) else { throw .noFrequency }
             reply.integer(shard.frequency(of: id, at: call.now))
@@ -58,6 +58,13 @@ extension Keys {
             return reply.null()
         }
         reply.integer(shard.bytes(of: id))
+    }
+}
+
+extension Shard {
+    /// What OBJECT ENCODING replies.
+    package func encodingName(of id: EntryID) -> StaticString {
+        isCompressed(id) ? "compressed" : encoding(of: id).name
     }
 }
 

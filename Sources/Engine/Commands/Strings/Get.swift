@@ -54,7 +54,7 @@ extension Strings {
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter
     ) throws(CommandError) {
         let id = try shard.readString(call)
-        reply.integer(id.map { shard.value(of: $0).byteCount } ?? 0)
+        reply.integer(id.map { shard.valueLength(of: $0) } ?? 0)
     }
 
     /// GETRANGE key start end, and SUBSTR, its older name

@@ -78,7 +78,7 @@ package struct KeyReader: Sendable {
     private var stream = StreamPieces()
 
     package static func isLarge(_ id: EntryID, in shard: borrowing Shard) -> Bool {
-        shard.bytes(of: id) > largeBytes
+        (shard.isCompressed(id) ? shard.valueLength(of: id) : shard.bytes(of: id)) > largeBytes
     }
 
     init(key: [UInt8], in database: DatabaseIndex, transfer: UInt64) {

@@ -12,14 +12,14 @@ extension Shard {
         let source = Entry(id.handle, arena.addresses)
         let header = source.header
         let expiry = header.isExpiring ? ExpiryChange.at(source.expiry) : .clear
-        let value = ByteRun(source.valueAddress, source.valueLength)
+        let value = plainValue(of: source, id)
         if header.kind == .string {
+            let encoding = header.isCompressed ? CompressedValue(source).encoding : header.encoding
             // Unsafe: see above.
             let bytes = unsafe value.buffer
             return unsafe store(
                 key, hash, in: index, value: RawSpan(_unsafeBytes: bytes), tag: itemTag(of: source),
-                tags: tags(of: source), encoding: header.encoding, expiry: expiry, at: now, touching: touching
-            )
+                tags: tags(of: source), encoding: encoding, expiry: expiry, at: now, touching: touching)
         }
         guard header.hasTrees else {
             return store(value, header.kind, header.encoding, key, hash, in: index, expiry: expiry, at: now)

@@ -1,6 +1,6 @@
 import Memory
 
-// A flat entry is a small string or a packed collection: its block refers to no other. So a copy of the block's bytes, at an address that is
+// A flat entry is a small plain string or a packed collection: its block refers to no other. So a copy of the block's bytes, at an address that is
 // a multiple of eight, is all that another shard needs to read or store the value.
 extension Shard {
     private static var flatBytesMax: Int { 64 << 10 }
@@ -10,7 +10,8 @@ extension Shard {
     package func flatBytes(of id: EntryID) -> RawSpan {
         let entry = Entry(id.handle, arena.addresses)
         let isFlat =
-            !entry.header.hasTrees && !entry.header.hasTagList && entry.byteCount <= Self.flatBytesMax
+            !entry.header.hasTrees && !entry.header.hasTagList && !entry.header.isCompressed
+            && entry.byteCount <= Self.flatBytesMax
         // Unsafe: the block stays while the shard is borrowed.
         let bytes = unsafe UnsafeRawBufferPointer(start: entry.base, count: isFlat ? entry.byteCount : 0)
         return unsafe _overrideLifetime(RawSpan(_unsafeBytes: bytes), borrowing: self)

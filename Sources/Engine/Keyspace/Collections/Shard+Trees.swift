@@ -136,9 +136,17 @@ extension Shard {
 
     /// Frees an entry that no table holds any more.
     @inline(__always) mutating func freeEntry(_ handle: Handle) {
+        if Entry(handle, arena.addresses).header.mayHoldReferences { releaseReferences(of: handle) }
+        freeUnlessPinned(handle)
+    }
+
+    /// Before an entry is freed or overwritten.
+    @inline(never) mutating func releaseReferences(of handle: Handle) {
         let entry = Entry(handle, arena.addresses)
         if entry.header.hasTrees { releaseTrees(of: entry) }
         if entry.header.hasTagList { releaseTags(of: handle) }
-        freeUnlessPinned(handle)
+        if entry.header.isCompressed {
+            compressed.remove(CompressedValue(entry), heap: arena.heap(of: handle))
+        }
     }
 }

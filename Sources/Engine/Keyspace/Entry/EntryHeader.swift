@@ -20,6 +20,8 @@ struct EntryHeader {
     static var fetched: UInt8 { 32 }
     /// A string whose value is followed by its invalidation tags: see `TagRecord`.
     static var tagList: UInt8 { 64 }
+    /// A string that has not been used since a sweep passed it: see `StringSweep`.
+    static var idle: UInt8 { 128 }
 
     init(word: UInt64) { self.word = word }
 
@@ -32,6 +34,20 @@ struct EntryHeader {
         }
     }
 
+    /// The same value in the same form, with other flags and lengths.
+    func with(flags: UInt8, keyLength: Int, valueLength: Int) -> EntryHeader {
+        let parts = EntryHeader(
+            kind: .string, encoding: .raw, flags: flags, clock: clock, keyLength: keyLength,
+            valueLength: valueLength)
+        return EntryHeader(word: parts.word | word & 0xFF)
+    }
+
+    /// The header after a use.
+    func touched(clock: UInt32) -> EntryHeader {
+        EntryHeader(word: word & ~(0xFF_FFFF << 16 | UInt64(Self.idle) << 8) | UInt64(clock) << 16)
+    }
+
+    /// `raw` for each `Form`.
     var encoding: Encoding {
         get { Encoding(rawValue: UInt8(truncatingIfNeeded: word) & 15) ?? .raw }
         set { word = word & ~15 | UInt64(newValue.rawValue) }

@@ -11,10 +11,8 @@ extension Shard {
             eviction.clock == .seconds
             ? AccessClock.seconds(now) : usedClock(header.clock, at: now, isWrite: isWrite)
         // The same second, a counter that did not move: the read leaves the line clean.
-        if header.clock == clock { return }
-        var touched = header
-        touched.clock = clock
-        entry.header = touched
+        let touched = header.touched(clock: clock)
+        if touched.word != header.word { entry.header = touched }
     }
 
     /// The clock of an entry that is used, under a policy that does not go by the time of its last use.

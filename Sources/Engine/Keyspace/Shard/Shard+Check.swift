@@ -54,7 +54,7 @@ extension Shard {
             faults.append("\(entryBytesAside) bytes belong to entries that lie aside, but none does")
         }
         if entriesAside == 0 { finish(&census) }
-        faults += census.faults
+        faults += census.faults + checkCompressedValues()
         blocks += census.references.count + census.pinnedBlocks
         // The trees of what lies aside are not visited.
         if isCountKnown ? blocks != arena.blockCount : blocks > arena.blockCount {

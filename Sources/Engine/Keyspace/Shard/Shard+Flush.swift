@@ -35,6 +35,7 @@ extension Shard {
         if preserveDatabase(database) { return }
         let heap = databases[database].heap
         forgetLooseBlocks(ofHeap: heap)
+        compressed.removeAll(inHeap: heap)
         arena.reset(heap: heap)
         databases[database] = Database(heap: heap)
     }

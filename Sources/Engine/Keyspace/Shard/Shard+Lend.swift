@@ -33,10 +33,10 @@ extension Shard {
     /// Bytes of the blocks that are lent.
     package var lentBytes: Int { arena.pinnedBytes }
 
-    /// Lends the value of a string. Nil if it is short, or if the shard is so full that a write might find no other block.
+    /// Lends the value of a string. Nil if it is short or compressed, or if the shard is so full that a write might find no other block.
     package mutating func lend(_ id: EntryID) -> ValueLoan? {
         let value = unsafe entry(id).valueBytes
-        guard value.count >= ValueLoan.byteCountMin,
+        guard value.count >= ValueLoan.byteCountMin, !isCompressed(id),
             arena.untouchedBytes >= 2 * (arena.pinnedBytes + value.count)
         else { return nil }
         arena.pin(id.handle)
@@ -47,9 +47,10 @@ extension Shard {
     /// Call once for each loan of this shard.
     package mutating func endLoan(_ loan: ValueLoan) { arena.unpin(loan.block) }
 
-    /// Call before `mutableValue`: moves a lent value to another block. Nil where the arena has no room.
+    /// Call before `mutableValue`: moves a lent or compressed value to a plain block of its own. Nil where the arena has no room.
     package mutating func unshare(_ id: EntryID) -> EntryID? {
         let old = entry(id)
+        if old.header.isCompressed { return decompress(id) }
         guard old.header.isLong, arena.isPinned(id.handle) else { return id }
         guard let block = allocate(old.byteCount, insteadOfLent: id.handle) else { return nil }
         // Unsafe: both blocks have at least as many bytes as the entry uses.

@@ -52,6 +52,10 @@ extension Shard {
         keyCount -= 1
         let expiry = isExpiring ? old.expiry : nil
         if hasTrees { unscheduleFields(of: old) }
+        if old.header.isCompressed {
+            compressed.move(
+                CompressedValue(old), fromHeap: databases[origin].heap, toHeap: databases[database].heap)
+        }
         Entry(block, arena.addresses).become(old, named: key)
         if hasTrees {
             noteMove(of: Entry(block, arena.addresses), from: oldHash, to: hash, in: database)
@@ -114,9 +118,7 @@ extension Entry {
         let oldTag = old.tag
         let records = header.hasTagList ? old.tagRecords : nil
         unsafe take(value, of: old, to: offset)
-        let renamed = EntryHeader(
-            kind: header.kind, encoding: header.encoding, flags: flags, clock: header.clock,
-            keyLength: key.byteCount, valueLength: value.count)
+        let renamed = header.with(flags: flags, keyLength: key.byteCount, valueLength: value.count)
         write(renamed, keyLength: key.byteCount, valueLength: value.count)
         unsafe fill(key, at: renamed.keyOffset)
         if renamed.isTagged { tag = oldTag }

@@ -138,8 +138,7 @@ extension Shard {
         if oldHeader.isExpiring {
             if let expiry { reschedule(id, expiry, database) } else { unschedule(id, database) }
         }
-        if oldHeader.hasTrees { releaseTrees(of: old) }
-        if oldHeader.hasTagList { releaseTags(of: id.handle) }
+        if oldHeader.mayHoldReferences { releaseReferences(of: id.handle) }
         let entry = Entry(block, arena.addresses)
         let header = EntryHeader(
             kind: .string, encoding: encoding, flags: flags,
@@ -167,12 +166,13 @@ extension Shard {
     /// the entry another version.
     public mutating func resizeValue(of id: EntryID, to length: Int) -> EntryID? {
         precondition(length >= 0 && length <= Int(UInt32.max), "a value is 0 to 2^32 - 1 bytes long")
+        guard let id = decompress(id) else { return nil }
         let old = entry(id)
         preserveKeepingPin(id)
         let oldLength = old.valueLength
-        var flags = old.header.flags & ~EntryHeader.long
-        flags |= EntryHeader.longFlag(keyLength: old.keyLength, valueLength: length)
-        guard let moved = rebuild(id, flags: flags, valueLength: length) else { return nil }
+        guard let moved = rebuild(id, flags: old.flags(withValueOf: length), valueLength: length) else {
+            return nil
+        }
         if length > oldLength {
             // Unsafe: the bytes beyond the old value are the entry's own now.
             let value = unsafe Entry(moved.handle, arena.addresses).valueBytes
@@ -227,9 +227,7 @@ extension Shard {
         if valueOffset >= oldValue.lowerBound {
             unsafe entry.take(key, of: old, to: EntryHeader.keyOffset(flags: flags))
         }
-        let header = EntryHeader(
-            kind: oldHeader.kind, encoding: oldHeader.encoding, flags: flags, clock: oldHeader.clock,
-            keyLength: keyLength, valueLength: valueLength)
+        let header = oldHeader.with(flags: flags, keyLength: keyLength, valueLength: valueLength)
         entry.write(header, keyLength: keyLength, valueLength: valueLength)
         if header.isExpiring && oldHeader.isExpiring { entry.expiry = expiry }
         if header.isVersioned && oldHeader.isVersioned { entry.version = version }

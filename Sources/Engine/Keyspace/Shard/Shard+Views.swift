@@ -11,11 +11,16 @@ extension Shard {
         return unsafe _overrideLifetime(RawSpan(_unsafeBytes: bytes), borrowing: self)
     }
 
-    /// The entry's value.
+    /// The entry's value. If it is compressed, it is unpacked here, and stays valid until three other values have been.
     @_lifetime(borrow self)
     public func value(of id: EntryID) -> RawSpan {
         // Unsafe: as above.
-        let bytes = unsafe UnsafeRawBufferPointer(entry(id).valueBytes)
+        let entry = entry(id)
+        let header = entry.header
+        var value = ByteRun(
+            unsafe Address(entry.base) + (header.keyOffset &+ header.shortKeyLength), header.shortValueLength)
+        if !header.isShortAndPlain { value = plainValue(of: entry, id) }
+        let bytes = unsafe value.buffer
         return unsafe _overrideLifetime(RawSpan(_unsafeBytes: bytes), borrowing: self)
     }
 
@@ -33,6 +38,7 @@ extension Shard {
         if snapshot.number != 0 { savePages(of: id.handle, in: range) }
         precondition(
             !entry(id).header.isLong || !arena.isPinned(id.handle), "a lent value is changed in place")
+        precondition(!entry(id).header.isCompressed, "a compressed value is changed in place")
         noteWrite(id)
         changes &+= 1
         // Unsafe: as above, and nothing else can reach the entry while the shard is borrowed mutably.
@@ -47,12 +53,17 @@ extension Shard {
     public func kind(of id: EntryID) -> ValueKind { entry(id).header.kind }
 
     /// How the value is kept.
-    public func encoding(of id: EntryID) -> Encoding { entry(id).header.encoding }
+    public func encoding(of id: EntryID) -> Encoding {
+        let entry = entry(id)
+        return entry.header.isCompressed ? CompressedValue(entry).encoding : entry.header.encoding
+    }
 
     /// Says how the value is kept from now on.
     public mutating func setEncoding(of id: EntryID, _ encoding: Encoding) {
         var header = entry(id).header
-        header.encoding = encoding
+        if header.isCompressed { return CompressedValue(entry(id)).encoding = encoding }
+        // A string that is changed in place is in use, and must not be compressed again at once.
+        if encoding == .raw, header.form != nil { header.setForm(.warm) } else { header.encoding = encoding }
         entry(id).header = header
     }
 

@@ -79,6 +79,7 @@ import Memory
     var groups = KeyGroupCounts()
     var transfers = TransferState()
     package var tagging = TagState()
+    let compressed = CompressedValues()
     /// Versions that `noteGrowth` and `noteZeros` have given, and those before.
     var growths: [UInt64: UInt64] = [:]
     /// Which database the next expiry slice starts with.

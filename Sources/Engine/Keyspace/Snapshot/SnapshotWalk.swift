@@ -125,6 +125,7 @@ extension Shard {
     private mutating func dropAside(at index: Int) {
         let heap = snapshot.aside.remove(at: index).heap
         snapshot.bytesAside -= arena.usedBytes(ofHeap: heap)
+        compressed.removeAll(inHeap: heap)
         arena.reset(heap: heap)
         snapshot.spareHeaps.append(heap)
     }
@@ -192,7 +193,9 @@ extension Shard {
             if entry.header.isLong, pin(block, database: origin) { continue }
             var found = SnapshotEntry(
                 entry, database: origin, isHurried: isHurried, at: latest,
-                frequency: frequency(entry.header.clock, at: latest), arena.addresses, memberHasher)
+                frequency: frequency(entry.header.clock, at: latest), arena.addresses, memberHasher,
+                pinned: entry.header.isCompressed ? compressed.unpackForSnapshot(CompressedValue(entry)) : nil
+            )
             if entry.header.hasTagList { found.setTags(tags(of: entry), itemTag(of: entry)) }
             sink.take(found)
             snapshot.entries += 1

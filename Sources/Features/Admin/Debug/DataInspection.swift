@@ -64,7 +64,7 @@ package struct DataInspection: Sendable {
         let idle = shard.idleSeconds(of: entry, at: now)
         let clock = (Int(now.rawValue / 1000) - idle) & 0xFF_FFFF
         return "Value at:0x\(String(entry.handle.rawValue, radix: 16)) refcount:1 "
-            + "encoding:\(shard.encoding(of: entry).name) "
+            + "encoding:\(shard.encodingName(of: entry)) "
             + "serializedlength:\(DumpPayload.valueBytes(of: entry, in: shard)) "
             + "lru:\(clock) lru_seconds_idle:\(idle)"
     }

@@ -36,6 +36,10 @@ package struct FeatureInfo: Sendable {
     /// The part of `CoreReport.clientBytes` that tracking and leases take.
     package var cachingBytes = 0
 
+    /// The section `compression`, and the part of `CoreReport.clientBytes` that dictionaries and work buffers take.
+    package var compression = InfoLines()
+    package var compressionBytes = 0
+
     package var subscribedNames = (channels: 0, patterns: 0, shardChannels: 0)
     package var clusterLinks = (count: 0, bytes: 0)
     /// The section `regions`; empty outside a region.

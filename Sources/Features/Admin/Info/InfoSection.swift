@@ -3,7 +3,7 @@ import Wire
 /// The sections of INFO, in the order in which they appear: Redis's, then ours, because tools take the first match.
 package enum InfoSection: CaseIterable, Sendable {
     case server, clients, memory, persistence, stats, replication, cpu, modules, commandstats, errorstats,
-        latencystats, cluster, keyspace, coronet, cores, regions, health
+        latencystats, cluster, keyspace, coronet, compression, cores, regions, health
 
     /// What its first line says.
     var title: String {
@@ -22,6 +22,7 @@ package enum InfoSection: CaseIterable, Sendable {
         case .cluster: "Cluster"
         case .keyspace: "Keyspace"
         case .coronet: "Coronet"
+        case .compression: "Compression"
         case .cores: "Cores"
         case .regions: "Regions"
         case .health: "Health"

@@ -36,6 +36,7 @@ package struct InfoText {
             field("cluster_enabled", report.settings.corePorts || report.settings.cluster.isOn ? 1 : 0)
         case .keyspace: writeKeyspace()
         case .coronet: writeCoronet()
+        case .compression: append(report.features.compression)
         case .cores: writeCores()
         case .regions: append(report.features.regions)
         case .health: writeHealth()

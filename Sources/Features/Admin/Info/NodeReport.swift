@@ -55,6 +55,7 @@ package struct NodeReport: Sendable {
     /// What the clients take that are there.
     var bytesOfClients: Int {
         sum(\.clientBytes) - sum(\.spareBufferBytes) - features.cachingBytes - sum(\.scriptBytes)
+            - features.compressionBytes
     }
 
     /// Pages with something in them: `used_memory` and the waste between blocks.

@@ -100,6 +100,7 @@ extension CoreState {
         shard.eventClasses = new.keyEvents
         tuneCaching()
         applyMemorySettings()
+        applyCompressionSettings()
         cluster.apply(new.cluster)
         applySnapshotSettings()
         tuning.noteworthyBytes = admin.noteworthyBytes(new.traffic)

@@ -5,6 +5,7 @@ import CacheTables
 import Caching
 import Cluster
 import Commands
+import Compression
 import Coordination
 import Hooks
 import Keyspace
@@ -116,6 +117,7 @@ struct CoreState: ~Copyable {
     var monitors: MonitorState
     var background = BackgroundState()
     var memory: CoreMemory
+    var compression: CoreCompression
     var clientBudget = ClientBudget()
     /// This core's writes that are not in the journal yet.
     var effects = EffectLog.batch(isOn: false)
@@ -154,6 +156,8 @@ struct CoreState: ~Copyable {
         admin = Administration(core: id, coreCount: node.coreCount, shared: node.admin)
         admin.reserve = ClientReserve(size: tuning.clientReserve, coreCount: node.coreCount)
         memory = CoreMemory(id: id, node: node.memory)
+        compression = CoreCompression(
+            tuning.values.compression, id: id, coreCount: node.coreCount, node: node.dictionaries)
         caching = CoreCaching(
             id: id, coreCount: node.coreCount, shared: node.caching, settings: tuning.caching)
         pubsub = CorePubSub(id: id, directory: node.subscriptions)

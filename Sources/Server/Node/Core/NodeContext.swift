@@ -3,6 +3,7 @@ import Buffers
 import Caching
 import Cluster
 import Commands
+import Compression
 import Configuration
 import Coordination
 import Durability
@@ -32,6 +33,7 @@ final class NodeContext: Sendable {
     let renames: CommandRenames
     let multiWrites: MultiWrites
     let memory: NodeMemory
+    let dictionaries = NodeDictionaries()
     let placement: NodePlacement
     let clientMemory = ClientMemory()
     let journal = Journal()

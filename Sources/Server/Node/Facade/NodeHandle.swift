@@ -52,6 +52,7 @@ package struct NodeHandle: Sendable {
             try context.admin.fileThread.begin(name: "config-files")
             try context.cluster?.fileThread.begin(name: "nodes-file")
             try context.region?.fileThread.begin(name: "region-file")
+            try context.dictionaries.thread.begin(name: "dictionaries")
             try context.resolver.begin()
             try preparation.begin(
                 waking: gate, isStopping: { [context] in context.isStopping.load(ordering: .relaxed) },

@@ -19,7 +19,7 @@ extension CoreState {
     var writesAOF: Bool { if case .off = aof.writer.standing { false } else { true } }
 
     mutating func runAOFFeature() {
-        if aof.hasReplayWork { continueReplay() }
+        if aof.hasReplayWork, !compression.holdsLoad { continueReplay() }
         if !aof.waits.isEmpty {
             let offsets = aof.waitsForReplicas ? replication.offsetsAwaitingAck() : node.replication.offsets
             aof.endWaits(offsets, isReplica: replication.isReplica, isStopping: isStopping, at: instant)

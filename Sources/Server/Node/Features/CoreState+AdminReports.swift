@@ -1,6 +1,7 @@
 import Admin
 import Caching
 import Commands
+import Compression
 import Hooks
 import Keyspace
 import Persistence
@@ -16,6 +17,7 @@ private struct CoreAnswer: Sendable {
     var aof: AOFReport
     var replication: ReplicationReport
     var caching: CachingReport
+    var compression: CompressionReport
 }
 
 // Gathers what INFO, MEMORY, memcached's `stats` and the metrics port show.
@@ -75,6 +77,7 @@ extension CoreState {
         admin.resetStatistics(&statistics, of: &shard)
         memory.resetStatistics()
         caching.resetStatistics(of: &shard)
+        compression.resetStatistics()
         cluster.resetStatistics()
         aof.resetStatistics()
         guard id == .first else { return }
@@ -115,7 +118,8 @@ extension CoreState {
             snapshotBytes: (snapshotBytesHeld, snapshotBytesPeak),
             aof: aof.report(isLoading: conditions.contains(.loading)),
             replication: replicationReport,
-            caching: caching.report(of: shard))
+            caching: caching.report(of: shard),
+            compression: compression.report(of: shard))
     }
 
     private func addClients(to report: inout CoreReport) {
@@ -148,6 +152,8 @@ extension CoreState {
         addPersistence(cores, nowSeconds: nowMicros / 1_000_000, to: &info)
         addReplication(cores[0].replication, to: &info)
         addCaching(cores.map(\.caching), to: &info)
+        let compression = CompressionReport(sumOf: cores.map(\.compression))
+        (info.compression, info.compressionBytes) = (compression.infoLines, compression.overheadBytes)
         (info.scripts, info.evictedScripts) = (node.scripting.infoLines, node.scripting.scripts.evictedCount)
         (info.scriptCacheBytes, info.functionBytes) = node.scripting.codeBytes
 

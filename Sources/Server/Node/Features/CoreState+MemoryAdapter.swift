@@ -53,6 +53,7 @@ extension CoreState {
     /// Before a write that may bring so many bytes to a node that is above its limit.
     @inline(never)
     mutating func makeRoom(for bytes: Int) -> Room {
+        if awaitsCompression { return .later }
         if memory.needsClientCount(at: instant) { countClientBytes() }
         defer { performMemoryActions() }
         return memory.makeRoom(bytes, on: &shard, locks: ordering.locks, at: moment)

@@ -19,7 +19,9 @@ extension CoreState {
             performSnapshotActions()
             followCongestion()
         }
-        snapshots.continueLoading(into: &shard, stripeWidth: cluster.stripeWidth, at: now)
+        if !compression.holdsLoad {
+            snapshots.continueLoading(into: &shard, stripeWidth: cluster.stripeWidth, at: now)
+        }
         performSnapshotActions()
     }
 

@@ -1,9 +1,11 @@
+import Compression
 import Hooks
 import Reactor
 
 /// What has background work in a core's loop, in the order in which it runs.
 enum Feature: UInt16, CaseIterable {
     case memory
+    case compression
     case aof
     case diskWaits
     case cluster
@@ -22,7 +24,7 @@ enum Feature: UInt16, CaseIterable {
         case .snapshots: .snapshot
         case .regions, .replication: .replication
         case .blocking: .commands
-        case .diskWaits, .cluster, .migration, .pause, .caching: .background
+        case .compression, .diskWaits, .cluster, .migration, .pause, .caching: .background
         }
     }
 }
@@ -76,6 +78,7 @@ extension CoreState {
     private func isInUse(_ feature: Feature) -> Bool {
         switch feature {
         case .memory: isMemoryInUse
+        case .compression: compression.isInUse
         case .aof: isAOFInUse
         case .diskWaits: !diskWaits.isEmpty
         case .cluster: isClusterInUse
@@ -92,6 +95,7 @@ extension CoreState {
     private mutating func run(_ feature: Feature) {
         switch feature {
         case .memory: runMemoryFeature()
+        case .compression: runCompressionFeature()
         case .aof: runAOFFeature()
         case .diskWaits: endDiskWaits()
         case .cluster: runClusterFeature()
@@ -108,6 +112,7 @@ extension CoreState {
     private mutating func deadline(of feature: Feature) -> Instant? {
         switch feature {
         case .memory: memoryFeatureDeadline()
+        case .compression: compression.deadline
         case .aof: aofFeatureDeadline()
         case .diskWaits: instant.advanced(byMillis: 1)
         case .cluster: clusterFeatureDeadline()

@@ -78,6 +78,21 @@ enum MetricList {
         .counter(
             "memory_over_limit_seconds_total", "total_eviction_exceeded_time", per: 1e3,
             "Time spent above maxmemory."),
+        .gauge("compressed_values", "compressed_values", "Strings that are kept compressed."),
+        .gauge("compressed_plain_bytes", "compressed_plain_bytes", "Their length when unpacked."),
+        .gauge("compression_saved_bytes", "compression_saved_bytes", "Memory saved, less dictionaries."),
+        .gauge("compression_dictionaries", "compression_dictionaries", "Dictionaries in use."),
+        .counter("compressions_total", "compressions", "Values compressed."),
+        .counter("decompressions_total", "decompressions", "Values unpacked for a reader."),
+        .counter(
+            "compression_cpu_seconds_total", "compression_cpu_usec", per: 1e6,
+            "CPU time of compression's background work on the cores."),
+        .counter(
+            "compression_training_cpu_seconds_total", "compression_training_cpu_usec", per: 1e6,
+            "CPU time of training dictionaries."),
+        .counter(
+            "decompression_cpu_seconds_total", "decompression_cpu_usec", per: 1e6,
+            "Time of unpacking values for readers."),
     ]
 
     private static let commands: [Metric] = [

@@ -1,0 +1,205 @@
+import Configuration
+import Hooks
+import Keyspace
+import Reactor
+
+/// One core's compression of its shard. Lives on that core.
+package struct CoreCompression {
+    package var actions = Actions<Training, Never>()
+    package private(set) var isInUse: Bool
+    /// When it has work without any request.
+    package private(set) var deadline: Instant?
+
+    private(set) var settings: CompressionSettings
+    private(set) var situation = MemorySituation()
+    let coreCount: Int
+    let node: NodeDictionaries
+    var schedule = SweepSchedule()
+    var sweep: StringSweep?
+    var groups = GroupStates()
+    var sampling: Sampling?
+    var compressor: ZstdCompressor?
+    let decoding = Decoding()
+    var counts = CompressionReport.Counts()
+    /// Bytes that the sweep under way has freed, and whether the one before was worth waiting for.
+    var freedBytes = 0
+    var wasFruitful = true
+
+    private let isFirstCore: Bool
+    /// Compression has been turned off, and values may still have its marks.
+    private var needsCleaning = false
+    private var nextSlice = Instant.past
+    private var nextRestoring = Instant.past
+    /// When it last worked, and when the buffers are looked at next.
+    private var workedAt = Instant.past
+    private var nextTrim = Instant.past
+    private var decodedAtTrim: UInt64 = 0
+    /// The shard's counters when a write last had a key evicted, and until when that counts as going on.
+    private var eviction = (evicted: UInt64(0), changes: UInt64(0), until: Instant.past)
+    private var countsAsFreeing = false
+    private var countedBytes = 0
+
+    package init(_ settings: CompressionSettings, id: CoreID, coreCount: Int, node: NodeDictionaries) {
+        (self.settings, self.coreCount, self.node) = (settings, coreCount, node)
+        (isFirstCore, isInUse) = (id == .first, settings.isOn)
+    }
+
+    package mutating func apply(_ new: CompressionSettings) {
+        guard new != settings else { return }
+        if new.isOn != settings.isOn {
+            (sweep, needsCleaning, isInUse, nextRestoring) = (nil, !new.isOn, true, .past)
+            stopSampling()
+            groups = GroupStates()
+        }
+        (settings, schedule, deadline) = (new, SweepSchedule(), .past)
+    }
+
+    // MARK: The loop
+
+    /// Once a turn while it is in use.
+    package mutating func run(on shard: inout Shard, in situation: MemorySituation, at instant: Instant) {
+        self.situation = situation
+        followMemory(of: &shard, at: instant)
+        if settings.isOn { followDictionaries(on: shard, at: instant) }
+        if sweep == nil, let due = nextSweep(of: shard), due <= instant { beginSweep(on: shard, at: instant) }
+        if shard.hasHotValues || hasSliceWork && instant >= nextSlice {
+            let nanos = runSlice(on: &shard, at: instant)
+            workedAt = instant
+            // With memory to spare it takes a quarter of the core at most.
+            nextSlice = schedule.urgency == .calm ? instant.advanced(byNanoseconds: 4 * nanos) : .past
+        }
+        if instant >= nextTrim { trim(&shard, at: instant) }
+        publishFreeing(shard)
+        isInUse =
+            settings.isOn || sweep != nil || shard.compressedTotals.count > 0 || decoding.decompressor != nil
+            || compressor != nil
+        if hasSliceWork || shard.hasHotValues {
+            deadline = nextSlice
+        } else {
+            deadline = awaitsDictionary ? instant.advanced(byNanoseconds: 2_000_000) : nil
+            if sweep == nil { deadline = earlier(deadline, nextSweep(of: shard)) }
+        }
+    }
+
+    /// A load waits for its values to be compressed, so that data which fitted before fits again.
+    package var holdsLoad: Bool {
+        settings.isOn && situation.isLoading && (sweep != nil || schedule.wantsRetry || node.isMakingFirst)
+    }
+
+    /// Whether a write that finds the node full should wait instead of failing. Not for longer than one sweep that frees little.
+    package func isFreeingMemory(of shard: borrowing Shard) -> Bool {
+        guard settings.isOn else { return false }
+        return schedule.urgency != .total || hasMemoryToFree(in: shard) || node.isMakingFirst
+            || node.freeingCores.value.load(ordering: .relaxed) > 0
+    }
+
+    private func hasMemoryToFree(in shard: borrowing Shard) -> Bool {
+        schedule.urgency != .calm && wasFruitful
+            && (sweep != nil || schedule.wantsRetry || schedule.hasBacklog(ShardActivity(shard)))
+    }
+
+    private mutating func publishFreeing(_ shard: borrowing Shard) {
+        let isFreeing = situation.isPressed && hasMemoryToFree(in: shard)
+        guard isFreeing != countsAsFreeing else { return }
+        countsAsFreeing = isFreeing
+        node.freeingCores.value.wrappingAdd(isFreeing ? 1 : .max, ordering: .relaxed)
+    }
+
+    /// Unless memory is short, waiting for the first dictionary saves compressing values twice.
+    var awaitsDictionary: Bool { settings.isOn && node.isMakingFirst }
+
+    var maySweep: Bool { !awaitsDictionary || situation.isPressed && !situation.isLoading }
+
+    private var hasSliceWork: Bool { sampling?.survey != nil || sweep != nil && maySweep }
+
+    private mutating func followMemory(of shard: inout Shard, at instant: Instant) {
+        var urgency = SweepSchedule.Urgency.calm
+        if settings.isOn {
+            let isExhausted = situation.isExhausted(hasBeen: schedule.urgency == .total)
+            if situation.isPressed { urgency = .pressed }
+            if isExhausted || situation.isLoading || settings.idleSeconds == 0 { urgency = .total }
+        }
+        if urgency > schedule.urgency { wasFruitful = true }
+        schedule.follow(urgency)
+        if shard.evicted != eviction.evicted, shard.changes != eviction.changes {
+            eviction = (shard.evicted, shard.changes, instant.advanced(byNanoseconds: 1_000_000_000))
+        }
+        shard.setReadsOfHotValue(mayPromote(bytes: 0, at: instant) ? schedule.readsOfHot : nil)
+    }
+
+    /// Reads alone never cause an eviction, or take the room of a write.
+    func mayPromote(bytes: Int, at instant: Instant) -> Bool {
+        situation.hasRoomForHotValues(of: bytes) || situation.mayEvict && instant < eviction.until
+    }
+
+    // MARK: Sweeps
+
+    private func nextSweep(of shard: borrowing Shard) -> Instant? {
+        guard settings.isOn else {
+            let mayRestore = shard.compressedTotals.count > 0 && !situation.isPressed
+            return needsCleaning || mayRestore ? nextRestoring : nil
+        }
+        let activity = ShardActivity(shard)
+        // Writes wait for it.
+        if wasFruitful, !situation.isLoading, situation.isExhausted(hasBeen: false),
+            schedule.hasBacklog(activity)
+        {
+            return .past
+        }
+        return schedule.due(activity, idleSeconds: settings.idleSeconds)
+    }
+
+    private mutating func beginSweep(on shard: borrowing Shard, at instant: Instant) {
+        (freedBytes, needsCleaning) = (0, false)
+        guard settings.isOn else {
+            return sweep = StringSweep([.cleaning, .compressed], lengths: settings.lengths)
+        }
+        lookUpDictionaries(on: shard)
+        if schedule.wantsRetry { groups.beginRetry() }
+        let goals = schedule.begin(ShardActivity(shard), idleSeconds: settings.idleSeconds, at: instant)
+        sweep = StringSweep(goals, lengths: settings.lengths)
+    }
+
+    mutating func endSweep(on shard: borrowing Shard, at instant: Instant) {
+        guard let ended = sweep.take() else { return }
+        schedule.end(ended, at: instant)
+        wasFruitful = freedBytes > shard.usedBytes / 256 || schedule.wantsRetry
+        nextRestoring = instant.advanced(byNanoseconds: 1_000_000_000)
+        if !schedule.wantsRetry { groups.letGo() }
+    }
+
+    // MARK: Memory
+
+    /// Once a second: frees what has not been needed.
+    private mutating func trim(_ shard: inout Shard, at instant: Instant) {
+        nextTrim = instant.advanced(byNanoseconds: 900_000_000)
+        defer { decodedAtTrim = decoding.count }
+        guard sweep == nil, instant.nanoseconds(since: workedAt) > 500_000_000 else { return }
+        compressor = nil
+        if shard.compressedTotals.count == 0 { groups.letGoOfUnused() }
+        guard decoding.count == decodedAtTrim else { return }
+        decoding.decompressor = nil
+        shard.freeUnpackBuffers()
+    }
+
+    /// Bytes beside the shard that count toward `maxmemory`. The first core counts the dictionaries.
+    package mutating func countBytes(with shard: borrowing Shard) -> Int {
+        countedBytes = (compressor?.byteCount ?? 0) + (decoding.decompressor?.byteCount ?? 0)
+        countedBytes += shard.unpackBufferBytes + (isFirstCore ? node.byteCount : 0)
+        return countedBytes
+    }
+
+    // MARK: Statistics
+
+    /// Its overhead is as of `countBytes`.
+    package func report(of shard: borrowing Shard) -> CompressionReport {
+        var report = CompressionReport()
+        (report.isOn, report.totals, report.counts) = (settings.isOn, shard.compressedTotals, counts)
+        (report.decompressions, report.decompressionMicros) = (decoding.count, Cycles.micros(decoding.cycles))
+        (report.dictionaryCount, report.overheadBytes) = (isFirstCore ? node.count : 0, countedBytes)
+        return report
+    }
+
+    /// CONFIG RESETSTAT
+    package mutating func resetStatistics() { (counts, decoding.count, decoding.cycles) = (.init(), 0, 0) }
+}

@@ -1,0 +1,35 @@
+/// How near the node is to `maxmemory`, and what follows for compression. Pure.
+///
+/// ```
+///  used   0 ---------- 85 % ---------- 90 % ------- 94 % ------- 100 %
+///         idle values  | new ones too, and the unused sooner     | all, unless keys can be evicted
+///         hot values become plain ------------------| only while writes evict keys anyway
+///         when off, all do ------------|
+/// ```
+/// Eviction begins at 95 %, so making values plain costs no key.
+package struct MemorySituation {
+    let used: Int
+    /// 0 for none.
+    let limit: Int
+    let mayEvict: Bool
+    let isLoading: Bool
+
+    package init(used: Int = 0, limit: Int = 0, mayEvict: Bool = false, isLoading: Bool = false) {
+        (self.used, self.limit, self.mayEvict, self.isLoading) = (used, limit, mayEvict, isLoading)
+    }
+
+    private func exceeds(percent: Int, with more: Int = 0) -> Bool {
+        limit > 0 && used + more > limit / 100 * percent
+    }
+
+    var isPressed: Bool { exceeds(percent: 85) }
+
+    /// Having been so makes it last a little longer, so that a node at the limit does not change its mind with every write.
+    func isExhausted(hasBeen: Bool) -> Bool {
+        !mayEvict && limit > 0 && (used > limit || hasBeen && exceeds(percent: 97))
+    }
+
+    func hasRoomForHotValues(of bytes: Int) -> Bool { !exceeds(percent: 94, with: bytes) }
+
+    func hasRoomToRestore(_ bytes: Int) -> Bool { !exceeds(percent: 90, with: bytes) }
+}
