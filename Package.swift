@@ -45,7 +45,8 @@ let hooksAndBelow: [Target.Dependency] = [
 /// What a feature may use: the layers below it, and so neither Node nor another feature.
 let belowFeatures: [Target.Dependency] = hooksAndBelow + ["TLS", "Access", "Configuration", "Service"]
 let features: [Target.Dependency] = [
-    "Admin", "Caching", "Cluster", "Compression", "MemoryBudget", "Migration", "Persistence", "Placement",
+    "Admin", "Caching", "Cluster", "Compression", "KeyGroups", "MemoryBudget", "Migration", "Persistence",
+    "Placement",
     "PubSub",
     "Regions",
     "Replication",
@@ -195,6 +196,7 @@ let package = Package(
         module(
             "Features/Compression", ["CZstd", "Configuration", "Hooks", "Keyspace", "Reactor", "Wire"],
             for: .speed),
+        module("Features/KeyGroups", belowFeatures, for: .speed),
         module("Features/MemoryBudget", belowFeatures, for: .speed),
         module("Features/Migration", hooksAndBelow, for: .speed),
         module("Features/Persistence", belowFeatures, for: .speed),
@@ -280,7 +282,7 @@ let package = Package(
             swiftSettings: house),
         .executableTarget(
             name: "hitratio", dependencies: ["Keyspace", "PerfSupport"], path: "perf/hitratio",
-            exclude: ["README.md", "placement", "run"],
+            exclude: ["README.md", "curve", "flood", "placement", "run"],
             swiftSettings: house),
         .executableTarget(
             name: "many-cores", dependencies: ["Node", "PerfSupport", "Reactor", "Service", "Wire"],
@@ -297,7 +299,7 @@ let package = Package(
         tests("FollowPostgres"),
         tests("Hooks"),
         tests("Journal"), tests("Keyspace"), tests("Links"), tests("Memcached"), tests("Memory"),
-        tests("MemoryBudget"),
+        tests("KeyGroups"), tests("MemoryBudget"),
         tests("Migration"), tests("Monitoring"), tests("Node"), tests("NodeProgram"), tests("Persistence"),
         tests("Placement"), tests("Proxy"), tests("PubSub"), tests("Reactor"), tests("Regions"),
         tests("Replication"),

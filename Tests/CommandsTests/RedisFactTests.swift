@@ -376,7 +376,7 @@ import Testing
         "hexpiretime", "hpersist", "hpexpire", "hpexpireat", "hpexpiretime", "hpttl", "httl", "region",
         "region.apply", "region.merge", "restore.piece", "region|activate", "region|hello", "region|help",
         "client|capa", "client|import-source", "cluster|flushslot", "cluster|myshardid", "cluster|slot-stats",
-        "clusterscan",
+        "clusterscan", "memory|curve", "memory|sample",
         "commandlog", "commandlog|get", "commandlog|help", "commandlog|len", "commandlog|reset",
         "hotkeys|count", "hotkeys|get",
         "hotkeys|help", "hotkeys|reset", "hotkeys|start", "hotkeys|stop", "module", "module|help",

@@ -75,7 +75,7 @@ import Testing
         // A value other than the default must change the typed settings: else nothing reads the directive.
         let others: [Directive.Group: [String: String]] = [
             .network: ["bind": "10.0.0.1", "unixsocket": "/x"], .process: ["dir": "/elsewhere"],
-            .cores: ["cpus": "3"], .memory: ["value-compression-max-size": "1kb"],
+            .cores: ["cpus": "3"], .memory: ["value-compression-max-size": "1kb", "key-group": "x x"],
             .cluster: [
                 "cluster-announce-ip": "10.0.0.1", "cluster-config-file": "x",
                 "cluster-announce-hostname": "x", "availability-zone": "x",

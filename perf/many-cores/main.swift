@@ -1,7 +1,7 @@
 // One operation on a simulated node, whose cores all run on this thread. Prints what the measured phase counted, as JSON.
 // `perf/many-cores/count` runs it under callgrind and makes the table.
 //
-//     many-cores OPERATION CORES CONNECTIONS PIPELINE
+//     many-cores OPERATION CORES CONNECTIONS PIPELINE [DIRECTIVE=VALUE ...]
 //     many-cores events CORES
 import Glibc
 import Node
@@ -21,8 +21,10 @@ func counts(of simulation: Simulation) -> [String: Int] {
     ]
 }
 
-func measure(_ operation: Operation, cores: Int, connections: Int, pipeline: Int) throws {
-    let directives = operation.directives
+func measure(_ operation: Operation, cores: Int, connections: Int, pipeline: Int, given: [String: String])
+    throws
+{
+    let directives = operation.directives.merging(given) { $1 }
     let network =
         operation == .everything
         ? try Network(nodes: 2, cores: cores, connections: connections, directives: directives) : nil
@@ -61,7 +63,9 @@ func report(_ counts: [String: Int]) {
     print("{\(fields.joined(separator: ", "))}")
 }
 
-let arguments = CommandLine.arguments.dropFirst()
+let arguments = CommandLine.arguments.dropFirst().filter { !$0.contains("=") }
+let given = CommandLine.arguments.dropFirst().map { $0.split(separator: "=", maxSplits: 1).map(String.init) }
+    .reduce(into: [String: String]()) { if $1.count == 2 { $0[$1[0]] = $1[1] } }
 let numbers = arguments.dropFirst().compactMap { Int($0) }
 if arguments.first == "events", numbers.count == 1, (2...128).contains(numbers[0]) {
     do { report(try countEvents(cores: numbers[0])) } catch { fail("the node does not start: \(error)") }
@@ -74,7 +78,7 @@ else {
     fail("usage: many-cores \(names) CORES(2-128) CONNECTIONS(1-256) PIPELINE(1-256)")
 }
 do {
-    try measure(operation, cores: numbers[0], connections: numbers[1], pipeline: numbers[2])
+    try measure(operation, cores: numbers[0], connections: numbers[1], pipeline: numbers[2], given: given)
 } catch {
     fail("the node does not start: \(error)")
 }

@@ -20,7 +20,7 @@ extension SocketID: FlatMapKey {
 }
 
 /// The key names that a client may learn.
-package enum KeyVisibility {
+package enum KeyVisibility: Sendable {
     case noKeys
     case allKeys
     case readable(by: User)
@@ -33,11 +33,13 @@ package enum KeyVisibility {
         }
     }
 
-    package func reveals(_ key: [UInt8]) -> Bool {
+    package func reveals(_ key: [UInt8]) -> Bool { reveals(key.span.raw) }
+
+    package func reveals(_ key: RawSpan) -> Bool {
         switch self {
         case .noKeys: false
         case .allKeys: true
-        case .readable(let user): user.mayRead(key: key.span.raw)
+        case .readable(let user): user.mayRead(key: key)
         }
     }
 }

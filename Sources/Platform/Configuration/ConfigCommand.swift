@@ -81,6 +81,11 @@ public enum ConfigCommand {
                 throw SetError(argument, error.text)
             }
         }
+        if let change = changes.last(where: { ["key-group", "maxmemory"].contains(Directive[$0.id].name) }),
+            let problem = changed.reserveProblem
+        {
+            throw SetError(change.argument, problem)
+        }
         return changed
     }
 

@@ -102,6 +102,9 @@ enum ConfigRewrite {
         case .savePoints:
             guard !words.isEmpty else { return ["save \"\""] }
             return stride(from: 0, to: words.count, by: 2).map { "save \(words[$0]) \(words[$0 + 1])" }
+        case .keyGroups:
+            let lines = KeyGroupSettings(store).groups.map(KeyGroupText.line)
+            return (lines.isEmpty ? ["\"\""] : lines).map { "\(directive.name) \($0)" }
         case .bufferLimits:
             return stride(from: 0, to: words.count, by: 4).map { group in
                 let sizes = words[(group + 1)...(group + 2)].map {

@@ -24,6 +24,8 @@ extension Directive {
     ///   - current: The text it had: buffer limits replace only the classes named.
     ///   - adding: Whether save points and prefixes add to `current`, as later lines of one file do.
     package func read(_ words: [String], current: String, adding: Bool = false) throws(Complaint) -> String {
+        // A prefix may be quoted.
+        if case .keyGroups = kind { return try KeyGroupText.read(words, after: adding ? current : "") }
         if kind.takesSeveralWords {
             let words = words.count == 1 ? Directive.separated(words[0]) : words
             return try readSeveral(words, current: current, adding: adding)
@@ -108,7 +110,7 @@ extension Directive {
             return word
         case .text, .folder:
             return word
-        case .words, .someOf, .savePoints, .bufferLimits, .percentiles, .scores, .primary:
+        case .words, .someOf, .savePoints, .bufferLimits, .percentiles, .scores, .primary, .keyGroups:
             preconditionFailure("these kinds take several words")
         }
     }

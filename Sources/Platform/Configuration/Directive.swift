@@ -50,6 +50,8 @@ public struct Directive: Sendable {
         case primary
         /// CPU numbers: `0-3,8`.
         case cpuList
+        /// `name prefix [max bytes] [reserved bytes]` groups; each line of the file adds to them.
+        case keyGroups
     }
 
     /// When a value may change.
@@ -154,7 +156,7 @@ extension Directive.Kind {
     /// Whether a line of the file may give several words.
     var takesSeveralWords: Bool {
         switch self {
-        case .words, .someOf, .savePoints, .bufferLimits, .percentiles, .scores, .primary: true
+        case .words, .someOf, .savePoints, .bufferLimits, .percentiles, .scores, .primary, .keyGroups: true
         default: false
         }
     }

@@ -37,7 +37,8 @@ public enum DirectiveDescription {
 extension Directive {
     /// What stands for its value in help and in the manual.
     var valueWord: String {
-        name == "region-peer" ? "name host port" : accumulates ? "prefix ..." : kind.word
+        if case .keyGroups = kind { return kind.word }
+        return name == "region-peer" ? "name host port" : accumulates ? "prefix ..." : kind.word
     }
 
     /// The default as a person would write it: bytes with their unit.
@@ -70,6 +71,7 @@ extension Directive.Kind {
         case .scores: "number number number"
         case .primary: "host port"
         case .cpuList: "cpus"
+        case .keyGroups: "name prefix ..."
         }
     }
 

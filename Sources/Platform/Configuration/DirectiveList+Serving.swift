@@ -154,6 +154,13 @@ extension Directive {
             .memory,
             "keys sampled per eviction; values above 64 act as 64"),
         .init(
+            "key-group", .keyGroups, "", .live, .honoured, .memory,
+            "NAME PREFIX [max SIZE] [reserved SIZE]: counts and limits the keys with a prefix; each line adds a group"
+        ),
+        .init(
+            "hit-ratio-curve", .flag, "no", .live, .honoured, .memory,
+            "estimate the hit ratio with less and with more memory, for MEMORY CURVE"),
+        .init(
             "maxmemory-eviction-tenacity", .integer(0...100), "10", .live, .honoured,
             .memory,
             "higher values evict for longer at a time, at the cost of latency"),

@@ -21,7 +21,7 @@ extension Directive {
     ]
 
     /// Whether each line adds to the value instead of replacing it.
-    var accumulates: Bool { ["region-peer", "region-prefix", "stampede-prefix"].contains(name) }
+    var accumulates: Bool { ["key-group", "region-peer", "region-prefix", "stampede-prefix"].contains(name) }
 }
 
 /// What the region directives say.

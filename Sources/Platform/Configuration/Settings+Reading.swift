@@ -83,6 +83,7 @@ extension Settings {
         tls = TLSSettings(store)
         scripts = ScriptSettings(store)
         caching = CachingSettings(store)
+        keyGroups = KeyGroupSettings(store)
         monitoring = MonitoringSettings(store)
         values = ValueSettings(store)
         region = RegionSettings(store)

@@ -189,6 +189,7 @@ public struct Settings: Sendable, Equatable {
     package var tls: TLSSettings
     package var scripts: ScriptSettings
     package var caching: CachingSettings
+    package var keyGroups: KeyGroupSettings
     package var monitoring: MonitoringSettings
     package var values: ValueSettings
     package var region: RegionSettings

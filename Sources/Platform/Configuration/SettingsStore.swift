@@ -75,6 +75,7 @@ public struct SettingsStore: Sendable {
     package var problem: String? {
         let settings = Settings(self)
         if let problem = clusterProblem(settings) { return problem }
+        if let reserveProblem { return complaint(about: "key-group", reserveProblem) }
         if settings.corePorts, settings.port == 0, settings.tls.port == 0, integer("core-port-base") == 0 {
             return complaint(about: "core-ports", "set core-port-base, because port is 0")
         }

@@ -12,7 +12,7 @@ struct Coronet: ParsableCommand {
         subcommands: [
             NodeCommand.self, ClusterCommand.self, RegionCommand.self, ProxyCommand.self, CheckCommand.self,
             DoctorCommand.self,
-            TopCommand.self, BenchCommand.self, FollowPostgresCommand.self,
+            TopCommand.self, KeysCommand.self, BenchCommand.self, FollowPostgresCommand.self,
         ])
 
     static func main() {

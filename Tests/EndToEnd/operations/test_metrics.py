@@ -10,6 +10,7 @@ import subprocess
 
 import pytest
 from support import settings
+from support.key_groups import SIZED, give_a_curve
 from support.metrics import Port
 from support.ports import free_port
 from support.proxy import Proxy
@@ -138,7 +139,9 @@ def test_cluster_state_migrations_and_failovers(cluster):
 
 def test_every_listed_metric_is_exported(cluster, start):
     """A misspelt or renamed INFO field would otherwise drop its metric in silence."""
-    ports = [Port() for _ in range(4)]
+    ports = [Port() for _ in range(5)]
+    give_a_curve(start({"metrics-port": ports[4].number, **SIZED}))
+    check_with_promtool(ports[4])
     # More memory than any machine has is a health condition.
     start({"metrics-port": ports[3].number, "region": "east", "region-peer": ["west", *start().address], "maxmemory": 1 << 50})
     wait_for(lambda: 'region_link_up{region="west"}' in ports[3].metrics())

@@ -62,7 +62,8 @@ def prometheus(folder, targets):
 @pytest.mark.long
 def test_every_query_has_data_from_a_local_cluster(local, tmp_path):  # noqa: F811
     port, first, proxy_port = free_port(), free_port(), free_port()
-    run = local("--port", port, "--metrics-port", first, "--primaries", 1, "--", "--hotkeys-min-rate", 10)
+    run = local("--port", port, "--metrics-port", first, "--primaries", 1, "--", "--hotkeys-min-rate", 10,
+                "--hit-ratio-curve", "yes", "--maxmemory", "64mb", "--maxmemory-policy", "allkeys-lru")
     run.ready()
     run.wait_for(f"Browser: +http://127.0.0.1:{first}/")
     # A healthy node has no series of coronet_health_condition, so give one an unsaved setting.

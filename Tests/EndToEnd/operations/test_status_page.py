@@ -5,6 +5,7 @@ import re
 
 import pytest
 from support.browser import Browser
+from support.key_groups import PREFIX, SIZED
 from support.metrics import Port, traffic
 from support.proxy import Proxy
 from support.waiting import wait_for
@@ -110,3 +111,34 @@ def test_health_conditions_of_a_peer(cluster, browser):
     ill.run("CONFIG", "SET", "min-replicas-to-write", 0)
     shows(browser, "#state", "^Healthy$")
     assert browser.errors() == []
+
+
+def test_key_groups_and_the_curve_of_a_cluster(cluster, browser):
+    ports = [Port(), Port()]
+    nodes = [cluster.add({"metrics-port": port.number, **SIZED, "maxmemory": "4mb"}) for port in ports]
+    cluster.form(primaries=2)
+    browser.open(ports[0].url)
+    shows(browser, "#curve-note", "too little traffic")
+    for node in nodes:
+        node.run("SET", next(node.keys(PREFIX)), 1)
+        # Twice as many as fit, read in turn.
+        keys = list(itertools.islice(node.keys(), 200))
+        with node.connect(timeout=60) as connection:
+            for key in keys * 10:
+                if connection.ask("STRLEN", key) == 0:
+                    connection.ask("SET", key, "x" * 36_000)
+    shows(browser, "#curve-note", r"^Twice the memory would cut misses by [5-9]\d %\. With half, the hit rate would ")
+    shows(browser, "#curve text", r"today: [\d.]+%\n2 MB\n4 MB\n8 MB\n16 MB\n32 MB$")
+    shows(browser, "#groups tr", rf"\nother\t\t\d+\t.*\npages\t{re.escape(PREFIX)}\t\d\t.*\t2 MB\t–\t")
+    assert len(browser.texts("#curve circle")) == 8
+    assert browser.texts("img, main script") == [] and browser.errors() == []
+
+
+def test_prefixes_need_the_password(start, browser):
+    port = Port()
+    start({"metrics-port": port.number, "requirepass": "secret", "key-group": SIZED["key-group"]})
+    browser.open(port.url)
+    shows(browser, "#groups tr", "pages\thidden\t")
+    assert browser.run("return document.getElementById('sizing').hidden")
+    browser.type("[name=password]", "secret" + ENTER)
+    shows(browser, "#groups code", re.escape(PREFIX))

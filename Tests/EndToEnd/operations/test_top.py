@@ -7,6 +7,7 @@ import subprocess
 
 import pytest
 from support import settings
+from support.key_groups import PREFIX, SIZED, give_a_curve
 from support.metrics import traffic
 from support.ports import free_port
 from support.waiting import wait_for
@@ -110,3 +111,13 @@ def test_errors_name_their_cause(start):
     assert "a password is required" in once(f"127.0.0.1:{node.port}", status=1)
     assert "Connection refused" in once(f"127.0.0.1:{free_port()}", status=1)
     assert "--interval must be" in once(f"127.0.0.1:{node.port}", "--interval", "nan", status=64)
+
+
+def test_key_groups_and_the_curve_are_summed_over_a_cluster(cluster):
+    first, second = cluster.start(2, SIZED)
+    cluster.form(primaries=2)
+    for node in (first, second):
+        give_a_curve(node, next(node.keys(PREFIX)))
+    text = once(first.endpoint)
+    assert re.search(rf"(?m)^pages +2 +\d+B +2\.0M +- .*{re.escape(PREFIX)}$", text), text
+    assert re.search(r"MEMORY +32\.0M +64\.0M +128M \(now\) +256M +512M\nestimated hit rate( +100%){5}", text), text

@@ -52,7 +52,7 @@ import Testing
     @Test(arguments: kinds, Order.allCases)
     func batchesAreMergedInAnyOrder(_ kind: ValueKind, _ order: Order) throws {
         for (batch, longEvery) in [(3, 50), (200, 50), (200, .max), (1500, 400), (1500, .max)] {
-            var shard = makeShard()
+            var shard = makeGroupedShard()
             let given = items(kind, count: 3000, longEvery: longEvery, order)
             let outcome = build(kind, given, batch: batch, in: &shard)
             let (found, collection) = (try shard.items(kind), try shard.open(kind))
@@ -71,7 +71,7 @@ import Testing
 
     @Test(arguments: kinds, [0, 1, 700, 1400])
     func aMemberOfAnEarlierBatchIsRefused(_ kind: ValueKind, repeated: Int) throws {
-        var shard = makeShard()
+        var shard = makeGroupedShard()
         var given = items(kind, count: 1500, longEvery: 1000, .ascending)
         given[1450].key = given[repeated].key
         let outcome = build(kind, given, batch: 500, in: &shard)
@@ -117,7 +117,7 @@ import Testing
 
     @Test(arguments: [3, 20, Int.max], [0, 10, 2000])
     func aListGrowsAtBothEndsBesideASnapshot(longEvery: Int, countBefore: Int) throws {
-        var shard = makeShard()
+        var shard = makeGroupedShard()
         var list = try shard.fill(.list, count: countBefore)
         var model = try shard.items(.list)
         let (before, sink) = (model, Sink())

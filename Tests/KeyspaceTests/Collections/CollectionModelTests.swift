@@ -57,7 +57,7 @@ import Testing
     @Test(arguments: collectionKinds, [40, 6000])
     func agreesWithTheModel(_ kind: ValueKind, keyCount: Int) throws {
         var model = Model(kind: kind, dice: Dice(seed: freshSeed("collections")), keyCount: keyCount)
-        var shard = makeShard()
+        var shard = makeGroupedShard()
         var collection = try shard.open(kind)
         let steps = max(600, keyCount) * (TestTier.isLong ? 10 : 1)
         for step in 0..<2 * steps {
@@ -156,7 +156,7 @@ import Testing
     }
 
     @Test func wholeNumbersStaySortedUntilTextJoinsThem() throws {
-        var shard = makeShard()
+        var shard = makeGroupedShard()
         var set = try shard.open(.set)
         let numbers: [Int64] = [5, -10, .max, 0, -9, 100, .min, 5, 99]
         for number in numbers { shard.put(Item(key: bytes("\(number)")), in: &set) }
@@ -169,7 +169,7 @@ import Testing
 
     @Test(arguments: [ValueKind.set, .sortedSet, .hash])
     func aScanReturnsWhatStaysExactlyOnce(_ kind: ValueKind) throws {
-        var shard = makeShard()
+        var shard = makeGroupedShard()
         var collection = try shard.fill(kind, count: 1000)
         var (seen, cursor, number) = ([[UInt8]: Int](), 0 as UInt64, 1000)
         repeat {

@@ -26,7 +26,7 @@ import Testing
 
     @Test(arguments: 1...6 as ClosedRange<UInt64>)
     func movesFlushesAndSnapshotsAgainstAModel(seed: UInt64) throws {
-        var shard = makeShard()
+        var shard = makeGroupedShard()
         var dice = Dice(seed: seed)
         var model: [[String: (kind: ValueKind, count: Int)]] = [[:], [:], [:]]
         var snapshot: (sink: Sink, elements: Int)?
@@ -100,7 +100,7 @@ import Testing
 
     @Test(arguments: [false, true])
     func fieldsExpireInTheNewDatabase(afterAFlush: Bool) throws {
-        var shard = makeShard()
+        var shard = makeGroupedShard()
         var hash = try shard.fill(.hash, count: 300)
         for number in 0..<200 {
             let field = Item.numbered(number, .hash).key
@@ -117,7 +117,7 @@ import Testing
     }
 
     @Test func movesBeyondTheLimitCopyAtOnce() throws {
-        var shard = makeShard()
+        var shard = makeGroupedShard()
         for number in 0..<MovedKey.countMax + 3 {
             try shard.fill(.stream, "\(number)", count: 2)
             try move("\(number)", from: db0, to: "\(number)", in: db1, &shard)

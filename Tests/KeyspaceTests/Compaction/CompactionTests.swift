@@ -23,7 +23,7 @@ struct CompactionTests {
     /// Seven tenths deleted at random: a pass wins nearly all of their pages back, and every key stays what it was.
     @Test func aPassWinsBackTheWaste() {
         var dice = Dice(seed: freshSeed("compaction"))
-        var shard = makeShard()
+        var shard = makeGroupedShard()
         fill(&shard, 120_000)
         var left: [Int] = []
         for number in 0..<120_000 {
@@ -56,7 +56,7 @@ struct CompactionTests {
     }
 
     @Test func aDenseShardIsLeftAlone() {
-        var shard = makeShard()
+        var shard = makeGroupedShard()
         fill(&shard, 20_000)
         let begun = shard.beginCompaction()
         #expect(!begun && !shard.isCompacting && shard.checkInvariants() == [])
@@ -66,7 +66,7 @@ struct CompactionTests {
     @Test func servesWhileItMoves() {
         let seed = freshSeed("compaction under load")
         var dice = Dice(seed: seed)
-        var shard = makeShard()
+        var shard = makeGroupedShard()
         shard.setPolicy(.allKeysLRU)
         var model: [String: [UInt8]] = [:]
         // Enough for many slabs of each size, so that removing half leaves something to move.

@@ -259,6 +259,10 @@ struct ShardModelTests {
         var model = ShardModel(seed: seed, keySpace: keySpace)
         for round in 1...(TestTier.isLong ? 60_000 : 20_000) {
             model.step()
+            if round % 3000 == 0 {
+                model.shard.setKeyGroups(groupRules(["key:\(round % 7)", "k", "long key "]))
+            }
+            if round % 50 == 0 { model.shard.recountGroups(buckets: 4) }
             if round % 10_000 == 0 { model.check() }
         }
         for db in 0..<3 { model.shard.flush(in: DatabaseIndex(rawValue: UInt8(db))) }

@@ -65,6 +65,15 @@ extension CommandID {
         return indices
     }
 
+    /// The arguments of a request that are keys to which it may add data.
+    package func grownKeyIndices(in arguments: borrowing Arguments) -> [Int] {
+        let subcommand =
+            isContainer && arguments.count > 1 ? CommandTable.namedSubcommand(of: self, arguments) : nil
+        let spec = subcommand.map(CommandTable.spec) ?? CommandTable.spec(of: self)
+        guard spec.flags.contains(.denyOOM) else { return [] }
+        return spec.keys(in: arguments).filter { !$0.flags.isDisjoint(with: [.insert, .update]) }.map(\.index)
+    }
+
     /// Whether a request reads keys that it does not name: SORT with a pattern behind BY or GET.
     package func readsUndeclaredKeys(_ arguments: borrowing Arguments) -> Bool {
         (self == .sort || self == .sortRO) && Self.sortOption(arguments) { _ in true } != nil

@@ -31,6 +31,7 @@ public enum SubcommandID: UInt16, CaseIterable, BitwiseCopyable, Sendable {
     case clientCapa, clientImportSource, clusterMyShardID, clusterSlotStats, clusterFlushSlot
     case commandlogGet, commandlogLen, commandlogReset, commandlogHelp, moduleList, moduleHelp
     case hotkeysCount, hotkeysStart, hotkeysStop, hotkeysGet, hotkeysReset, hotkeysHelp
+    case memoryCurve, memorySample
 
     /// The command it belongs to.
     public var container: CommandID {
@@ -46,7 +47,8 @@ public enum SubcommandID: UInt16, CaseIterable, BitwiseCopyable, Sendable {
             .command
         case .configGet, .configSet, .configResetStat, .configRewrite, .configHelp:
             .config
-        case .memoryUsage, .memoryStats, .memoryDoctor, .memoryPurge, .memoryHelp:
+        case .memoryUsage, .memoryStats, .memoryDoctor, .memoryPurge, .memoryHelp, .memoryCurve,
+            .memorySample:
             .memory
         case .latencyLatest, .latencyHistory, .latencyReset, .latencyHistogram, .latencyGraph,
             .latencyDoctor, .latencyHelp:

@@ -119,6 +119,7 @@ extension EntryHeader {
 extension Entry {
     var valueAddress: Address { @inline(__always) get { unsafe Address(base + valueRange.lowerBound) } }
     var keyRun: ByteRun { unsafe ByteRun(keyBytes) }
+    var treeBytes: Int { @inline(__always) get { header.hasTrees ? trees.bytes : 0 } }
 
     var trees: Trees {
         @inline(__always) get { valueAddress.load(Trees.self) }

@@ -14,6 +14,8 @@ package struct CollectionRef {
     /// Room has been checked for: writes may go beyond the shard's limit.
     var isAdmitted = false
     var hidesExpiredFields = false
+    /// Its key group has counted this command's write.
+    var isWriteCounted = false
     /// In place of `id`: a copy of another shard's entry, which can only be read.
     var flat: Entry?
 

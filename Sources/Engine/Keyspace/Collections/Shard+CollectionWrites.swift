@@ -152,7 +152,9 @@ extension Shard {
         defer { arena.exceedsLimit = isReplaying }
         guard var id = currentID(of: collection) ?? storeEmpty(collection) else { return .noRoom }
         preserve(id, in: collection.database.number)
+        let treeBytes = ledger.isOn ? entry(id).treeBytes : 0
         let outcome = body(&self, &id)
+        if ledger.isOn { bookChange(of: &collection, id, treeBytesBefore: treeBytes, outcome) }
         if outcome == .added || outcome == .replaced {
             if collection.kind != .stream { noteWrite(id) }
             changes &+= 1
@@ -166,6 +168,17 @@ extension Shard {
             discard(id, of: &collection)
         }
         return outcome
+    }
+
+    @inline(never)
+    private mutating func bookChange(
+        of collection: inout CollectionRef, _ id: EntryID, treeBytesBefore: Int, _ outcome: PutOutcome
+    ) {
+        let (entry, database) = (entry(id), collection.database.number)
+        book(Footprint(bytes: entry.treeBytes - treeBytesBefore), of: entry, in: database)
+        guard outcome == .added || outcome == .replaced else { return }
+        bookWrite(to: entry, in: database, counts: !collection.isWriteCounted)
+        collection.isWriteCounted = true
     }
 
     private mutating func storeEmpty(_ collection: CollectionRef) -> EntryID? {

@@ -45,6 +45,8 @@ extension Shard {
         guard let id = currentID(of: hash) else { return 0 }
         let (key, database, now) = (entry(id).keyRun.copied(), hash.database.number, hash.now)
         var (count, fields) = (0, [[UInt8]]())
+        let wasWriteCounted = exchange(&hash.isWriteCounted, with: true)
+        defer { hash.isWriteCounted = wasWriteCounted }
         _ = change(&hash) { shard, id in
             let entry = shard.entry(id)
             while count < countMax, shard.hasExpiredFields(entry, at: now),

@@ -21,7 +21,8 @@ extension Shard {
             guard let id = locate(key, hash(key), in: DatabaseIndex(number: visit.database)),
                 entry(id).header.hasTrees
             else { return }
-            let entry = entry(id)
+            let (entry, before) = (entry(id), bytes(of: id))
+            defer { noteResize(of: id, from: before) }
             if !compactLeaf(at: &visit.rank, of: &entry.trees[visit.tree], &units) {
                 (visit.tree, visit.rank, isOver) = (visit.tree + 1, 0, visit.tree == 2)
             }

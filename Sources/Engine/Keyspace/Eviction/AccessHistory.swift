@@ -16,7 +16,7 @@
 /// - With several shards, time, the number of keys and the share of newcomers are the node's (`NodeHistory`).
 struct AccessHistory {
     /// Insertions so far, in ticks, and those that do not make a tick yet.
-    private var ticks: UInt64 = 0
+    private(set) var ticks: UInt64 = 0
     private var insertions = 0
     /// Insertions to a tick, and ticks to a halving of hits; follow the number of keys.
     private var insertionsPerTick = 1
@@ -109,7 +109,7 @@ struct AccessHistory {
     private var stamp: UInt32 { (UInt32(truncatingIfNeeded: ticks) & Self.tickMask) << 4 }
 
     /// Ticks since the clock was set.
-    private func age(_ clock: UInt32) -> UInt32 {
+    func age(_ clock: UInt32) -> UInt32 {
         (UInt32(truncatingIfNeeded: ticks) &- (clock >> 4)) & Self.tickMask
     }
 
@@ -132,7 +132,10 @@ struct AccessHistory {
     func touched(_ clock: UInt32) -> UInt32 { stamp | min(hits(clock) + 1, Self.hitsMax) }
 
     /// How good a victim the key is: more is better.
-    func score(_ clock: UInt32) -> UInt64 {
+    func score(_ clock: UInt32) -> UInt64 { score(clock, newcomerShare: newcomerShare) }
+
+    /// The same among keys of which another share are newcomers.
+    @inline(__always) func score(_ clock: UInt32, newcomerShare: Int) -> UInt64 {
         let rank: UInt64
         if clock & Self.newcomer != 0 {
             rank = newcomerShare > Self.newcomerShareMax ? 16 : 0
@@ -145,8 +148,11 @@ struct AccessHistory {
     /// One of the latest samples was a newcomer or was not.
     mutating func sampled(_ clock: UInt32) {
         guard node == nil else { return }
-        // The mean over about the last 512 samples.
-        let here = clock & Self.newcomer != 0 ? 65_536 : 0
-        newcomerShare += (here - newcomerShare) / 512
+        newcomerShare = Self.share(newcomerShare, after: clock)
+    }
+
+    /// The share of newcomers after one more sample: the mean over about the last 512.
+    @inline(__always) static func share(_ share: Int, after clock: UInt32) -> Int {
+        share + ((clock & newcomer != 0 ? 65_536 : 0) - share) / 512
     }
 }

@@ -52,7 +52,8 @@ extension Shard {
         case .nothing: return nil
         case .chance: return randomVictim()
         case .timeLeft:
-            guard let victim = soonestVictim() else { return nil }
+            guard let victim = ledger.mayProtect ? soonestUnprotectedVictim() : soonestVictim()
+            else { return nil }
             return score(of: mark(of: entry(victim.id)), at: now) >= least ? victim : nil
         case .recency, .frequency, .history: return sampledVictim(at: now, scoring: least)
         }
@@ -64,7 +65,7 @@ extension Shard {
         if eviction.clock == .history { leaveGhost(of: victim) }
         if removals.isKept { noteRemoval(victim.id, victim.database.number) }
         notify("evicted", .evicted, of: victim.id, in: victim.database.number)
-        discard(victim.id, victim.database.number)
+        discard(victim.id, victim.database.number, as: .evicted)
         evicted &+= 1
     }
 
@@ -74,18 +75,17 @@ extension Shard {
     /// Of its key.
     public func hash(of victim: Victim) -> KeyHash { hash(of: entry(victim.id)) }
 
-    /// Keys that the rules in force allow to evict.
+    /// Keys that the rules in force allow to evict, without those of key groups that are within their reserve.
     public var evictableCount: Int {
         let policy = eviction.rules.policy
-        return policy == .noEviction ? 0 : policy.isVolatile ? expiringKeyCount : keyCount
+        if policy == .noEviction { return 0 }
+        return policy.isVolatile
+            ? expiringKeyCount - ledger.protected.expiring : keyCount - ledger.protected.keys
     }
 
     private mutating func leaveGhost(of victim: Victim) {
-        let keys = keyCount
-        eviction.history.evicted(from: keys)
         let entry = entry(victim.id)
-        let hits = eviction.history.hits(entry.header.clock)
-        eviction.leaveGhost(hash(of: entry), hits: hits, keys: eviction.history.ghostKeys(ownKeys: keys))
+        eviction.leaveGhost(hash(of: entry), clock: entry.header.clock, keys: keyCount)
     }
 
     func hash(of entry: Entry) -> KeyHash {
@@ -93,7 +93,7 @@ extension Shard {
         unsafe hasher.hash(RawSpan(_unsafeBytes: entry.keyBytes))
     }
 
-    private func victim(_ handle: Handle, _ hash: KeyHash, _ database: Int) -> Victim? {
+    func victim(_ handle: Handle, _ hash: KeyHash, _ database: Int) -> Victim? {
         guard let id = databases[database].table.locate(handle, hash, arena.addresses) else { return nil }
         return Victim(id: id, database: DatabaseIndex(number: database))
     }
@@ -148,8 +148,10 @@ extension Shard {
     }
 
     private func evictableCount(in database: Int) -> Int {
-        eviction.rules.policy.isVolatile
-            ? databases[database].table.expiringCount : databases[database].table.count
+        let protected = ledger.protected.keys > 0 ? ledger.protected(in: database) : Footprint()
+        return eviction.rules.policy.isVolatile
+            ? databases[database].table.expiringCount - protected.expiring
+            : databases[database].table.count - protected.keys
     }
 
     // MARK: By how they are used
@@ -204,26 +206,23 @@ extension Shard {
     }
 
     private func mayGo(_ victim: Victim) -> Bool {
-        !eviction.rules.policy.isVolatile || entry(victim.id).header.isExpiring
+        isEvictable(entry(victim.id)) && !isProtected(entry(victim.id))
     }
 
     /// More is a better victim.
-    func score(_ clock: UInt32, at now: UnixMillis) -> UInt64 {
-        switch eviction.clock {
-        case .seconds, .secondsOfWrite: return UInt64(AccessClock.idleSeconds(clock, at: now))
-        case .frequency:
-            let rules = eviction.rules
-            let counter = AccessClock.counter(clock, at: now, decayMinutes: rules.decayMinutes)
-            // Of equals the one that was not touched for longer.
-            let idle = (AccessClock.minutes(now) &- clock >> 8) & 0xFFFF
-            return UInt64(255 - counter) << 16 | UInt64(idle)
-        case .history: return eviction.history.score(clock)
+    func score(_ clock: UInt32, at now: UnixMillis) -> UInt64 { eviction.score(clock, at: now) }
+
+    /// Takes a sample of the entries that may go.
+    @inline(__always) mutating func take(_ wanted: Int, from database: Int, into sample: inout EntrySample) {
+        guard !ledger.mayProtect else {
+            return takeUnprotected(wanted, from: database, into: &sample)
         }
+        takeAny(wanted, from: database, into: &sample)
     }
 
-    /// Takes a sample of the entries that may go. Those that expire are picked out of the table where they are many, and
+    /// The same, whatever their key group. Those that expire are picked out of the table where they are many, and
     /// found through the deadline bounds where they are few.
-    mutating func take(_ wanted: Int, from database: Int, into sample: inout EntrySample) {
+    mutating func takeAny(_ wanted: Int, from database: Int, into sample: inout EntrySample) {
         let addresses = arena.addresses
         let random = eviction.takePlace()
         guard eviction.rules.policy.isVolatile else {

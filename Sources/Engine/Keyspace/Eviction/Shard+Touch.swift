@@ -19,9 +19,7 @@ extension Shard {
     @inline(never) private mutating func usedClock(_ clock: UInt32, at now: UnixMillis, isWrite: Bool)
         -> UInt32
     {
-        if eviction.clock == .secondsOfWrite { return isWrite ? AccessClock.seconds(now) : clock }
-        if eviction.clock == .history { return eviction.history.touched(clock) }
-        return AccessClock.touched(clock, at: now, eviction.rules, random: eviction.random())
+        eviction.usedClock(clock, at: now, isWrite: isWrite)
     }
 
     /// The clock of an entry whose value is replaced.
@@ -34,16 +32,48 @@ extension Shard {
 
     /// The clock of an entry that comes in.
     @inline(__always) mutating func clockOfNew(_ hash: KeyHash, at now: UnixMillis) -> UInt32 {
-        switch eviction.clock {
+        eviction.clockOfNew(hash, keys: keyCount, at: now)
+    }
+}
+
+// The same for any cache with this state: the shard, or one that the hit-ratio curve simulates.
+extension EvictionState {
+    @inline(__always) mutating func usedClock(_ used: UInt32, at now: UnixMillis, isWrite: Bool) -> UInt32 {
+        if clock == .secondsOfWrite { return isWrite ? AccessClock.seconds(now) : used }
+        if clock == .history { return history.touched(used) }
+        return AccessClock.touched(used, at: now, rules, random: random())
+    }
+
+    @inline(__always) mutating func clockOfNew(_ hash: KeyHash, keys: Int, at now: UnixMillis) -> UInt32 {
+        switch clock {
         case .seconds, .secondsOfWrite: AccessClock.seconds(now)
         case .frequency: AccessClock.frequencyAtStart(at: now)
-        case .history: rememberedClock(hash)
+        case .history: rememberedClock(hash, keys: keys)
         }
     }
 
-    @inline(never) private mutating func rememberedClock(_ hash: KeyHash) -> UInt32 {
-        let ghost = eviction.takeGhost(hash)
-        if eviction.history.isOutgrown { eviction.history.resize(keys: keyCount) }
-        return eviction.history.entered(ghostHits: ghost)
+    @inline(never) private mutating func rememberedClock(_ hash: KeyHash, keys: Int) -> UInt32 {
+        let ghost = takeGhost(hash)
+        if history.isOutgrown { history.resize(keys: keys) }
+        return history.entered(ghostHits: ghost)
+    }
+
+    /// One of so many keys is evicted under `allkeys-s3fifo`.
+    @inline(__always) mutating func leaveGhost(_ hash: KeyHash, clock: UInt32, keys: Int) {
+        history.evicted(from: keys)
+        leaveGhost(hash, hits: history.hits(clock), keys: history.ghostKeys(ownKeys: keys))
+    }
+
+    /// More is a better victim.
+    @inline(__always) func score(_ used: UInt32, at now: UnixMillis) -> UInt64 {
+        switch clock {
+        case .seconds, .secondsOfWrite: return UInt64(AccessClock.idleSeconds(used, at: now))
+        case .frequency:
+            let counter = AccessClock.counter(used, at: now, decayMinutes: rules.decayMinutes)
+            // Of equals the one that was not touched for longer.
+            let idle = (AccessClock.minutes(now) &- used >> 8) & 0xFFFF
+            return UInt64(255 - counter) << 16 | UInt64(idle)
+        case .history: return history.score(used)
+        }
     }
 }

@@ -55,6 +55,7 @@ extension Shard {
         }
         if entriesAside == 0 { finish(&census) }
         faults += census.faults + checkCompressedValues()
+        if faults.isEmpty { faults = checkGroups() }
         blocks += census.references.count + census.pinnedBlocks
         // The trees of what lies aside are not visited.
         if isCountKnown ? blocks != arena.blockCount : blocks > arena.blockCount {

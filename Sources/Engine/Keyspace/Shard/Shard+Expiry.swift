@@ -7,6 +7,7 @@ extension Shard {
         let old = entry(id)
         let database = owner(of: id)
         preserveKeepingPin(id, in: database)
+        if ledger.isOn { simulateExpiry(of: old, in: database, expiry) }
         guard let expiry else {
             if !old.header.isExpiring { return id }
             unschedule(id, database)
@@ -160,13 +161,14 @@ extension Shard {
         if removals.isKept { noteRemoval(id, database) }
         notify("expired", .expired, of: id, in: database)
         let entry = Entry(id.handle, arena.addresses)
-        if isInvalidated(entry, entry.header) {
+        let isReclaimed = isInvalidated(entry, entry.header)
+        if isReclaimed {
             tagging.counts.keysReclaimed += 1
         } else {
             expired &+= 1
             if entry.header.isExpiring { expiredThrough = max(expiredThrough, entry.expiry) }
         }
-        discard(id, database)
+        discard(id, database, as: isReclaimed ? .deleted : .expired)
     }
 
     /// Sets the deadline of an entry that had none.

@@ -11,7 +11,7 @@ extension Shard {
     ) -> EntryID? {
         let found = locate(key, hash, in: index)
         guard let id = found else {
-            if mode.counts { noteMiss(key, in: index) }
+            noteMiss(key, hash, in: index, mode, at: now)
             return nil
         }
         let entry = Entry(id.handle, arena.addresses)
@@ -19,16 +19,23 @@ extension Shard {
         if header.isExpiring && entry.expiry < now && !isReplaying || isInvalidated(entry, header) {
             // An invalidation does not depend on a clock, so a replay finds such a key missing too, and its DEL must free it.
             if mode != .peek && (!keepsExpired || isReplaying) { expire(id, index.number) }
-            if mode.counts { noteMiss(key, in: index) }
+            noteMiss(key, hash, in: index, mode, at: now)
             return nil
         }
-        if mode.counts { hits &+= 1 }
+        if mode.counts {
+            hits &+= 1
+            if ledger.isOn { bookHit(key, hash, id, at: now) }
+        }
         if mode.touches { touch(entry, header, at: now, isWrite: mode == .write) }
         return id
     }
 
     @inline(__always)
-    private mutating func noteMiss(_ key: RawSpan, in index: DatabaseIndex) {
+    private mutating func noteMiss(
+        _ key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex, _ mode: LookupMode, at now: UnixMillis
+    ) {
+        if ledger.isOn { bookAbsence(key, hash, in: index.number, mode, at: now) }
+        guard mode.counts else { return }
         misses &+= 1
         notify("keymiss", .miss, key: key, in: index.number)
     }

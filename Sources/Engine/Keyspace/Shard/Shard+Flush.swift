@@ -7,6 +7,7 @@ extension Shard {
         observeFlush(of: index.number)
         changes &+= UInt64(databases[index].table.count)
         groups.flushCount += 1
+        simulateFlush(of: index.number)
         clear(index.number)
     }
 
@@ -22,13 +23,17 @@ extension Shard {
         servesLocalClient = false
         groups.flushCount += 1
         discardMovedKeys()
-        for database in 0..<databases.count { clear(database) }
+        for database in 0..<databases.count {
+            simulateFlush(of: database)
+            clear(database)
+        }
     }
 
     mutating func clear(_ database: Int) {
         thawCollections(inHeap: databases[database].heap)
         guard vacateHeap(of: database) else { return discardEachKey(in: database) }
         if database == 0 { groups.reset() }
+        if ledger.isOn { ledger.clear(database) }
         tagging.invalidCount -= databases[database].tags.invalidCount
         keyCount -= databases[database].table.count
         expiringKeyCount -= databases[database].table.expiringCount
@@ -50,6 +55,9 @@ extension Shard {
         let held = databases[first]
         databases[first] = databases[second]
         databases[second] = held
+        if ledger.isOn {
+            (ledger.parts[first], ledger.parts[second]) = (ledger.parts[second], ledger.parts[first])
+        }
         for database in [first, second] { databaseOfHeap[databases[database].heap] = UInt16(database) }
         if shrinking.database != nil { shrinking.isWanted = true }
         let exchange = takeVersion()

@@ -47,6 +47,7 @@ extension Shard {
         }
         countRemovalInGroup(left, origin)
         countInGroup(key: key, 1, database)
+        if ledger.isOn { bookDeparture(old, from: origin, .deleted) }
         if isExpiring { unschedule(left, origin) }
         databases[origin].table.remove(left, arena.addresses)
         keyCount -= 1
@@ -62,6 +63,7 @@ extension Shard {
             rescheduleFields(of: Entry(block, arena.addresses), database)
         }
         let moved = Table.replace(place, with: block, arena.addresses)
+        if ledger.isOn { bookArrival(entry(moved), hash, in: database, expiry: expiry) }
         noteWrite(moved)
         if let expiry { schedule(moved, expiry, database) }
         if block != id.handle {
@@ -97,6 +99,7 @@ extension Shard {
         guard let there = locate(key, hash, in: index) else { return enter(.none, hash, database) }
         preserveKeepingPin(there, in: database)
         countRemovalInGroup(there, database)
+        if ledger.isOn { bookDeparture(entry(there), from: database, .deleted) }
         if entry(there).header.isExpiring { unschedule(there, database) }
         freeEntry(there.handle)
         return there

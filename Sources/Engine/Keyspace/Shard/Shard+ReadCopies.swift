@@ -8,9 +8,6 @@ extension Shard {
         observation.copied.revoke(hash: hasher.hash(key(of: id)).rawValue)
     }
 
-    /// A read has been served from a copy of another shard's key.
-    package mutating func countHitOfCopy() { hits &+= 1 }
-
     /// Other cores have served reads of a key: the sketch and the eviction policy count them as if they had come here.
     package mutating func noteCopyReads(
         _ count: Int, of key: RawSpan, in index: DatabaseIndex, at now: UnixMillis

@@ -21,7 +21,7 @@ extension Shard {
         guard let old else {
             return insert(key, hash, database, value, encoding, expiry, at: now)
         }
-        return overwrite(old, key, database, value, encoding, expiry, at: now, touching: touching)
+        return overwrite(old, key, hash, database, value, encoding, expiry, at: now, touching: touching)
     }
 
     /// The entry that a store replaces. One whose time is over goes now, whatever `keepsExpired` says: no key is there twice.
@@ -69,6 +69,7 @@ extension Shard {
             return nil
         }
         countInGroup(key: key, 1, database)
+        if ledger.isOn { bookArrival(Entry(block, arena.addresses), hash, in: database, expiry: expiry) }
         notify("new", .new, key: key, in: database)
         if let expiry { schedule(id, expiry, database) }
         changes &+= 1
@@ -110,7 +111,7 @@ extension Shard {
     }
 
     private mutating func overwrite(
-        _ id: EntryID, _ key: RawSpan, _ database: Int, _ value: RawSpan,
+        _ id: EntryID, _ key: RawSpan, _ hash: KeyHash, _ database: Int, _ value: RawSpan,
         _ encoding: Encoding, _ expiry: UnixMillis?, at now: UnixMillis, touching: Bool
     ) -> EntryID? {
         preserveKeepingPin(id, in: database)
@@ -133,6 +134,11 @@ extension Shard {
             } else if length > old.byteCount {
                 return nil
             }
+        }
+        if ledger.isOn {
+            bookOverwrite(
+                old, key, hash, in: database, length: length, treeBytes: Self.treeBytes(of: value, encoding),
+                expiry: expiry, keepsSize: fits)
         }
         if oldHeader.isLong, block == id.handle { unpin(block) }
         if oldHeader.isExpiring {
@@ -206,6 +212,7 @@ extension Shard {
             }
             // What shrinks can stay in its block, however full the arena is.
         }
+        if ledger.isOn { bookRebuild(id, flags: flags, length: length) }
         if oldHeader.isLong, block == id.handle,
             valueOffset != oldValue.lowerBound || valueLength < oldValue.count
         {
@@ -246,11 +253,12 @@ extension Shard {
     }
 
     /// Takes the entry out of the table and frees its block.
-    mutating func discard(_ id: EntryID, _ database: Int) {
+    mutating func discard(_ id: EntryID, _ database: Int, as reason: Departure = .deleted) {
         preserveKeepingPin(id, in: database)
         let entry = Entry(id.handle, arena.addresses)
         if entry.header.isExpiring { unschedule(id, database) }
         countRemovalInGroup(id, database)
+        if ledger.isOn { bookDeparture(entry, from: database, reason) }
         databases[database].table.remove(id, arena.addresses)
         keyCount &-= 1
         freeEntry(id.handle)

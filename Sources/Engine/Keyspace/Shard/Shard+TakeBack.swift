@@ -38,6 +38,11 @@ extension Shard {
         guard let block = makeEntry(key, value, encoding, flags: flags, clock: clock, database) else {
             return nil
         }
+        if ledger.isOn {
+            bookOverwrite(
+                entry(old), key, hash, in: database, length: Entry(block, arena.addresses).byteCount,
+                treeBytes: 0, expiry: nil, keepsSize: false)
+        }
         if header.isExpiring { unschedule(old, database) }
         noteWrite(Table.replace(old, with: block, arena.addresses))
         if observation.notesTypes, !isHidden(key) {
@@ -79,6 +84,10 @@ extension Shard {
         changes &+= 1
         guard replaced.entry != .none else { return discard(id, database) }
         preserve(id, in: database)
+        if ledger.isOn {
+            bookReplacement(
+                of: footprint(of: entry(id)), by: Entry(replaced.entry, arena.addresses), in: database)
+        }
         let restored = Table.replace(id, with: replaced.entry, arena.addresses)
         freeEntry(id.handle)
         putAside(replaced.entry, -1)

@@ -40,6 +40,7 @@ extension Shard {
             !entry(id).header.isLong || !arena.isPinned(id.handle), "a lent value is changed in place")
         precondition(!entry(id).header.isCompressed, "a compressed value is changed in place")
         noteWrite(id)
+        if ledger.isOn { bookWrite(to: entry(id), in: owner(of: id)) }
         changes &+= 1
         // Unsafe: as above, and nothing else can reach the entry while the shard is borrowed mutably.
         let bytes = unsafe entry(id).valueBytes
@@ -119,8 +120,12 @@ extension Shard {
     public func bytes(of id: EntryID) -> Int { bytes(of: entry(id)) }
 
     func bytes(of entry: Entry) -> Int {
-        arena.blockBytes(for: entry.byteCount) + Segment.byteCount / (Segment.bucketCount * 8)
-            + (entry.header.hasTrees ? entry.trees.bytes : 0)
+        bytes(ofBlock: entry.byteCount) + entry.treeBytes
+    }
+
+    /// Of an entry that uses so many bytes of its block, without its trees.
+    @inline(__always) func bytes(ofBlock length: Int) -> Int {
+        arena.blockBytes(for: length) + Segment.byteCount / (Segment.bucketCount * 8)
     }
 
     /// The entry, after checking that the table still holds it where it was found.

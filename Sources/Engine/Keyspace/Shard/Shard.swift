@@ -77,6 +77,7 @@ import Memory
     package var awaited = AwaitedKeys()
     var absences = Absences()
     var groups = KeyGroupCounts()
+    var ledger = GroupLedger()
     var transfers = TransferState()
     package var tagging = TagState()
     let compressed = CompressedValues()

@@ -3,7 +3,7 @@ import Wire
 /// The sections of INFO, in the order in which they appear: Redis's, then ours, because tools take the first match.
 package enum InfoSection: CaseIterable, Sendable {
     case server, clients, memory, persistence, stats, replication, cpu, modules, commandstats, errorstats,
-        latencystats, cluster, keyspace, coronet, compression, cores, regions, health
+        latencystats, cluster, keyspace, coronet, compression, cores, keygroups, regions, health
 
     /// What its first line says.
     var title: String {
@@ -24,6 +24,7 @@ package enum InfoSection: CaseIterable, Sendable {
         case .coronet: "Coronet"
         case .compression: "Compression"
         case .cores: "Cores"
+        case .keygroups: "Keygroups"
         case .regions: "Regions"
         case .health: "Health"
         }
@@ -32,7 +33,7 @@ package enum InfoSection: CaseIterable, Sendable {
     /// Shown by INFO without names.
     var isDefault: Bool {
         switch self {
-        case .commandstats, .latencystats, .cores, .health: false
+        case .commandstats, .latencystats, .cores, .keygroups, .health: false
         default: true
         }
     }

@@ -12,6 +12,7 @@ package struct InfoText {
     package static func write(_ sections: [InfoSection], of report: NodeReport) -> String {
         var info = InfoText(report)
         for section in sections where section != .regions || !report.features.regions.isEmpty {
+            if section == .keygroups, report.features.keyGroups.isEmpty { continue }
             info.write(section)
         }
         return info.text
@@ -38,6 +39,7 @@ package struct InfoText {
         case .coronet: writeCoronet()
         case .compression: append(report.features.compression)
         case .cores: writeCores()
+        case .keygroups: append(report.features.keyGroups)
         case .regions: append(report.features.regions)
         case .health: writeHealth()
         }

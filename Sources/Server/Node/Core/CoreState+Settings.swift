@@ -99,6 +99,7 @@ extension CoreState {
         shard.idempotenceLimits = new.values.idempotence
         shard.eventClasses = new.keyEvents
         tuneCaching()
+        applyKeyGroupSettings()
         applyMemorySettings()
         applyCompressionSettings()
         cluster.apply(new.cluster)

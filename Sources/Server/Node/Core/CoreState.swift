@@ -8,6 +8,7 @@ import Commands
 import Compression
 import Coordination
 import Hooks
+import KeyGroups
 import Keyspace
 import Links
 import MemoryBudget
@@ -48,6 +49,7 @@ struct CoreState: ~Copyable {
     var pubsub: CorePubSub
     var scripting: ScriptingState
     var caching: CoreCaching
+    var keyGroups: CoreKeyGroups
     var blocking = BlockingState()
     var regions = RegionState()
     var cluster: ClusterState
@@ -160,6 +162,7 @@ struct CoreState: ~Copyable {
             tuning.values.compression, id: id, coreCount: node.coreCount, node: node.dictionaries)
         caching = CoreCaching(
             id: id, coreCount: node.coreCount, shared: node.caching, settings: tuning.caching)
+        keyGroups = CoreKeyGroups(id: id, node: node.keyGroups)
         pubsub = CorePubSub(id: id, directory: node.subscriptions)
         snapshots = Snapshots(
             core: id, coreCount: node.coreCount, status: node.persistence, settings: tuning.snapshots,
@@ -182,6 +185,7 @@ struct CoreState: ~Copyable {
         self.tuning.maxMemory = replication.maxMemory
         updateReplicationConditions()
         memory.start(with: memorySettings)
+        applyKeyGroupSettings()
         if cluster.isOn { prepareCluster() }
         if let region = node.region { prepareRegion(region) }
         tuneCaching()

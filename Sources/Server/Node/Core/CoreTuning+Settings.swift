@@ -65,7 +65,7 @@ extension CoreTuning {
         access = settings.access
         tls = settings.tls
         scripts = settings.scripts
-        caching = settings.caching
+        (caching, keyGroups) = (settings.caching, settings.keyGroups)
         values = settings.values
         region = settings.region
         (traffic, noteworthyBytes) = (settings.traffic, settings.traffic.noteworthyBytes)

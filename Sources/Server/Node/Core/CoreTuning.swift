@@ -21,6 +21,7 @@ struct CoreTuning: Sendable {
     /// What goes when that is reached, and for how many cycles a turn.
     var eviction = EvictionRules()
     var evictionCycles = UInt64.max
+    var keyGroups = KeyGroupSettings()
     /// How long a request may wait for others; 0: not at all.
     var coalesceMicros: UInt32 = 0
     /// 0: turns are not timed.

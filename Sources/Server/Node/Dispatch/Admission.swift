@@ -15,10 +15,14 @@ extension CoreState {
         if let flags = demand.pausesAs, pause.holds(flags) { return .paused }
         // Nothing is evicted during CLIENT PAUSE.
         guard let bytes = demand.bytesOverLimit, !pause.isTimed else { return .admitted }
-        return switch makeRoom(for: bytes) {
-        case .made: .admitted
-        case .later: .later
-        case .none: .lacksMemory
+        if keyGroups.room(in: demand.groups, on: shard) == .later { return .later }
+        switch makeRoom(for: bytes) {
+        case .made: return .admitted
+        case .later: return .later
+        case .none:
+            let room = keyGroups.evictOwnKeys(
+                of: demand.groups, for: bytes, excess: pressure.used - tuning.maxMemory)
+            return room == nil ? .lacksMemory : room == .made ? .admitted : .later
         }
     }
 

@@ -61,19 +61,28 @@ extension CoreState {
         }
         let needsMemory = isOverLimit && (isQueued || flags?.contains(.denyOOM) == true)
         let isTooLarge = needsMemory && !pause.isTimed && isTooLarge(command, arguments)
+        var groupError: String?
         if needsMemory, !isTooLarge {
             let keys = (isQueued ? .set : command).keyIndices(in: arguments).count
             let bytes = arguments.byteCount + command.unpackedBytes(in: arguments)
             demand.bytesOverLimit = WriteCost.bytesBrought(byteCount: bytes, keys: keys)
+            if keyGroups.hasLimits, !isPrimaryLink(index) {
+                demand.groups = groupsWritten(by: command, arguments).groups
+                groupError = groupRefusal(of: command, arguments)
+                if groupError != nil { demand.bytesOverLimit = nil }
+            }
         }
         var admission = admit(demand)
+        if case .admitted = admission, let groupError {
+            return removeOverwrittenItem(index, command, arguments) ?? refuse(index, name, with: groupError)
+        }
         switch admission {
         case .admitted where isTooLarge, .lacksMemory:
             return removeOverwrittenItem(index, command, arguments)
                 ?? report(.lacksMemory, to: index, command)
         // As in Redis, a lack of memory is named before a failed snapshot.
         case .refused
-        where demand.flags.contains(.denyOOM) && isOverMemory && !mayEvict
+        where demand.flags.contains(.denyOOM) && tuning.maxMemory > 0 && pressure.isOver && !mayEvict
             && conditions.obstacle(to: demand.flags) == .cannotPersist:
             admission = .refused("\(Refusal.outOfMemory)")
         default: break
@@ -123,16 +132,19 @@ extension CoreState {
         return CommandTable.namedSubcommand(of: command, arguments).map { CommandTable.spec(of: $0).flags }
     }
 
-    /// The shards use more than `maxmemory`. The other cores' share is as of the start of the turn.
+    /// The shards use more than `maxmemory`, or a key group too much. The other cores' share is as of the start of the turn.
     @inline(__always)
     var isOverMemory: Bool {
-        tuning.maxMemory > 0 && pressure.isOver
+        shard.isGroupStrained || tuning.maxMemory > 0 && pressure.isOver
     }
 
     /// The node is above its limit, or would be with the value that a request brings.
     @inline(__always)
     func isOverMemory(with command: CommandID, _ arguments: Arguments) -> Bool {
-        isOverMemory || arguments.bytes.byteCount > Self.largeBytes / 128 && isTooLarge(command, arguments)
+        isOverMemory
+            || arguments.bytes.byteCount > Self.largeBytes / 128
+                && (isTooLarge(command, arguments)
+                    || keyGroups.hasLimits && arguments.byteCount > keyGroups.maxBytesLeast)
     }
 
     /// Smaller values are let in to the last. A compressed one takes more than a 128th of its size.

@@ -120,8 +120,10 @@ extension CoreState {
         case .clientUnblock: return clientUnblock(index, call)
         case .latencyDoctor, .latencyGraph, .latencyHistogram, .latencyHistory, .latencyLatest, .latencyReset:
             return performLatency(index, command, call)
+        case .memoryCurve: return memoryCurve(index, call)
         case .memoryDoctor: return memoryDoctor(index)
         case .memoryPurge: return memoryPurge(index)
+        case .memorySample: return memorySample(index, call)
         case .memoryStats: return memoryStats(index)
         case .slowlogGet, .slowlogLen, .slowlogReset, .commandlogGet, .commandlogLen, .commandlogReset:
             return performSlowLog(index, command, call)

@@ -10,6 +10,8 @@ struct Demand {
     var pausesAs: CommandFlags?
     /// Bytes that it brings, if the node is above `maxmemory`; otherwise nil.
     var bytesOverLimit: Int?
+    /// The key groups with limits that it adds data to, while a limit is in the way.
+    var groups: [Int] = []
 
     init(
         flags: CommandFlags, refusal: String? = nil, pausesAs: CommandFlags? = nil, bytesOverLimit: Int? = nil

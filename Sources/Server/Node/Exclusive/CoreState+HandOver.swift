@@ -151,7 +151,8 @@ extension CoreState {
         handOver.absenceMillis > 0 && !ordering.locks.hasWaitingAtGate && postponed.isEmpty && mayLendShard
             && conditions.isEmpty && !snapshots.isWalking && !active.contains(.migration)
             && !background.isBehind && !shard.isDue(at: now) && slice.standstillMicros == 0
-            && !(tuning.maxMemory > 0 && pressure.isEvicting) && !node.isStopping.load(ordering: .relaxed)
+            && !hasKeyGroupWork && !(tuning.maxMemory > 0 && pressure.isEvicting)
+            && !node.isStopping.load(ordering: .relaxed)
     }
 
     /// Nil if the shard stays. Otherwise nothing but mail may be touched afterwards, until it is restored.

@@ -3,6 +3,7 @@ import Caching
 import Commands
 import Compression
 import Hooks
+import KeyGroups
 import Keyspace
 import Persistence
 import PubSub
@@ -18,6 +19,7 @@ private struct CoreAnswer: Sendable {
     var replication: ReplicationReport
     var caching: CachingReport
     var compression: CompressionReport
+    var keyGroups: CoreGroupReport
 }
 
 // Gathers what INFO, MEMORY, memcached's `stats` and the metrics port show.
@@ -78,6 +80,7 @@ extension CoreState {
         memory.resetStatistics()
         caching.resetStatistics(of: &shard)
         compression.resetStatistics()
+        shard.resetGroupEvents()
         cluster.resetStatistics()
         aof.resetStatistics()
         guard id == .first else { return }
@@ -119,7 +122,7 @@ extension CoreState {
             aof: aof.report(isLoading: conditions.contains(.loading)),
             replication: replicationReport,
             caching: caching.report(of: shard),
-            compression: compression.report(of: shard))
+            compression: compression.report(of: shard), keyGroups: keyGroups.report(of: shard, at: now))
     }
 
     private func addClients(to report: inout CoreReport) {
@@ -154,6 +157,7 @@ extension CoreState {
         addCaching(cores.map(\.caching), to: &info)
         let compression = CompressionReport(sumOf: cores.map(\.compression))
         (info.compression, info.compressionBytes) = (compression.infoLines, compression.overheadBytes)
+        info.keyGroups = KeyGroupReport(cores.map(\.keyGroups)).infoLines
         (info.scripts, info.evictedScripts) = (node.scripting.infoLines, node.scripting.scripts.evictedCount)
         (info.scriptCacheBytes, info.functionBytes) = node.scripting.codeBytes
 

@@ -334,7 +334,7 @@ extension CoreState {
         case .serve(let position):
             let start = beginReply(index)
             caching.copies.serve(position, as: call.command, to: &connections[index].reply)
-            shard.countHitOfCopy()
+            shard.countHitOfCopy(of: call.arguments[1])
             connections[index].lastCommand = StatIndex(call.command)
             noteExecution(index, of: StatIndex(call.command), replySince: start, call)
             endReply(index, since: start)

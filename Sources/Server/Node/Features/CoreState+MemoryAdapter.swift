@@ -50,11 +50,13 @@ extension CoreState {
 
     var mayEvict: Bool { memory.mayEvict(isPaused: pause.isTimed) }
 
-    /// Before a write that may bring so many bytes to a node that is above its limit.
+    /// Before a write that may bring so many bytes while `isOverMemory`.
     @inline(never)
     mutating func makeRoom(for bytes: Int) -> Room {
+        guard tuning.maxMemory > 0, pressure.isOver else { return .made }
         if awaitsCompression { return .later }
         if memory.needsClientCount(at: instant) { countClientBytes() }
+        keyGroups.reviewReserves(on: &shard, at: instant)
         defer { performMemoryActions() }
         return memory.makeRoom(bytes, on: &shard, locks: ordering.locks, at: moment)
     }
@@ -70,6 +72,7 @@ extension CoreState {
 
     /// Cores that have to be woken to evict.
     mutating func takeSleepingDebtors() -> [CoreID] {
+        while let core = keyGroups.debtors.popLast() { memory.debtors.append(core) }
         guard !memory.debtors.isEmpty else { return [] }
         defer { memory.debtors.removeAll(keepingCapacity: true) }
         return memory.debtors.filter { office.mustWake($0) }

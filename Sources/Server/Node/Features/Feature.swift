@@ -4,6 +4,7 @@ import Reactor
 
 /// What has background work in a core's loop, in the order in which it runs.
 enum Feature: UInt16, CaseIterable {
+    case keyGroups
     case memory
     case compression
     case aof
@@ -19,7 +20,7 @@ enum Feature: UInt16, CaseIterable {
 
     var phase: TurnPhase {
         switch self {
-        case .memory: .eviction
+        case .keyGroups, .memory: .eviction
         case .aof: .aof
         case .snapshots: .snapshot
         case .regions, .replication: .replication
@@ -77,6 +78,7 @@ extension CoreState {
 
     private func isInUse(_ feature: Feature) -> Bool {
         switch feature {
+        case .keyGroups: keyGroups.isInUse
         case .memory: isMemoryInUse
         case .compression: compression.isInUse
         case .aof: isAOFInUse
@@ -94,6 +96,7 @@ extension CoreState {
 
     private mutating func run(_ feature: Feature) {
         switch feature {
+        case .keyGroups: runKeyGroupsFeature()
         case .memory: runMemoryFeature()
         case .compression: runCompressionFeature()
         case .aof: runAOFFeature()
@@ -111,6 +114,7 @@ extension CoreState {
 
     private mutating func deadline(of feature: Feature) -> Instant? {
         switch feature {
+        case .keyGroups: hasKeyGroupWork ? .past : nil
         case .memory: memoryFeatureDeadline()
         case .compression: compression.deadline
         case .aof: aofFeatureDeadline()

@@ -197,6 +197,8 @@ extension CoreState {
         if !request.isReadOnly, isOverMemory, !flags.contains(.allowOOM) {
             demand.bytesOverLimit = WriteCost.bytesBrought(
                 byteCount: call.arguments.byteCount, keys: request.keyCount)
+            let keys = call.command.keyIndices(in: call.arguments)
+            demand.groups = keyGroups.limitedGroups(of: keys, in: call.arguments, on: shard)
         }
         let isInTransaction = call.flags.contains(.holdsKeys)
         switch admit(demand) {

@@ -187,6 +187,9 @@ extension CoreState {
         guard writes, !run.hasWritten else { return }
         if case .refused(let error) = admit(demand(.scriptWrite)) { throw ScriptError(error) }
         if run.request.lacksMemory, flags.contains(.denyOOM) { throw ScriptError("\(Refusal.outOfMemory)") }
+        if !run.request.script.flags.contains(.allowOOM), let error = groupRefusal(of: command, words) {
+            throw ScriptError(error)
+        }
         if run.isLong, !node.scripting.running.beginWriting(on: id.index) {
             throw ScriptError("ERR Script killed by user")
         }

@@ -18,6 +18,11 @@ struct TopSample: Sendable {
 
     func number(_ field: String) -> Double? { Double(info[field] ?? "").flatMap { $0.isFinite ? $0 : nil } }
 
+    /// The number in a part of a field such as `keygroup_pages:keys=3,bytes=200`.
+    func part(_ name: String, of field: String) -> Double? {
+        Double(NodeState.parts(of: info[field] ?? "")[name] ?? "").flatMap { $0.isFinite ? $0 : nil }
+    }
+
     /// Fields such as `core0:a=1,b=2`, in order.
     func rows(_ prefix: String) -> [[String: String]] {
         (0...).lazy.map { info["\(prefix)\($0)"] }.prefix { $0 != nil }.map { NodeState.parts(of: $0 ?? "") }

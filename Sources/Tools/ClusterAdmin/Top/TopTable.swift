@@ -54,7 +54,9 @@ struct TopTable {
         let failures = rows.compactMap { $0.reading.failure }.map {
             Line(text: Self.printable($0.utf8), style: .problem)
         }
-        let sections = [summary(rows), nodes(rows) + failures, health(rows), hotKeys(rows), cores(rows)]
+        let sections = [
+            summary(rows), nodes(rows) + failures, health(rows), keyGroups, curve, hotKeys(rows), cores(rows),
+        ]
         return Array(sections.filter { !$0.isEmpty }.joined(separator: [Line(text: "")]))
     }
 
@@ -211,7 +213,7 @@ struct TopTable {
 extension TopTable {
     /// Empty without rows. The columns in `numbers` are aligned to the right.
     /// - Parameter optional: the headings of the columns that may be left out, in that order.
-    private func table(_ heading: [String], _ cells: [[String]], numbers: Range<Int>, optional: [String] = [])
+    func table(_ heading: [String], _ cells: [[String]], numbers: Range<Int>, optional: [String] = [])
         -> [Line]
     {
         guard !cells.isEmpty else { return [] }
@@ -251,16 +253,16 @@ extension TopTable {
             + units[index]
     }
 
-    private static func count(_ value: Double?) -> String { scaled(value, by: 1000, ["", "k", "M", "G"]) }
-    private static func size(_ value: Double?) -> String {
+    static func count(_ value: Double?) -> String { scaled(value, by: 1000, ["", "k", "M", "G"]) }
+    static func size(_ value: Double?) -> String {
         scaled(value, by: 1024, ["B", "K", "M", "G", "T"])
     }
 
-    private static func duration(micros: Double?) -> String {
+    static func duration(micros: Double?) -> String {
         micros == 0 ? "0" : scaled(micros, by: 1000, ["us", "ms", "s"])
     }
 
-    private static func percent(_ share: Double?) -> String {
+    static func percent(_ share: Double?) -> String {
         share.map { whole($0 * 1000) }.map { $0 == 1000 ? "100%" : "\($0 / 10).\($0 % 10)%" } ?? "-"
     }
 }

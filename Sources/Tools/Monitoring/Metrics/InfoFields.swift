@@ -27,6 +27,10 @@ struct InfoFields {
 
     var findings: [HealthFinding] { HealthFinding.all(in: values) }
 
+    var groupPrefixes: [(name: String, prefix: [UInt8])] {
+        (rows[MetricList.groupPrefix] ?? []).map { ($0.label, PercentText.decoded($0.parts["prefix"] ?? "")) }
+    }
+
     /// Empty if INFO lacks the field now, as it lacks `master_link_status` on a primary.
     func series(of metric: Metric) -> Series {
         var series = Series()

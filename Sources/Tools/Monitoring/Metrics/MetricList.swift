@@ -3,8 +3,12 @@ import Service
 /// Which INFO fields are exported. To add a metric, add a line: its name without `coronet_`, the field, and its help.
 /// Prometheus wants seconds and bytes, and `_total` at the end of a counter's name.
 enum MetricList {
-    static let node = [server, keyspace, memory, commands, caching, persistence, replication, cluster, cores]
-        .flatMap { $0 }
+    static let node = [
+        server, keyspace, keyGroups, memory, commands, caching, persistence, replication, cluster, cores,
+    ]
+    .flatMap { $0 }
+
+    static let groupPrefix = "keygroup_"
 
     static let rows = [
         RowFamily(prefix: "core", label: "core", limit: 1024),
@@ -13,6 +17,8 @@ enum MetricList {
         },
         RowFamily(prefix: HealthFinding.fieldPrefix, label: "condition", limit: 64) { name, _ in name },
         RowFamily(prefix: "slowturn_", label: "phase", limit: 32) { name, _ in name },
+        RowFamily(prefix: groupPrefix, label: "group", limit: 1025) { name, _ in name },
+        RowFamily(prefix: "curve_size_", label: "size_percent", limit: 16),
         RowFamily(prefix: "db", label: "db", limit: 64),
         RowFamily(prefix: "cmdstat_", label: "command", limit: 1024) { name, _ in name },
         // A script can make an error code of any text, a key's name included.
@@ -64,6 +70,28 @@ enum MetricList {
         .counter("keyspace_misses_total", "keyspace_misses", "Reads that did not find their key."),
         .counter("evicted_keys_total", "evicted_keys", "Keys evicted for maxmemory."),
         .counter("expired_keys_total", "expired_keys", "Keys removed at their expiry."),
+    ]
+
+    private static let keyGroups: [Metric] = [
+        .gauge("key_group_keys", "keygroup_*.keys", "Keys in a key group."),
+        .gauge("key_group_memory_bytes", "keygroup_*.bytes", "Memory of a key group."),
+        .gauge("key_group_max_bytes", "keygroup_*.max", "A key group's max; 0 if it has none."),
+        .gauge("key_group_reserved_bytes", "keygroup_*.reserved", "A key group's reserve."),
+        .counter("key_group_hits_total", "keygroup_*.hits", "Reads that found their key."),
+        .counter("key_group_misses_total", "keygroup_*.misses", "Reads that did not find their key."),
+        .counter("key_group_writes_total", "keygroup_*.writes", "Values stored or changed."),
+        .counter("key_group_evicted_keys_total", "keygroup_*.evicted", "Keys evicted."),
+        .counter("key_group_expired_keys_total", "keygroup_*.expired", "Keys removed at their expiry."),
+        .gauge(
+            "key_group_evicted_idle_seconds", "keygroup_*.evicted_idle_seconds",
+            "How long the last evicted keys had not been used, on average."),
+        .text(
+            "curve_status_info", "curve_status", label: "status", "ok, or why there is no hit-ratio curve."),
+        .gauge(
+            "curve_hit_ratio", "curve_size_*.hit_ratio", "Estimated hit ratio at a percentage of maxmemory."),
+        .gauge("curve_size_bytes", "curve_size_*.bytes", "That percentage of maxmemory."),
+        .gauge(
+            "curve_reads_per_second", "curve_reads_per_sec", "The reads that the hit-ratio curve rests on."),
     ]
 
     private static let memory: [Metric] = [

@@ -173,7 +173,7 @@ extension Page {
           return [...moves.values()];
         }
 
-        function drawKeys(nodes, access) {
+        function drawKeys(nodes, access, hasHiddenPrefixes) {
           const keys = nodes.flatMap(node => (node.status?.hotKeys ?? []).map(key => ({...key, node})))
             .sort((a, b) => b.rate - a.rate).slice(0, 8);
           drawTable("keys", ["Key", "Node", "Requests/s"], keys.map(key => [
@@ -182,9 +182,9 @@ extension Page {
           ]));
           if (access === "wrongLogin") login = null;
           const isHidden = keys.some(key => key.name === null);
-          $("login").hidden = access === "refused" || !isHidden;
-          $("keys-note").textContent = !keys.length ? "No key has enough requests to be listed."
-            : login === null ? "Wrong user or password."
+          $("login").hidden = access === "refused" || !(isHidden || hasHiddenPrefixes);
+          $("keys-note").textContent = login === null ? "Wrong user or password."
+            : !keys.length ? "No key has enough requests to be listed."
             : !isHidden ? ""
             : access === "refused" ? "Names are not available on this connection. Use coronet top."
             : "Log in to see the names on this node that your user may read.";
@@ -226,7 +226,9 @@ extension Page {
           charts ??= status.proxy ? proxyCharts() : nodeCharts();
           for (const chart of charts) chart.add(status.proxy ? [self] : nodes);
           $("details").hidden = status.proxy;
-          drawKeys(nodes, status.keyAccess);
+          drawGroups(nodes, status);
+          drawCurve(nodes);
+          drawKeys(nodes, status.keyAccess, status.groupPrefixes.some(([, prefix]) => prefix === null));
           drawCores(self);
 
           const version = Object.keys(status.metrics.version_info ?? status.metrics.proxy_version_info);

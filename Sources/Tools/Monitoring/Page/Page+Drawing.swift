@@ -92,6 +92,11 @@ extension Page {
           }
         }
 
+        const gridLines = (levels, y, left, right, format) => levels.flatMap(level => [
+          svg("line", {x1: left, x2: right, y1: y(level), y2: y(level)}),
+          svg("text", {x: left - 6, y: y(level) + 4, "text-anchor": "end"}, format(level)),
+        ]);
+
         // The last minute of one figure.
         class Chart {
           constructor(title, format, read, top) {
@@ -107,10 +112,7 @@ extension Page {
             const step = this.format === bytes ? 2 ** Math.floor(Math.log2(peak)) : 10 ** Math.floor(Math.log10(peak));
             const top = this.top ?? Math.ceil(peak * 1.05 / step) * step;
             const left = 54, right = this.plot.clientWidth, y = value => 86 - 78 * value / top;
-            const parts = [0, top / 2, top].flatMap(level => [
-              svg("line", {x1: left, x2: right, y1: y(level), y2: y(level)}),
-              svg("text", {x: left - 6, y: y(level) + 4, "text-anchor": "end"}, this.format(level)),
-            ]);
+            const parts = gridLines([0, top / 2, top], y, left, right, this.format);
             const runs = [[]];
             for (const [time, value] of this.points) {
               if (known(value)) runs.at(-1).push([right - (right - left) * (now - time) / 60000, y(value)]);

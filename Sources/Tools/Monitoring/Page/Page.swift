@@ -12,7 +12,7 @@ enum Page {
             headers: ["Content-Security-Policy": policy.joined(separator: "; ")], body: markup(nonce: nonce))
     }
 
-    private static let script = drawingScript + "\n" + dataScript
+    private static let script = [drawingScript, groupsScript, dataScript].joined(separator: "\n")
 
     private static func markup(nonce: String) -> String {
         """
@@ -41,6 +41,15 @@ enum Page {
             <div id="health"></div>
           </section>
           <div id="charts"></div>
+          <section id="usage" hidden>
+            <h2>Key groups</h2>
+            <div class="scroll"><table id="groups"></table></div>
+          </section>
+          <section id="sizing" hidden>
+            <h2>Hit rate by memory <small id="curve-coverage"></small></h2>
+            <p id="curve-note"></p>
+            <svg id="curve" role="img" aria-label="Estimated hit rate by memory"></svg>
+          </section>
           <div id="details">
             <section>
               <h2>Hot keys</h2>
@@ -96,7 +105,7 @@ enum Page {
         .stale main { opacity: .45; }
         main, #charts, #details { display: grid; gap: 14px; }
         main { grid-template-columns: 320px minmax(0, 1fr); }
-        #charts, #details { grid-column: 1 / -1; }
+        #charts, #usage, #sizing, #details { grid-column: 1 / -1; }
         #charts { grid-template-columns: repeat(3, minmax(0, 1fr)); }
         #details { grid-template-columns: repeat(2, minmax(0, 1fr)); }
         @media (max-width: 900px) { main, #charts, #details { grid-template-columns: minmax(0, 1fr); } }
@@ -118,8 +127,9 @@ enum Page {
         th { position: sticky; top: 0; background: var(--card); font-size: 12px; }
         td { border-top: 1px solid var(--line); }
         tr > :first-child { padding-left: 0; }
-        tr > :first-child, #nodes tr > :nth-child(-n + 3) { text-align: left; }
-        #details td { padding-block: 5px; }
+        tr > :first-child, #nodes tr > :nth-child(-n + 3), #groups tr > :nth-child(2) { text-align: left; }
+        #details td, #groups td { padding-block: 5px; }
+        #groups td:nth-child(2) { max-width: 220px; overflow: hidden; text-overflow: ellipsis; }
         #keys td:first-child { max-width: 0; width: 50%; overflow: hidden; text-overflow: ellipsis; }
         code { font: 13px ui-monospace, monospace; unicode-bidi: isolate; white-space: pre; }
         a { color: inherit; text-decoration-color: var(--line); text-underline-offset: 3px; }
@@ -132,7 +142,11 @@ enum Page {
         #charts h2 { display: flex; align-items: baseline; justify-content: space-between; }
         #charts output { font-size: 22px; }
         #charts svg { display: block; width: 100%; height: 104px; }
-        #charts line { stroke: var(--line); }
+        #charts line, #curve line { stroke: var(--line); }
+        #curve { display: block; width: 100%; height: 200px; }
+        #curve circle { fill: var(--accent); }
+        #curve line.today { stroke: var(--gold); stroke-dasharray: 4 3; }
+        #curve text.today, #curve-note { fill: var(--text); color: var(--text); }
         .trace { fill: none; stroke: var(--accent); stroke-width: 1.8; stroke-linejoin: round; stroke-linecap: round; }
         .area { fill: var(--accent); opacity: .12; }
         p { margin: 8px 0; }

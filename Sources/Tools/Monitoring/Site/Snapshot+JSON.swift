@@ -22,6 +22,12 @@ extension Snapshot {
                 "rate": .number(hot.perSecond),
             ])
         }
+        // A prefix is a part of key names, and is shown to the same users.
+        let prefixes = fields.groupPrefixes.map { name, prefix in
+            JSON.array([
+                .text(name), prefix.isEmpty || access.allows(prefix) ? .text(Self.displayed(prefix)) : .null,
+            ])
+        }
         let moves = migrations.map { move in
             JSON.object([
                 "source": .text(move.source), "target": .text(move.target), "slots": .ranges(move.slots),
@@ -44,6 +50,7 @@ extension Snapshot {
             "notReady": notReady.map(JSON.text) ?? .null, "metrics": .object(values),
             "bounds": .array(CommandLatency.boundsMicros.map(JSON.number)), "counts": .array(counts),
             "hotKeys": .array(keys), "keyAccess": .text(access.name), "migrations": .array(moves),
+            "groupPrefixes": .array(prefixes),
         ])
     }
 

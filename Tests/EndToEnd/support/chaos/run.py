@@ -10,6 +10,7 @@ from typing import Any
 from .. import regions, tls
 from ..awkward import LOW_LIMITS, Awkward
 from ..digest import Digest, differences, digest, report, without_functions
+from ..key_groups import miscounts
 from ..network import SUBNET, Network
 from ..resp import ConnectionClosed
 from ..routing import Refused, Router
@@ -36,6 +37,8 @@ DIRECTIVES = {
     # So that the other shards are written while one is down.
     "cluster-require-full-coverage": "no",
     "maxmemory-policy": "volatile-lru",
+    "key-group": "tagged { first {t1 busy busy: merged m: mergedbusy m:busy: ledger ledger max 1gb scratch scratch:",
+    "hit-ratio-curve": "yes",
 }
 
 
@@ -241,6 +244,12 @@ class Run:
         for kind in set(self.busy.types) - {"zset"}:
             assert (0, self.busy.large_key(kind)) in found, f"the large {kind} that is being written is gone"
         self.wait(self._check_accounts)
+        self.wait(self._miscounts, every=0.5)
+
+    def _miscounts(self) -> str | None:
+        """`other` also has the keys that a node keeps for itself, which SCAN leaves out."""
+        nodes = [node for site in self.sites for shard in site.shards() for node in (shard.primary, *shard.replicas)]
+        return next((f"{node}: {wrong}" for node in nodes if (wrong := miscounts(node, lambda name: name != "other"))), None)
 
     def _check_accounts(self) -> None:
         for site in self.sites:

@@ -1,0 +1,124 @@
+import Keyspace
+
+/// `key-group` and `hit-ratio-curve`.
+package struct KeyGroupSettings: Sendable, Equatable {
+    /// In the order of their lines, without `other`.
+    package var groups: [KeyGroupRule] = []
+    package var hasCurve = false
+
+    package init(groups: [KeyGroupRule] = [], hasCurve: Bool = false) {
+        (self.groups, self.hasCurve) = (groups, hasCurve)
+    }
+
+    package init(_ store: SettingsStore) {
+        // A store holds only groups that were read once already.
+        groups = (try? KeyGroupText.rules(of: store["key-group"])) ?? []
+        hasCurve = store.flag("hit-ratio-curve")
+    }
+}
+
+/// The value of `key-group`: `NAME PREFIX [max SIZE] [reserved SIZE]`, once for each group, and quoted as in a file.
+package enum KeyGroupText {
+    private static let options = ["max", "reserved"]
+    private static var nameBytesMax: Int { 64 }
+    private static var prefixBytesMax: Int { 256 }
+    /// Beyond what any machine has, and with room for sums.
+    private static var sizeMax: UInt64 { 1 << 50 }
+
+    /// The text to keep for the words of a line or of `CONFIG SET`. As `save ""` does, an empty line takes back the earlier ones.
+    static func read(_ words: [String], after earlier: String) throws(Complaint) -> String {
+        let added = try words.count == 1 ? rules(of: words[0]) : rules(of: words)
+        guard !added.isEmpty else { return "" }
+        let all = try rules(of: earlier) + added
+        guard all.count <= KeyGroupRule.countMax else {
+            throw Complaint("there can be at most \(KeyGroupRule.countMax) key groups")
+        }
+        var (names, prefixes) = (Set<String>(), [[UInt8]: String]())
+        for rule in all {
+            guard names.insert(rule.name).inserted else {
+                throw Complaint("key group '\(rule.name)' is defined twice")
+            }
+            if let other = prefixes.updateValue(rule.name, forKey: rule.prefix) {
+                throw Complaint("key groups '\(other)' and '\(rule.name)' have the same prefix")
+            }
+        }
+        return all.map { text(of: $0, size: String.init) }.joined(separator: " ")
+    }
+
+    static func rules(of text: String) throws(Complaint) -> [KeyGroupRule] {
+        guard !text.isEmpty else { return [] }
+        guard let words = ConfigLine.words(of: Array(text.utf8)) else {
+            throw Complaint("unbalanced quotes, or a prefix that is not UTF-8")
+        }
+        return try rules(of: words)
+    }
+
+    /// A group as it stands behind `key-group` in a file.
+    static func line(of rule: KeyGroupRule) -> String { text(of: rule, size: MemoryText.shortest) }
+
+    /// Whether a group may be called so.
+    package static func isName(_ name: String) -> Bool {
+        (1...nameBytesMax).contains(name.utf8.count) && !(options + ["other"]).contains(name.lowercased())
+            && name.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "_-.".contains($0)) }
+    }
+
+    private static func text(of rule: KeyGroupRule, size: (UInt64) -> String) -> String {
+        "\(rule.name) \(ConfigLine.quoted(String(decoding: rule.prefix, as: UTF8.self)))"
+            + (rule.maxBytes > 0 ? " max \(size(UInt64(rule.maxBytes)))" : "")
+            + (rule.reservedBytes > 0 ? " reserved \(size(UInt64(rule.reservedBytes)))" : "")
+    }
+
+    private static func rules(of words: [String]) throws(Complaint) -> [KeyGroupRule] {
+        var (rules, rest) = ([KeyGroupRule](), words[...])
+        while let name = rest.popFirst() {
+            guard isName(name) else {
+                throw Complaint(
+                    "\(ConfigLine.quoted(String(name.prefix(80)))) cannot name a key group: use up to \(nameBytesMax) letters, digits, "
+                        + "'_', '-' or '.', but not 'other', 'max' or 'reserved'")
+            }
+            guard let prefix = rest.popFirst(), (1...prefixBytesMax).contains(prefix.utf8.count) else {
+                throw Complaint(
+                    "key group '\(name)' needs a prefix of 1 to \(prefixBytesMax) bytes: NAME PREFIX [max SIZE] [reserved SIZE]"
+                )
+            }
+            let sizes = try sizes(of: name, from: &rest)
+            let rule = KeyGroupRule(
+                name: name, prefix: Array(prefix.utf8), maxBytes: sizes["max"] ?? 0,
+                reservedBytes: sizes["reserved"] ?? 0)
+            guard rule.maxBytes == 0 || rule.reservedBytes <= rule.maxBytes else {
+                throw Complaint("key group '\(name)' reserves more than its max")
+            }
+            rules.append(rule)
+        }
+        return rules
+    }
+
+    private static func sizes(of name: String, from rest: inout ArraySlice<String>) throws(Complaint)
+        -> [String: Int]
+    {
+        var sizes: [String: Int] = [:]
+        while let option = rest.first?.lowercased(), options.contains(option) {
+            rest.removeFirst()
+            guard let word = rest.popFirst(), word.first?.isNumber == true,
+                let bytes = MemoryText.parse(word),
+                bytes <= sizeMax
+            else {
+                throw Complaint("'\(option)' of key group '\(name)' must be a memory value, such as 100mb")
+            }
+            guard sizes.updateValue(Int(bytes), forKey: option) == nil else {
+                throw Complaint("key group '\(name)' has '\(option)' twice")
+            }
+        }
+        return sizes
+    }
+}
+
+extension SettingsStore {
+    /// Why the reserves of the key groups cannot be kept; nil if they can.
+    var reserveProblem: String? {
+        let limit: UInt64 = integer("maxmemory")
+        let reserved = KeyGroupSettings(self).groups.reduce(0) { $0 + $1.reservedBytes }
+        guard limit > 0, reserved > limit else { return nil }
+        return "the key groups reserve \(reserved) bytes, which is more than maxmemory (\(limit))"
+    }
+}

@@ -1,0 +1,57 @@
+"""`hit-ratio-curve` and MEMORY CURVE. perf/hitratio/curve measures how exact it is."""
+
+import random
+
+from support.replication import ask, follow
+from support.routing import Client
+from support.waiting import wait_for
+
+MIB = 1 << 20
+ON = {"hit-ratio-curve": "yes", "maxmemory": "16mb", "maxmemory-policy": "allkeys-random"}
+# So large that every fourth key is sampled.
+VALUE = "v" * 4000
+
+
+def read_through(client, keys):
+    for first in range(0, len(keys), 20):
+        batch = keys[first:first + 20]
+        lengths = client.run_all([("STRLEN", key) for key in batch])
+        client.run_all([("SET", key, VALUE) for key, length in zip(batch, lengths, strict=True) if not length])
+
+
+def curve(client, *group):
+    return {size / MIB: float(ratio) for size, ratio in client.run("MEMORY", "CURVE", *group)}
+
+
+def test_it_says_why_there_is_no_curve(start):
+    node = start(cores=2)
+    for change, reason in [
+        (("hit-ratio-curve", "no"), "set hit-ratio-curve to yes"), (("hit-ratio-curve", "yes"), "needs maxmemory to be set"),
+        (("maxmemory", "16mb"), "needs a maxmemory-policy that evicts"), (("maxmemory-policy", "allkeys-lru"), "too little traffic"),
+    ]:
+        ask(node, "CONFIG", "SET", *change)
+        ask(node, "GET", "key")
+        assert reason in ask(node, "MEMORY", "CURVE")
+    assert node.info("keygroups")["curve_status"] == "too_little_traffic"
+    assert ask(node, "MEMORY", "CURVE", "nobody") == "ERR no such key group"
+    assert ask(node, "MEMORY", "CURVE", "other", "more") == "ERR syntax error"
+    replica = follow(start(ON), node)
+    wait_for(lambda: "ask its primary" in ask(replica, "MEMORY", "CURVE"))
+
+
+def test_evenly_read_keys_hit_in_proportion_to_the_memory(start):
+    """The keys take 24 MB. The margins are wide, because each process samples other keys."""
+    node, chance = start({**ON, "key-group": "wide w: hot h:"}, cores=2), random.Random(1)
+    with Client(node) as client:
+        read_through(client, [f"w:{number}" for number in range(6000)])
+        read_through(client, [f"w:{chance.randrange(6000)}" for _ in range(3000)] + ["h:1"])
+        client.run("CONFIG", "RESETSTAT")
+        read_through(client, [key for _ in range(6000) for key in (f"w:{chance.randrange(6000)}", "h:1")])
+        wide, whole = curve(client, "wide"), curve(client)
+        assert list(wide) == [4, 8, 12, 16, 24, 32, 48, 64]
+        assert all(abs(wide[size] - min(1, size / 24.5)) < 0.15 for size in (4, 8, 16, 32, 64)), wide
+        # One key has half of the reads, whether it is sampled or not.
+        assert all(abs(whole[size] - (1 + wide[size]) / 2) < 0.03 for size in wide), whole
+        assert node.info("keygroups")["curve_size_200"].startswith(f"bytes={32 * MIB},hit_ratio=")
+        client.run("CONFIG", "SET", "maxmemory", "32mb")
+        assert "too little traffic" in client.ask("MEMORY", "CURVE")
