@@ -11,8 +11,7 @@ package struct KeyGroupSettings: Sendable, Equatable {
     }
 
     package init(_ store: SettingsStore) {
-        // A store holds only groups that were read once already.
-        groups = (try? KeyGroupText.rules(of: store["key-group"])) ?? []
+        groups = store.keyGroups.rules
         hasCurve = store.flag("hit-ratio-curve")
     }
 }
@@ -117,7 +116,7 @@ extension SettingsStore {
     /// Why the reserves of the key groups cannot be kept; nil if they can.
     var reserveProblem: String? {
         let limit: UInt64 = integer("maxmemory")
-        let reserved = KeyGroupSettings(self).groups.reduce(0) { $0 + $1.reservedBytes }
+        let reserved = keyGroups.rules.reduce(0) { $0 + $1.reservedBytes }
         guard limit > 0, reserved > limit else { return nil }
         return "the key groups reserve \(reserved) bytes, which is more than maxmemory (\(limit))"
     }

@@ -1,12 +1,22 @@
 import Access
 import Commands
+import Keyspace
 
 /// Every directive's value, as text. A plain value: copy it, change the copy, throw it away if the change fails.
 ///
 /// One copy lives with whoever answers `CONFIG`; the cores get the typed `Settings` made from it.
 public struct SettingsStore: Sendable {
     /// By `DirectiveID`.
-    private var texts: [String]
+    private var texts: [String] {
+        didSet {
+            // A store holds only groups that were read once already.
+            if self["key-group"] != keyGroups.text {
+                keyGroups = (self["key-group"], (try? KeyGroupText.rules(of: self["key-group"])) ?? [])
+            }
+        }
+    }
+    /// `key-group`, read once: every core makes its own `Settings` after a change, and a thousand groups would hold it up.
+    private(set) var keyGroups: (text: String, rules: [KeyGroupRule]) = ("", [])
     /// Where somebody set it, be it to the default: `redis.conf:12`, `command line`; nil if nobody did.
     private var places: [String?]
     /// The file that `CONFIG REWRITE` writes; nil when the node was started without one.

@@ -129,7 +129,7 @@ def test_key_groups_and_the_curve_of_a_cluster(cluster, browser):
                     connection.ask("SET", key, "x" * 36_000)
     shows(browser, "#curve-note", r"^Twice the memory would cut misses by [5-9]\d %\. With half, the hit rate would ")
     shows(browser, "#curve text", r"today: [\d.]+%\n2 MB\n4 MB\n8 MB\n16 MB\n32 MB$")
-    shows(browser, "#groups tr", rf"\nother\t\t\d+\t.*\npages\t{re.escape(PREFIX)}\t\d\t.*\t2 MB\t–\t")
+    shows(browser, "#groups tr", rf"(?s)\nother\t\t\d+\t[67][\d.]* MB.*\npages\t{re.escape(PREFIX)}\t\d\t.*\t2 MB\t–\t")
     assert len(browser.texts("#curve circle")) == 8
     assert browser.texts("img, main script") == [] and browser.errors() == []
 

@@ -39,8 +39,8 @@ package struct FeatureInfo: Sendable {
     /// The section `compression`, and the part of `CoreReport.clientBytes` that dictionaries and work buffers take.
     package var compression = InfoLines()
     package var compressionBytes = 0
-    /// The section `keygroups`; empty without key groups and the hit-ratio curve.
-    package var keyGroups = InfoLines()
+    /// The section `keygroups`; empty without key groups and the hit-ratio curve. It may be long, so it is made only if it is shown.
+    package var keyGroups: @Sendable () -> InfoLines = { InfoLines() }
 
     package var subscribedNames = (channels: 0, patterns: 0, shardChannels: 0)
     package var clusterLinks = (count: 0, bytes: 0)

@@ -12,13 +12,14 @@ package struct InfoText {
     package static func write(_ sections: [InfoSection], of report: NodeReport) -> String {
         var info = InfoText(report)
         for section in sections where section != .regions || !report.features.regions.isEmpty {
-            if section == .keygroups, report.features.keyGroups.isEmpty { continue }
             info.write(section)
         }
         return info.text
     }
 
     private mutating func write(_ section: InfoSection) {
+        let keyGroups = section == .keygroups ? report.features.keyGroups() : InfoLines()
+        if section == .keygroups, keyGroups.isEmpty { return }
         if !text.isEmpty { text += "\r\n" }
         text += "# \(section.title)\r\n"
         switch section {
@@ -39,7 +40,7 @@ package struct InfoText {
         case .coronet: writeCoronet()
         case .compression: append(report.features.compression)
         case .cores: writeCores()
-        case .keygroups: append(report.features.keyGroups)
+        case .keygroups: append(keyGroups)
         case .regions: append(report.features.regions)
         case .health: writeHealth()
         }

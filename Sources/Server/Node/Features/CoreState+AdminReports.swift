@@ -157,7 +157,7 @@ extension CoreState {
         addCaching(cores.map(\.caching), to: &info)
         let compression = CompressionReport(sumOf: cores.map(\.compression))
         (info.compression, info.compressionBytes) = (compression.infoLines, compression.overheadBytes)
-        info.keyGroups = KeyGroupReport(cores.map(\.keyGroups)).infoLines
+        info.keyGroups = { KeyGroupReport(cores.map(\.keyGroups)).infoLines }
         (info.scripts, info.evictedScripts) = (node.scripting.infoLines, node.scripting.scripts.evictedCount)
         (info.scriptCacheBytes, info.functionBytes) = node.scripting.codeBytes
 
