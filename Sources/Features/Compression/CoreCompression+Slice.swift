@@ -45,7 +45,7 @@ extension CoreCompression {
         on shard: inout Shard, _ budget: inout SliceBudget, at instant: Instant
     ) {
         while !budget.isOver, let place = shard.takeHotValue() {
-            guard let id = shard.entry(at: place), shard.isCompressed(id), schedule.readsOfHot != nil else {
+            guard let id = shard.entry(at: place), shard.isCompressed(id), schedule.urgency != .total else {
                 continue
             }
             let length = shard.valueLength(of: id)

@@ -116,7 +116,9 @@ package struct CoreCompression {
         var urgency = SweepSchedule.Urgency.calm
         if settings.isOn {
             let isExhausted = situation.isExhausted(hasBeen: schedule.urgency == .total)
-            if situation.isPressed { urgency = .pressed }
+            if situation.isPressed || schedule.urgency == .pressed && !situation.isRelieved {
+                urgency = .pressed
+            }
             if isExhausted || situation.isLoading || settings.idleSeconds == 0 { urgency = .total }
         }
         if urgency > schedule.urgency { wasFruitful = true }
@@ -124,7 +126,8 @@ package struct CoreCompression {
         if shard.evicted != eviction.evicted, shard.changes != eviction.changes {
             eviction = (shard.evicted, shard.changes, instant.advanced(byNanoseconds: 1_000_000_000))
         }
-        shard.setReadsOfHotValue(mayPromote(bytes: 0, at: instant) ? schedule.readsOfHot : nil)
+        let reads = schedule.readsOfHot(hasMemoryToSpare: situation.hasMemoryToSpare)
+        shard.setReadsOfHotValue(mayPromote(bytes: 0, at: instant) ? reads : nil)
     }
 
     /// Reads alone never cause an eviction, or take the room of a write.

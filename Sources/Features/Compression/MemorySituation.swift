@@ -24,6 +24,12 @@ package struct MemorySituation {
 
     var isPressed: Bool { exceeds(percent: 85) }
 
+    /// Each onset of pressure costs a sweep, so it ends only well below where it begins.
+    var isRelieved: Bool { !exceeds(percent: 80) }
+
+    /// A value that becomes plain now will not soon be compressed again to make room.
+    var hasMemoryToSpare: Bool { !exceeds(percent: 70) }
+
     /// Having been so makes it last a little longer, so that a node at the limit does not change its mind with every write.
     func isExhausted(hasBeen: Bool) -> Bool {
         !mayEvict && limit > 0 && (used > limit || hasBeen && exceeds(percent: 97))

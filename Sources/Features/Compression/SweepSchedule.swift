@@ -54,7 +54,9 @@ struct SweepSchedule {
 
     /// The reads between two aging sweeps that make a value hot. It becomes cold only with none, and compressing costs about
     /// three reads. Under pressure the average key must not qualify.
-    var readsOfHot: Int? { urgency == .calm ? 3 : urgency == .pressed ? 3 * Self.requestsPerKey : nil }
+    func readsOfHot(hasMemoryToSpare: Bool) -> Int? {
+        urgency == .total ? nil : hasMemoryToSpare ? 3 : 3 * Self.requestsPerKey
+    }
 
     mutating func follow(_ new: Urgency) {
         if new > urgency { (wantsSweep, wantsAging) = (true, true) }
