@@ -221,7 +221,8 @@ let package = Package(
             ["COpenSSL", "Commands", "Durability", "Keyspace", "Reactor", "ReplicationProtocol", "Wire"],
             for: .size),
         module(
-            "Tools/ClusterAdmin", ["Backup", "TLS", "Etcd", "Configuration", "Reactor", "Service", "Wire"],
+            "Tools/ClusterAdmin",
+            ["Backup", "Compression", "TLS", "Etcd", "Configuration", "Reactor", "Service", "Wire"],
             for: .nothing),
         module(
             "Tools/Monitoring",

@@ -42,6 +42,15 @@ package enum KeyVisibility: Sendable {
         case .readable(let user): user.mayRead(key: key)
         }
     }
+
+    /// Whether the client may learn a string's value too.
+    package func revealsValue(of key: RawSpan, in database: Int) -> Bool {
+        switch self {
+        case .noKeys: false
+        case .allKeys: true
+        case .readable(let user): user.mayGet(key, in: database)
+        }
+    }
 }
 
 /// What decides whether, and where among its replies, a client is sent invalidations. Valid for the moment.

@@ -49,8 +49,10 @@ extension CoreCompression {
                 continue
             }
             let length = shard.valueLength(of: id)
-            guard mayPromote(bytes: budget.grownBytes + length, at: instant), shard.decompress(id) != nil
-            else { continue }
+            let hasRoom =
+                situation.hasRoomForHotValues(of: budget.grownBytes + length)
+                && shard.hasRoomInGroup(toDecompress: id)
+            guard hasRoom || isEvicting(at: instant), shard.decompress(id) != nil else { continue }
             _ = budget.takes(bytes: length)
             budget.grownBytes += length
             counts.promotions += 1
@@ -76,7 +78,9 @@ extension CoreCompression {
 
     private func restore(_ id: EntryID, on shard: inout Shard, _ budget: inout SliceBudget) {
         let length = shard.valueLength(of: id)
-        guard situation.hasRoomToRestore(budget.grownBytes + length), shard.decompress(id) != nil else {
+        guard situation.hasRoomToRestore(budget.grownBytes + length), shard.hasRoomInGroup(toDecompress: id),
+            shard.decompress(id) != nil
+        else {
             return
         }
         budget.grownBytes += length

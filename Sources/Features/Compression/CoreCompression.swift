@@ -36,6 +36,7 @@ package struct CoreCompression {
     private var decodedAtTrim: UInt64 = 0
     /// The shard's counters when a write last had a key evicted, and until when that counts as going on.
     private var eviction = (evicted: UInt64(0), changes: UInt64(0), until: Instant.past)
+    private var fullestGroup = (percent: 0, nextLook: Instant.past)
     private var countsAsFreeing = false
     private var countedBytes = 0
 
@@ -58,7 +59,12 @@ package struct CoreCompression {
 
     /// Once a turn while it is in use.
     package mutating func run(on shard: inout Shard, in situation: MemorySituation, at instant: Instant) {
+        if instant >= fullestGroup.nextLook {
+            let percent = shard.keyGroupRules.indices.reduce(0) { max($0, shard.fillPercent(ofGroup: $1)) }
+            fullestGroup = (percent, instant.advanced(byNanoseconds: 5_000_000))
+        }
         self.situation = situation
+        self.situation.fullestGroupPercent = fullestGroup.percent
         followMemory(of: &shard, at: instant)
         if settings.isOn { followDictionaries(on: shard, at: instant) }
         if sweep == nil, let due = nextSweep(of: shard), due <= instant { beginSweep(on: shard, at: instant) }
@@ -116,9 +122,7 @@ package struct CoreCompression {
         var urgency = SweepSchedule.Urgency.calm
         if settings.isOn {
             let isExhausted = situation.isExhausted(hasBeen: schedule.urgency == .total)
-            if situation.isPressed || schedule.urgency == .pressed && !situation.isRelieved {
-                urgency = .pressed
-            }
+            if situation.needsRoom(hasBeen: schedule.urgency == .pressed) { urgency = .pressed }
             if isExhausted || situation.isLoading || settings.idleSeconds == 0 { urgency = .total }
         }
         if urgency > schedule.urgency { wasFruitful = true }
@@ -127,13 +131,12 @@ package struct CoreCompression {
             eviction = (shard.evicted, shard.changes, instant.advanced(byNanoseconds: 1_000_000_000))
         }
         let reads = schedule.readsOfHot(hasMemoryToSpare: situation.hasMemoryToSpare)
-        shard.setReadsOfHotValue(mayPromote(bytes: 0, at: instant) ? reads : nil)
+        shard.setReadsOfHotValue(
+            situation.hasRoomForHotValues(of: 0) || isEvicting(at: instant) ? reads : nil)
     }
 
-    /// Reads alone never cause an eviction, or take the room of a write.
-    func mayPromote(bytes: Int, at instant: Instant) -> Bool {
-        situation.hasRoomForHotValues(of: bytes) || situation.mayEvict && instant < eviction.until
-    }
+    /// Writes have keys evicted. Only then may a hot value take the room of others.
+    func isEvicting(at instant: Instant) -> Bool { instant < eviction.until }
 
     // MARK: Sweeps
 
@@ -167,7 +170,7 @@ package struct CoreCompression {
         guard let ended = sweep.take() else { return }
         schedule.end(ended, at: instant)
         wasFruitful = freedBytes > shard.usedBytes / 256 || schedule.wantsRetry
-        nextRestoring = instant.advanced(byNanoseconds: 1_000_000_000)
+        nextRestoring = instant.advanced(byNanoseconds: 1_000_000_000 + 5000 * UInt64(shard.keyCount))
         if !schedule.wantsRetry { groups.letGo() }
     }
 

@@ -13,6 +13,8 @@ package struct MemorySituation {
     let limit: Int
     let mayEvict: Bool
     let isLoading: Bool
+    /// Of its `max`, in the key group that is nearest to it.
+    var fullestGroupPercent = 0
 
     package init(used: Int = 0, limit: Int = 0, mayEvict: Bool = false, isLoading: Bool = false) {
         (self.used, self.limit, self.mayEvict, self.isLoading) = (used, limit, mayEvict, isLoading)
@@ -24,11 +26,13 @@ package struct MemorySituation {
 
     var isPressed: Bool { exceeds(percent: 85) }
 
-    /// Each onset of pressure costs a sweep, so it ends only well below where it begins.
-    var isRelieved: Bool { !exceeds(percent: 80) }
+    /// Whether the node or a group needs room. Each onset costs a sweep, so it ends only well below where it begins.
+    func needsRoom(hasBeen: Bool) -> Bool {
+        exceeds(percent: hasBeen ? 80 : 85) || fullestGroupPercent > (hasBeen ? 80 : 85)
+    }
 
     /// A value that becomes plain now will not soon be compressed again to make room.
-    var hasMemoryToSpare: Bool { !exceeds(percent: 70) }
+    var hasMemoryToSpare: Bool { !exceeds(percent: 70) && fullestGroupPercent <= 70 }
 
     /// Having been so makes it last a little longer, so that a node at the limit does not change its mind with every write.
     func isExhausted(hasBeen: Bool) -> Bool {

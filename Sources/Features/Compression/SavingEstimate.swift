@@ -1,11 +1,9 @@
 import Configuration
+import Keyspace
 import Wire
 
 /// What compression would save on some values, as a node would do it with one dictionary and its default settings.
 package enum SavingEstimate {
-    /// The lengths of the values that a node tries.
-    package static var lengths: ClosedRange<Int> { CompressionSettings().lengths }
-
     /// For each value, the share of its bytes that would be saved; 0 for one that would stay plain. Each half is compressed with a
     /// dictionary that was trained on the other.
     package static func shares(of values: [[UInt8]]) -> [Double] {
@@ -19,10 +17,10 @@ package enum SavingEstimate {
             return samples.train()
         }
         return values.enumerated().map { index, value in
-            let packed = compressor.compress(value.span.raw, with: dictionaries[index % 2]) + 5
-            guard settings.lengths.contains(value.count), settings.accepts(packed, for: value.count) else {
-                return 0
-            }
+            let packed =
+                compressor.compress(value.span.raw, with: dictionaries[index % 2])
+                + Shard.compressedHeaderBytes
+            guard packed < value.count, settings.accepts(packed, for: value.count) else { return 0 }
             return 1 - Double(packed) / Double(value.count)
         }
     }

@@ -35,6 +35,15 @@ extension User {
         return false
     }
 
+    /// Whether the user may GET this key.
+    package func mayGet(_ key: RawSpan, in database: Int) -> Bool {
+        for selector in definition.selectors where selector.commands.allows(CommandCatalog.index(of: .get)) {
+            let allowsDatabase = selector.databases.numbers?.contains(database) ?? true
+            if allowsDatabase, selector.allows(key: key, .read) { return true }
+        }
+        return false
+    }
+
     private static let fillingCommands = [
         CommandID.set, .setex, .psetex, .setnx, .getset, .mset, .msetnx, .tagSet, .leaseSet, .mcstore,
     ].map { CommandCatalog.index(of: $0) }

@@ -6,7 +6,10 @@ struct KeysCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "keys",
         abstract: "Show which key prefixes take the memory of a cluster or a node.",
-        discussion: "It reads a random sample of the keys, but no values, and suggests key-group lines.")
+        discussion: """
+            It reads a random sample of the keys, and suggests key-group lines. \
+            From about 3 MiB of their values it estimates what value-compression would save.
+            """)
 
     @Argument(
         help: ArgumentHelp("Any node of a cluster, or a standalone node.", valueName: "host:port"),

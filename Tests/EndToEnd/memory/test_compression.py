@@ -159,6 +159,35 @@ def test_skewed_keys_on_eight_cores_share_a_dictionary(start):
     wait_until(node, "compression_dictionaries", lambda count: count == 0)
 
 
+def test_each_key_group_has_its_own_dictionary_and_exact_bytes(start):
+    node = start({**AT_ONCE, "key-group": ["users", "user:"]})
+    # The same kind of value in both groups: one dictionary would do.
+    values = {prefix + key: value for prefix in (b"user:", b"rest:") for key, value in records(700).items()}
+    store(node, values)
+    wait_for(lambda: number(node, "compression_dictionaries") == 2 and stored_share(node) < 0.25, seconds=90)
+    assert_holds(node, values)
+
+    def is_exact():
+        sizes = in_batches(node, [("MEMORY", "USAGE", key) for key in values if key.startswith(b"user:")])
+        return f"keys=700,bytes={sum(sizes)}," in node.info("keygroups")["keygroup_users"]
+
+    wait_for(is_exact)
+
+
+def test_a_key_group_near_its_max_is_compressed_and_loses_nothing_when_it_is_turned_off(start):
+    node = start({**ON, "value-compression-idle": 3600, "maxmemory-policy": "allkeys-lru", "key-group": ["orders", "order:", "max", "1mb"]})
+    values = records(1050)
+    store(node, values)
+    wait_until(node, "compressed_values", lambda count: count > 0)
+    ask(node, "CONFIG", "SET", "value-compression-idle", 0)
+    wait_until_compressed(node, len(values))
+    wait_for(lambda: stored_share(node) < 0.27, seconds=90)
+    ask(node, "CONFIG", "SET", "key-group", "orders order: max 800kb", "value-compression", "no")
+    wait_until(node, "compressed_values", lambda count: count < len(values) / 2)
+    assert_holds(node, values)
+    assert number(node, "compressed_values") > 0 and number(node, "evicted_keys") == 0
+
+
 @pytest.fixture
 def full(start):
     """A node that evicts nothing and holds half as much again as its maxmemory, with the directives and the data."""

@@ -6,8 +6,10 @@ import subprocess
 import uuid
 
 from support import settings
+from support.records import records
 from support.replication import ask, with_cores
 from support.routing import Client, Router
+from support.waiting import wait_for
 
 
 def keys(server, *arguments, status=0):
@@ -65,3 +67,32 @@ def test_a_user_sees_only_the_names_that_it_may_read(start):
     assert "secret" not in text
     assert {prefix: row[1] for prefix, row in rows(text).items()} == {"mine:": 20, "(not readable by this user)": 20}
     assert "NOPERM" in keys(node, "--user", "plain", "--password", "word", status=1)
+
+
+def test_it_foresees_what_compression_saves(start):
+    node = start({"value-compression-idle": 0}, cores=2)
+    with Client(node) as client:
+        client.run_all([("SET", *pair) for pair in records(3000).items()])
+        client.run_all([("SET", f"noise:{number}", os.urandom(900)) for number in range(1000)])
+    share = float(re.search(r"value-compression would save about \S+ \(([\d.]+)%\)", keys(node, "--samples", 2000))[1])
+
+    def saved_percent():
+        info = node.info("compression")
+        return 100 * (int(info["compressed_plain_bytes"]) - int(info["compressed_stored_bytes"])) / (4000 * 950)
+
+    ask(node, "CONFIG", "SET", "value-compression", "yes")
+    wait_for(lambda: saved_percent() > 55, seconds=90)
+    assert abs(share - 62) < 10 and saved_percent() < 70
+
+
+def test_values_are_sampled_only_for_users_who_may_get_them(start):
+    node = start()
+    with Client(node) as client:
+        for database in (1, 0):
+            client.run_all([("SELECT", database), *(("SET", key, "v" * 100) for key in ("mine", "named", "secret"))])
+        client.run("ACL", "SETUSER", "reader", "on", ">word", "+memory", "~named", "(+get ~mine db=0)")
+        assert {row[5] for row in client.run("MEMORY", "SAMPLE", 10, "VALUES", 0)} == {b""}
+        for words in (["VALUES"], ["VALUES", -1], ["VALUES", 2**20 + 1], ["OTHER", 1]):
+            assert client.ask("MEMORY", "SAMPLE", 10, *words).startswith("ERR ")
+        client.run("AUTH", "reader", "word")
+        assert [row[:2] for row in client.run("MEMORY", "SAMPLE", 10, "VALUES", 1000) if row[5] is not None] == [(b"mine", 0)]

@@ -8,6 +8,7 @@ from support.browser import Browser
 from support.key_groups import PREFIX, SIZED
 from support.metrics import Port, traffic
 from support.proxy import Proxy
+from support.records import records
 from support.waiting import wait_for
 
 pytestmark = pytest.mark.long
@@ -142,3 +143,13 @@ def test_prefixes_need_the_password(start, browser):
     assert browser.run("return document.getElementById('sizing').hidden")
     browser.type("[name=password]", "secret" + ENTER)
     shows(browser, "#groups code", re.escape(PREFIX))
+
+
+def test_the_saving_of_compression(start, browser):
+    port = Port()
+    node = start({"metrics-port": port.number, "value-compression": "yes", "value-compression-idle": 0})
+    with node.connect(timeout=60) as connection:
+        connection.pipeline([("SET", *pair) for pair in records(2000).items()])
+    browser.open(port.url)
+    shows(browser, "#compression", r"^Compression saves [\d.]+ [KM]B on 2k values, and takes [\d.]+% of a CPU\.$")
+    assert browser.errors() == []

@@ -6,6 +6,9 @@ extension Shard {
     /// The longest string that can be compressed. Below `SnapshotEntry.hugeBytes`, so a snapshot never pins one.
     package static var compressibleBytesMax: Int { 1 << 20 }
 
+    /// What a compressed value takes besides its frame.
+    package static var compressedHeaderBytes: Int { CompressedValue.headerBytes }
+
     package var compressedTotals: CompressedTotals { compressed.totals }
 
     /// Bytes of the buffers that values are unpacked into.

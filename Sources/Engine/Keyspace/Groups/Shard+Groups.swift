@@ -108,6 +108,11 @@ extension Shard {
         return group
     }
 
+    /// Bytes that a group may gain before writes have to ask; very many without a `max`.
+    package func room(inGroup group: Int) -> Int {
+        ledger.accounts[group].ceiling - ledger.accounts[group].held.bytes
+    }
+
     /// This shard's part of a group's limits: see `GroupLedger.Account`.
     package mutating func setBounds(ofGroup group: Int, floor: Int, ceiling: Int) {
         (ledger.accounts[group].floor, ledger.accounts[group].ceiling) = (floor, ceiling)

@@ -41,14 +41,17 @@ extension CoreState {
         return nil
     }
 
-    /// MEMORY SAMPLE count
+    /// MEMORY SAMPLE count [VALUES bytes]
     mutating func memorySample(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         guard let sample = KeySample(call.arguments, reply: &connections[index].reply) else { return .goOn }
         let visibility = visibility(to: connections[index].socket)
         return askAllCores(for: index) {
-            sample.take(from: $0.shard, at: $0.now) { visibility.reveals($0) }
+            sample.take(
+                from: $0.shard, amongCores: $0.coreCount, lengths: $0.tuning.values.compression.lengths,
+                at: $0.now, revealing: { visibility.reveals($0) },
+                revealingValue: { visibility.revealsValue(of: $0, in: $1) })
         } finish: { _, cores, reply in
-            KeySample.write(cores, to: &reply)
+            sample.write(cores, to: &reply)
         }
     }
 

@@ -20,7 +20,9 @@ package struct KeyReport {
     {
         let sampler = KeySampler(client: client)
         let nodes = try sampler.primaries(around: node)
-        let keys = try nodes.flatMap { try sampler.sample(max(1, samples / nodes.count), from: $0) }
+        let keys = try nodes.flatMap {
+            try sampler.sample(max(1, samples / nodes.count), valueBytes: (3 << 20) / nodes.count, from: $0)
+        }
         for line in KeyReport(keys).lines(top: top, nodeCount: nodes.count) { say(line) }
     }
 
@@ -46,8 +48,18 @@ package struct KeyReport {
         }
         let table = tableLines([["PREFIX", "MEMORY", "MARGIN", "SHARE", "KEYS", "NO TTL"]] + cells)
         let groups = suggestions(top: top)
-        return [summary, ""] + table
+        return [summary, ""] + table + compressionLines(of: total)
             + (groups.isEmpty ? [] : ["", "To count these exactly, configure:"] + groups)
+    }
+
+    private func compressionLines(of total: Double) -> [String] {
+        guard let forecast = CompressionForecast(sample) else { return [] }
+        return [
+            "",
+            "value-compression would save about \(Self.size(forecast.savedBytes)) "
+                + "(\(Self.percent(forecast.savedBytes / total))) once these keys are idle, "
+                + "judging by \(counted(forecast.valueCount, "value")).",
+        ]
     }
 
     private func cells(_ title: String, _ keys: [SampledKey], of total: Double) -> [String] {

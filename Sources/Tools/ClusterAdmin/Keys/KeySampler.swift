@@ -12,6 +12,8 @@ struct SampledKey {
     var isCertain = false
     var database = 0
     var node = NodeAddress(host: "", port: 0)
+    /// The beginning of a string that could be compressed; empty if it was not fetched.
+    var value: [UInt8]?
 }
 
 /// Draws keys from a node, or from every primary of its cluster, with MEMORY SAMPLE.
@@ -20,6 +22,7 @@ struct KeySampler {
 
     /// From each core at a time, which takes it a fraction of a millisecond.
     private static let keysPerCall = 250
+    private static let valueBytesPerCall = 1 << 20
 
     /// The node itself outside cluster mode.
     func primaries(around node: NodeAddress) throws -> [NodeAddress] {
@@ -34,12 +37,14 @@ struct KeySampler {
     }
 
     /// As many keys as tell as much as `count` that are drawn evenly. That takes more where a few cores hold most keys.
-    func sample(_ count: Int, from node: NodeAddress) throws -> [SampledKey] {
-        var (keys, calls) = ([SampledKey](), 0)
+    /// - Parameter valueBytes: about so much of their values comes with them.
+    func sample(_ count: Int, valueBytes: Int, from node: NodeAddress) throws -> [SampledKey] {
+        var (keys, calls, valueBytesLeft) = ([SampledKey](), 0, valueBytes)
         var (sum, squares) = (0.0, 0.0)
         let each = min(count, Self.keysPerCall)
         repeat {
-            let drawn = try draw(each, from: node)
+            let drawn = try draw(each, valueBytes: min(valueBytesLeft, Self.valueBytesPerCall), from: node)
+            valueBytesLeft = max(0, drawn.reduce(valueBytesLeft) { $0 - ($1.value?.count ?? 0) })
             calls += 1
             // Cores that have given all their keys would give the same again.
             keys += drawn.filter { calls == 1 || $0.weight > 1 }
@@ -54,8 +59,9 @@ struct KeySampler {
         return keys
     }
 
-    private func draw(_ count: Int, from node: NodeAddress) throws -> [SampledKey] {
-        let reply = try client.request(["MEMORY", "SAMPLE", String(count)], on: node)
+    private func draw(_ count: Int, valueBytes: Int, from node: NodeAddress) throws -> [SampledKey] {
+        let reply = try client.request(
+            ["MEMORY", "SAMPLE", String(count), "VALUES", String(valueBytes)], on: node)
         if case .error(let text) = reply {
             throw AdminError("\(node): MEMORY SAMPLE failed: \(String(decoding: text, as: UTF8.self))")
         }
@@ -70,6 +76,7 @@ struct KeySampler {
             var key = SampledKey(
                 bytes: Int(bytes), expires: millis >= 0, weight: weight, database: Int(database), node: node)
             if case .bulk(let name) = cells[0] { key.name = name }
+            if cells.count > 5, case .bulk(let value) = cells[5] { key.value = value }
             return key
         }
     }

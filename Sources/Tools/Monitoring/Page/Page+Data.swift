@@ -158,6 +158,16 @@ extension Page {
             : `figures from ${heard} of ${nodes.length}: this browser cannot read the metrics port of the others`;
         }
 
+        // Each node compresses for itself, so replicas count too.
+        function drawCompression(nodes) {
+          const all = name => sum(nodes.map(node => node.value(name)));
+          const load = sum(["compression", "compression_training", "decompression"].flatMap(part =>
+            nodes.map(node => node.rate(`${part}_cpu_seconds_total`))));
+          $("compression").textContent = !(all("compressed_values") > 0) ? ""
+            : `Compression saves ${bytes(all("compression_saved_bytes"))} on ${count(all("compressed_values"))} values`
+              + (known(load) ? `, and takes ${percent(load)} of a CPU.` : ".");
+        }
+
         function drawMigrations(nodes) {
           const moves = new Map(), node = id => nodes.find(each => each.id === id) ?? {name: id, color: "gray"};
           for (const reporter of nodes) {
@@ -226,6 +236,7 @@ extension Page {
           charts ??= status.proxy ? proxyCharts() : nodeCharts();
           for (const chart of charts) chart.add(status.proxy ? [self] : nodes);
           $("details").hidden = status.proxy;
+          drawCompression(nodes);
           drawGroups(nodes, status);
           drawCurve(nodes);
           drawKeys(nodes, status.keyAccess, status.groupPrefixes.some(([, prefix]) => prefix === null));

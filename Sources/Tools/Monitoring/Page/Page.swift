@@ -39,6 +39,7 @@ enum Page {
             <h2>Nodes <small id="coverage"></small></h2>
             <div class="scroll"><table id="nodes"></table></div>
             <div id="health"></div>
+            <p id="compression"></p>
           </section>
           <div id="charts"></div>
           <section id="usage" hidden>
