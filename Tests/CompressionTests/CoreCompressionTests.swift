@@ -139,6 +139,23 @@ private struct Bench: ~Copyable {
         #expect(none == 0 && !isInUse && faults == [])
     }
 
+    @Test(arguments: [true, false]) func writesWaitAtTheLimitOnlyForASweepThatMayHelp(isCompressible: Bool) {
+        var bench = Bench(idleSeconds: 3600)
+        bench.store(0..<200, kind: nil)
+        bench.limit = bench.shard.usedBytes - 1000
+        bench.run()
+        let waitsWhenFull = bench.compression.isFreeingMemory(of: bench.shard)
+        // A sweep below the limit that frees nothing says nothing about the writes after it.
+        bench.limit = bench.shard.usedBytes + 2000
+        bench.store(200..<201, kind: nil)
+        bench.run(after: 1)
+        bench.store(201..<220, kind: isCompressible ? 1 : nil)
+        let waitsForBacklog = bench.compression.isFreeingMemory(of: bench.shard)
+        bench.run()
+        let waitsAfterwards = bench.compression.isFreeingMemory(of: bench.shard)
+        #expect(!waitsWhenFull && waitsForBacklog && !waitsAfterwards)
+    }
+
     @Test func readsTakeNoRoomNearTheLimit() {
         var bench = Bench(idleSeconds: 1)
         bench.store(0..<100)

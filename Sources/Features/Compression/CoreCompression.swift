@@ -21,9 +21,11 @@ package struct CoreCompression {
     var compressor: ZstdCompressor?
     let decoding = Decoding()
     var counts = CompressionReport.Counts()
-    /// Bytes that the sweep under way has freed, and whether the one before was worth waiting for.
+    /// Bytes that the sweep under way has freed.
     var freedBytes = 0
-    var wasFruitful = true
+    /// False after a sweep that began above the limit and freed little: the node is really full.
+    private var isWorthWaiting = true
+    private var beganAboveLimit = false
 
     private let isFirstCore: Bool
     /// Compression has been turned off, and values may still have its marks.
@@ -100,7 +102,7 @@ package struct CoreCompression {
     }
 
     private func hasMemoryToFree(in shard: borrowing Shard) -> Bool {
-        schedule.urgency != .calm && wasFruitful
+        schedule.urgency != .calm && isWorthWaiting
             && (sweep != nil || schedule.wantsRetry || schedule.hasBacklog(ShardActivity(shard)))
     }
 
@@ -125,7 +127,7 @@ package struct CoreCompression {
             if situation.needsRoom(hasBeen: schedule.urgency == .pressed) { urgency = .pressed }
             if isExhausted || situation.isLoading || settings.idleSeconds == 0 { urgency = .total }
         }
-        if urgency > schedule.urgency { wasFruitful = true }
+        if urgency > schedule.urgency { isWorthWaiting = true }
         schedule.follow(urgency)
         if shard.evicted != eviction.evicted, shard.changes != eviction.changes {
             eviction = (shard.evicted, shard.changes, instant.advanced(byNanoseconds: 1_000_000_000))
@@ -147,7 +149,7 @@ package struct CoreCompression {
         }
         let activity = ShardActivity(shard)
         // Writes wait for it.
-        if wasFruitful, !situation.isLoading, situation.isExhausted(hasBeen: false),
+        if isWorthWaiting, !situation.isLoading, situation.isExhausted(hasBeen: false),
             schedule.hasBacklog(activity)
         {
             return .past
@@ -156,7 +158,7 @@ package struct CoreCompression {
     }
 
     private mutating func beginSweep(on shard: borrowing Shard, at instant: Instant) {
-        (freedBytes, needsCleaning) = (0, false)
+        (freedBytes, needsCleaning, beganAboveLimit) = (0, false, situation.isAboveLimit)
         guard settings.isOn else {
             return sweep = StringSweep([.cleaning, .compressed], lengths: settings.lengths)
         }
@@ -169,7 +171,7 @@ package struct CoreCompression {
     mutating func endSweep(on shard: borrowing Shard, at instant: Instant) {
         guard let ended = sweep.take() else { return }
         schedule.end(ended, at: instant)
-        wasFruitful = freedBytes > shard.usedBytes / 256 || schedule.wantsRetry
+        isWorthWaiting = !beganAboveLimit || freedBytes > shard.usedBytes / 256 || schedule.wantsRetry
         nextRestoring = instant.advanced(byNanoseconds: 1_000_000_000 + 5000 * UInt64(shard.keyCount))
         if !schedule.wantsRetry { groups.letGo() }
     }

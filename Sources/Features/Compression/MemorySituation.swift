@@ -24,6 +24,7 @@ package struct MemorySituation {
         limit > 0 && used + more > limit / 100 * percent
     }
 
+    var isAboveLimit: Bool { limit > 0 && used > limit }
     var isPressed: Bool { exceeds(percent: 85) }
 
     /// Whether the node or a group needs room. Each onset costs a sweep, so it ends only well below where it begins.
@@ -36,7 +37,7 @@ package struct MemorySituation {
 
     /// Having been so makes it last a little longer, so that a node at the limit does not change its mind with every write.
     func isExhausted(hasBeen: Bool) -> Bool {
-        !mayEvict && limit > 0 && (used > limit || hasBeen && exceeds(percent: 97))
+        !mayEvict && (isAboveLimit || hasBeen && exceeds(percent: 97))
     }
 
     func hasRoomForHotValues(of bytes: Int) -> Bool { !exceeds(percent: 94, with: bytes) }
