@@ -36,6 +36,9 @@ struct SimulatedCache: ~Copyable {
     let residents = Cells<Resident>(count: SampledKey.countMax) { _ in Resident() }
     var count = 0
     var expiringCount = 0
+    /// Under `allkeys-s3fifo`. The shard estimates their share from its last few hundred samples, which would lag by a large part of so
+    /// small a cache.
+    private var newcomerCount = 0
     var bytes = 0
     let groupBytes: Cells<Int>
     /// For all keys of the shard, not only the sampled ones.
@@ -54,12 +57,21 @@ struct SimulatedCache: ~Copyable {
         residents[place].deadline = deadline
     }
 
+    /// A resident with this clock comes (1) or goes (-1).
+    @inline(__always) mutating func tally(_ change: Int, withClock clock: UInt32) {
+        count += change
+        if eviction.clock == .history, clock & AccessHistory.newcomer != 0 { newcomerCount += change }
+    }
+
     mutating func add(bytes change: Int, to group: UInt16) {
         bytes += change
         groupBytes[Int(group)] += change
     }
 
     @inline(__always) mutating func touch(_ place: Int, at now: UnixMillis, isWrite: Bool) {
+        if eviction.clock == .history, residents[place].clock & AccessHistory.newcomer != 0 {
+            newcomerCount -= 1
+        }
         residents[place].clock =
             eviction.clock == .seconds
             ? AccessClock.seconds(now) : eviction.usedClock(residents[place].clock, at: now, isWrite: isWrite)
@@ -74,6 +86,8 @@ struct SimulatedCache: ~Copyable {
         switch eviction.rules.policy {
         case .volatileTTL: UInt64(clamping: Int64.max - max(0, resident.deadline))
         case .allKeysRandom, .volatileRandom: 0
+        case .allKeysS3FIFO:
+            eviction.history.score(resident.clock, newcomerShare: newcomerCount << 16 / count)
         default: eviction.score(resident.clock, at: now)
         }
     }

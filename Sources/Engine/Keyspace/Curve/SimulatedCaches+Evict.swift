@@ -69,9 +69,6 @@ extension SimulatedCaches {
             let resident = caches[size].residents[place]
             guard mayEvict(resident, in: size), !isProtected(resident.group, in: size) else { continue }
             wanted -= 1
-            if caches[size].eviction.clock == .history {
-                caches[size].eviction.history.sampled(resident.clock)
-            }
             let score = caches[size].score(resident, at: now)
             guard caches[size].eviction.pool.admits(score) else { continue }
             caches[size].eviction.pool.insert(
@@ -100,9 +97,6 @@ extension SimulatedCaches {
             let resident = caches[size].residents[place]
             guard resident.group == group, mayEvict(resident, in: size) else { continue }
             wanted -= 1
-            if caches[size].eviction.clock == .history {
-                caches[size].eviction.history.sampled(resident.clock)
-            }
             let score = caches[size].score(resident, at: now)
             if score >= best?.score ?? 0 { best = (Int(resident.key), score) }
             if wanted == 0 { break }

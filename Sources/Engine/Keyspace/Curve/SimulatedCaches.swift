@@ -112,8 +112,9 @@ struct SimulatedCaches: ~Copyable {
         resize(key, to: bytes)
     }
 
+    /// A write that finds its key missing just after a read did is the refill, and no deletion.
     mutating func remove(_ id: UInt64) {
-        guard let key = find(id) else { return }
+        guard let key = find(id), keys[key].neededNoRefill == 0 else { return }
         remove(key, from: .max)
         release(key)
     }
@@ -225,7 +226,7 @@ struct SimulatedCaches: ~Copyable {
             caches[size].residents[place] = SimulatedCache.Resident(
                 clock: clock, key: UInt16(key), group: group)
             caches[size].setDeadline(deadline, at: place)
-            caches[size].count += 1
+            caches[size].tally(1, withClock: clock)
             caches[size].add(bytes: keys[key].bytes, to: group)
             keys[key].places[size] = UInt16(place)
         }
@@ -242,7 +243,7 @@ struct SimulatedCaches: ~Copyable {
             let place = Int(keys[key].places[size])
             caches[size].setDeadline(.max, at: place)
             caches[size].add(bytes: -keys[key].bytes, to: keys[key].group)
-            caches[size].count -= 1
+            caches[size].tally(-1, withClock: caches[size].residents[place].clock)
             let last = caches[size].residents[caches[size].count]
             caches[size].residents[place] = last
             keys[Int(last.key)].places[size] = UInt16(place)
