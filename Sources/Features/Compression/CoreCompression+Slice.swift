@@ -9,14 +9,14 @@ struct SliceBudget {
     private static var bytesPerMicro: Int { 100 }
 
     private let end = Cycles.now() &+ Cycles.ticks(micros: micros)
-    private var hasTakenValue = false
+    var hasWorked = false
     var grownBytes = 0
 
     var isOver: Bool { Cycles.now() >= end }
 
-    /// Whether there is time for a value. The first is taken however long it is.
+    /// Whether there is time for a value. A slice that has done nothing yet takes one of any length.
     mutating func takes(bytes: Int) -> Bool {
-        let isFirst = !exchange(&hasTakenValue, with: true)
+        let isFirst = !exchange(&hasWorked, with: true)
         return isFirst || Cycles.now() &+ Cycles.ticks(micros: Int64(bytes / Self.bytesPerMicro)) < end
     }
 }
@@ -53,7 +53,7 @@ extension CoreCompression {
                 situation.hasRoomForHotValues(of: budget.grownBytes + length)
                 && shard.hasRoomInGroup(toDecompress: id)
             guard hasRoom || isEvicting(at: instant), shard.decompress(id) != nil else { continue }
-            _ = budget.takes(bytes: length)
+            budget.hasWorked = true
             budget.grownBytes += length
             counts.promotions += 1
             schedule.unsettle()
@@ -137,6 +137,7 @@ extension StringSweep {
             guard let place = found.last else {
                 if isDone { return true }
                 advance(on: &shard)
+                budget.hasWorked = true
                 continue
             }
             let id = shard.entry(at: place)
