@@ -100,21 +100,22 @@ def test_many_clients_do_not_push_out_the_cache(start, cores, sent):
         assert growth() < 80 * MIB
 
 
-@pytest.mark.parametrize("key", ["a", "b"])
-@pytest.mark.parametrize("form", ["SET", "MSET", "MSETNX", "EXEC", "EXEC with PING"])
-def test_storing_a_large_value_takes_one_copy(start, key, form):
+@pytest.mark.parametrize("form", ["SET", "MSET", "MSETNX", "EXEC", "EXEC with PING", "EXEC with PING and STRLEN"])
+def test_storing_a_large_value_takes_one_copy(start, form):
     server = start([("slowlog-log-slower-than", 0), ("receive-buffers", 64), ("huge-pages", "no")], cores=2)
     value = b"x" * (48 * MIB)
-    commands = {
-        "SET": [("SET", key, value)],
-        "EXEC": _transaction(("SET", key, value)),
-        "EXEC with PING": _transaction(("SET", key, value), ("PING",)),
-    }.get(form, [(form, key, value, "{a}other", 1)])
-    growth = _watch_growth(server)
     with server.connect(timeout=60) as client:
-        client.pipeline(commands)
-        assert client.ask("STRLEN", key) == len(value)
-    assert growth() < 2.6 * len(value)
+        for key in "ab":  # one on the connection's core, and one on the other
+            commands = {
+                "SET": [("SET", key, value)],
+                "EXEC": _transaction(("SET", key, value)),
+                "EXEC with PING": _transaction(("SET", key, value), ("PING",)),
+                "EXEC with PING and STRLEN": _transaction(("SET", key, value), ("PING",), ("STRLEN", key)),
+            }.get(form, [(form, key, value, "{a}other" + key, 1)])
+            growth = _watch_growth(server)
+            client.pipeline(commands)
+            assert client.ask("STRLEN", key) == len(value)
+            assert growth() < 2.6 * len(value), key
 
 
 @pytest.mark.parametrize("ending", ["close", "reset", pytest.param("timeout", marks=pytest.mark.long)])

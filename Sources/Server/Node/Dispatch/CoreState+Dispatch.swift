@@ -171,7 +171,10 @@ extension CoreState {
     mutating func hop(_ index: ConnectionIndex, _ call: borrowing Call, to owner: CoreID) -> Progress {
         if handOver.isHolding, executeOnLoan(index, call, of: owner) { return .goOn }
         guard mayAwaitMore(index) else { return stopUntilAnswered(index) }
-        if !caching.copies.table.isEmpty, let done = consultCopies(index, call, owner: owner) { return done }
+        if !caching.copies.table.isEmpty, let done = consultCopies(index, call, owner: owner) {
+            notePlace(index, id, isWrite: false)
+            return done
+        }
         statistics.counters.hops &+= 1
         connections[index].lastCommand = StatIndex(call)
         let account = replyAccount(index)
@@ -194,9 +197,10 @@ extension CoreState {
         return .goOn
     }
 
-    /// Whether another request of the connection may wait for its reply.
+    /// Whether another request may wait for its reply. A transaction's are in memory until the last has left.
     func mayAwaitMore(_ index: ConnectionIndex) -> Bool {
-        !connections[index].order.isFull(repliesTaking: hopReplyBytes, requestBytes: tuning.blockedCarryLimit)
+        let bytes = connections[index].flags.contains(.executing) ? .max : tuning.blockedCarryLimit
+        return !connections[index].order.isFull(repliesTaking: hopReplyBytes, requestBytes: bytes)
     }
 
     /// Something is in the way of a connection's next request. Returns nil if it is not in the way of this one.
