@@ -114,8 +114,16 @@ import Testing
         #expect(watch.pass(clients: 50, busy: 0.4) == .none)
     }
 
+    @Test func aCoreWithFewClientsIsBusyAllTheSame() {
+        var watch = Watch()
+        for (busy, isBusy) in [(0.4, false), (0.6, true), (0.4, true), (0.3, false)] {
+            #expect(watch.pass(clients: 2, busy: busy) == .none)
+            #expect(watch.pacing.isBusy == isBusy)
+        }
+    }
+
     /// 50,000 receives a second, with so many commands each.
-    @Test(arguments: [(1, 0.6, true), (4, 0.6, false), (4, 0.9, true), (16, 0.6, true)])
+    @Test(arguments: [(1, 0.6, true), (4, 0.6, false), (4, 0.9, false), (16, 0.6, true)])
     func pipelinesWaitOnlyUnderHighLoad(depth: Int, busy: Double, waits: Bool) {
         var watch = Watch()
         for request in 0..<500 {

@@ -26,6 +26,21 @@ struct PrimaryTests {
         #expect(core.info["slave0"]?.contains("state=online") == true)
     }
 
+    @Test func aBusyCoreCollectsWritesUnlessAClientWaits() {
+        core.attach(replica)
+        func sent(_ key: String) -> String {
+            core.write("DEL", key)
+            return core.flush(to: replica, isBatching: true)
+        }
+        #expect(sent("a") == resp(["DEL", "a"]))
+        #expect(sent("b") == "")
+        core.pass(millis: 1)
+        #expect(sent("c") == resp(["DEL", "b"]) + resp(["DEL", "c"]))
+        core.write("DEL", "d")
+        core.command("WAIT", "1", "0")
+        #expect(core.flush(to: replica, isBatching: true).hasPrefix(resp(["DEL", "d"])))
+    }
+
     @Test func aReplicaWithinTheBacklogResumes() throws {
         core.attach(replica)
         core.state.closeFeed(on: replica)

@@ -138,8 +138,8 @@ final class TestCore {
 
     /// What the end of a turn sends to a replica.
     @discardableResult
-    func flush(to replica: ClientID) -> String {
-        _ = state.beginFlush(isBatching: false)
+    func flush(to replica: ClientID, isBatching: Bool = false) -> String {
+        guard state.beginFlush(isBatching: isBatching) != nil else { return "" }
         var buffer = ByteBuffer()
         for feed in state.feeds where feed.client == replica { _ = state.fill(feed, into: &buffer) }
         settle()

@@ -9,10 +9,9 @@ public struct TurnPacing: Sendable {
     private static let busyFrom = 0.5
     private static let busyUntil = 0.35
     /// Clients that send so many commands at once have done the batching themselves. A core waits for them only while a wait
-    /// collects so many commands, or while it is nearly saturated.
+    /// collects so many commands. Not because it is nearly saturated: a wait then adds several times its length to every turn.
     private static let pipelinedFrom = 3.0
     private static let commandsPerWait = (from: 20.0, until: 16.0)
-    private static let saturated = (from: 0.85, until: 0.7)
     /// Fewer would mostly wait for each other.
     private static let clientsMin = 12
     /// A turn waits for one in three of those who ask, and for no more than this.
@@ -34,6 +33,8 @@ public struct TurnPacing: Sendable {
     private var lastClient = UInt32.max
     /// For how many requests turns wait until the next choice.
     public private(set) var chosen = Coalescing.none
+    /// Whether the core works for much of its time, also if its turns wait for nobody.
+    package private(set) var isBusy = false
 
     /// Nothing has been seen yet.
     public init() {}
@@ -70,7 +71,7 @@ public struct TurnPacing: Sendable {
         if wakeUps != self.wakeUps { wokenAt = now }
         let elapsed = max(now.nanoseconds(since: began), 1)
         let busy = Double(usedNanos &- self.usedNanos) / Double(elapsed)
-        let isBusy = busy >= (chosen == .none ? Self.busyFrom : Self.busyUntil)
+        isBusy = busy >= (isBusy ? Self.busyUntil : Self.busyFrom)
         let isAlone = wokenAt == .past || now.nanoseconds(since: wokenAt) >= Self.aloneNanos
         // Where nobody comes within that time, whoever is there would wait for nothing.
         let hasCompany = Double(arrivals) * Double(microsMax) * 1000 >= Double(elapsed)
@@ -81,8 +82,9 @@ public struct TurnPacing: Sendable {
         let isNeeded =
             executed < Self.pipelinedFrom * Double(receives)
             || perWait >= (chosen == .none ? Self.commandsPerWait.from : Self.commandsPerWait.until)
-            || busy >= (chosen == .none ? Self.saturated.from : Self.saturated.until)
-        let isWorthIt = microsMax > 0 && isBusy && hasCompany && isNeeded && count >= Self.clientsMin
+        let isWorthIt =
+            microsMax > 0 && hasCompany && isNeeded && count >= Self.clientsMin
+            && busy >= (chosen == .none ? Self.busyFrom : Self.busyUntil)
         let completions = UInt32(min(count / 3, Self.completionsMax))
         let micros = isAlone ? microsMax : (microsMax + 1) / 2
         chosen = isWorthIt ? Coalescing(completions: completions, micros: micros) : .none

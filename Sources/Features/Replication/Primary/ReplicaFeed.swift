@@ -186,7 +186,7 @@ extension ReplicationState {
 
     /// At the end of a turn, when its writes are in the journal. Nil if nothing is to be sent yet. If the stream is new,
     /// Node wakes the `feedCores`.
-    /// - Parameter isBatching: the core is so busy that it lets its clients' requests collect.
+    /// - Parameter isBatching: the core is busy. A send to a replica costs it as much as one to a client, so it lets writes collect.
     package mutating func beginFlush(isBatching: Bool) -> StreamEnd? {
         if delaysStream { return nil }
         requestAcksIfWanted()
@@ -206,7 +206,7 @@ extension ReplicationState {
         shared.lockedRoster.withLock { $0.noteStream(at: offset, now: now) }
     }
 
-    /// A core that batches its clients' requests batches the stream too, unless somebody waits for an acknowledgement.
+    /// A busy core batches the stream, unless somebody waits for an acknowledgement.
     private var delaysStream: Bool {
         inputs.moment.instant < nextSend && !wantsAcks && feedCores.isEmpty
             && (1..<64 << 10).contains(journal.tip.offset - servedOffset)
