@@ -13,25 +13,27 @@ import Testing
     /// Where a client of core 0 goes after a streak of writes to core 1.
     private func destinationOfAWriter() -> CoreID? {
         var origin = core(0)
-        for _ in 0..<streak { _ = origin.noteRequest(of: 5, to: CoreID(1), isWrite: true, continues: true) }
-        return origin.destination(of: 5, continues: true, isEnabled: true)
+        for _ in 0..<streak { _ = origin.noteRequest(of: 5, to: CoreID(1), isWrite: true) }
+        return origin.destination(of: 5, isEnabled: true)
     }
 
-    @Test(arguments: [
-        (1, true, true, 0), (1, false, true, 1), (2, false, true, 32), (2, true, true, 32),
-        (1, true, false, 31),
-    ])
-    func onlyAnUnbrokenStreakOfWritesDraws(row: (core: Int, isWrite: Bool, continues: Bool, missing: Int)) {
-        var origin = core(0)
-        for _ in 1..<streak { _ = origin.noteRequest(of: 0, to: CoreID(1), isWrite: true, continues: true) }
-        var isDrawn = origin.noteRequest(
-            of: 0, to: CoreID(row.core), isWrite: row.isWrite, continues: row.continues)
-        var count = 0
-        while !isDrawn, count < 100 {
-            isDrawn = origin.noteRequest(of: 0, to: CoreID(1), isWrite: true, continues: true)
-            count += 1
+    /// A client of core 0 repeats a pattern: a digit is a write for that core, and a, b or c a read for core 0, 1 or 2.
+    @Test(
+        arguments: [
+            ("1", 1), ("1b", 1), ("1bbbbbbbbb", 1), ("11110", 1), ("1bbbba", 1), ("22221", 2),
+            ("1bbbbbbbc", 1),
+            ("b", nil), ("0", nil), ("10", nil), ("12", nil), ("1110", nil), ("1aa", nil), ("1bbc", nil),
+        ] as [(String, Int?)])
+    func aConnectionThatWritesGoesWhereMostOfItsRequestsGo(row: (pattern: String, core: Int?)) {
+        var (origin, writes) = (core(0), 0)
+        for letter in String(repeating: row.pattern, count: 200).utf8 {
+            let isWrite = letter < UInt8(ascii: "a")
+            let core = CoreID(Int(letter - UInt8(ascii: isWrite ? "0" : "a")))
+            if isWrite { writes += 1 }
+            if origin.noteRequest(of: 0, to: core, isWrite: isWrite).isDrawn { break }
         }
-        #expect(count == row.missing)
+        #expect(origin.destination(of: 0, isEnabled: true)?.index == row.core)
+        #expect(row.core == nil || writes >= streak)
     }
 
     @Test func aBusyCoreSendsItsGuestsHomeAndRests() {
@@ -45,7 +47,7 @@ import Testing
             now = now.advanced(byMillis: step.seconds * 1000)
             used += step.seconds * step.percent * 10_000_000
             host.noteLoad(usedNanos: used, at: now)
-            let guestGoes = host.destination(of: 3, continues: false, isEnabled: true)
+            let guestGoes = host.destination(of: 3, isEnabled: true)
             #expect(guestGoes == (step.keeps ? nil : CoreID(2)), "\(step)")
             #expect(destinationOfAWriter() == (step.takes ? CoreID(1) : nil), "\(step)")
         }

@@ -8,14 +8,19 @@ import Synchronization
 /// Hence a core takes **guests** only while it has time to spare, and sends them home when it gets busy.
 package struct CorePlacement {
     private struct Client {
-        /// The core of its latest writes, and how many have gone there in a row.
+        /// The core that most of its latest requests went to, and how many of those were writes.
         var target = CoreID.first
-        var streak: UInt8 = 0
+        var writes: UInt8 = 0
+        /// Rises by one with a request for that core, and falls by `othersWeight` with any other. At 0 the streak is over.
+        var lead: UInt8 = 0
+        var isDrawn: Bool { writes == streakMin && lead == streakMin }
         /// Set for a guest.
         var home: CoreID?
     }
 
     static let streakMin: UInt8 = 32
+    /// So a connection moves if more than three quarters of its requests go to one core.
+    private static let othersWeight: UInt8 = 3
     static let guestsMax = 64
     /// Shares of its CPU: below the first a core takes guests, and above the second they leave.
     private static let (spareBelow, busyAbove) = (0.4, 0.7)
@@ -43,30 +48,36 @@ package struct CorePlacement {
             share < Self.spareBelow && now >= restsUntil, ordering: .relaxed)
     }
 
-    /// A request goes to another core. Returns whether the connection would be better off there.
-    /// - Parameter continues: no request has run on this core since the last call.
-    package mutating func noteRequest(of index: Int, to core: CoreID, isWrite: Bool, continues: Bool) -> Bool
-    {
+    /// A write goes to another core, or the connection has a streak and sends any request. Returns whether it has a streak now, and
+    /// whether it would be better off on that streak's core.
+    package mutating func noteRequest(of index: Int, to core: CoreID, isWrite: Bool) -> (
+        hasStreak: Bool, isDrawn: Bool
+    ) {
         while clients.count <= index { clients.append(Client()) }
-        let before = continues && clients[index].target == core ? clients[index].streak : 0
-        (clients[index].target, clients[index].streak) = (
-            core, min(Self.streakMin, before + (isWrite ? 1 : 0))
-        )
-        return clients[index].streak == Self.streakMin
+        var client = clients[index]
+        if client.target != core { client.lead -= min(client.lead, Self.othersWeight) }
+        if client.lead == 0, isWrite, core != id {
+            (client.target, client.writes, client.lead) = (core, 0, 1)
+        } else if client.lead > 0, client.target == core {
+            client.lead = min(Self.streakMin, client.lead + 1)
+        }
+        if isWrite, client.target == core { client.writes = min(Self.streakMin, client.writes + 1) }
+        clients[index] = client
+        return (client.lead > 0, client.isDrawn)
     }
 
     /// Where a connection should go now, if anywhere. After a refusal it needs a new streak.
-    package mutating func destination(of index: Int, continues: Bool, isEnabled: Bool) -> CoreID? {
+    package mutating func destination(of index: Int, isEnabled: Bool) -> CoreID? {
         let client = clients[index]
         if let home = client.home, isBusy || !isEnabled { return home }
-        guard continues, isEnabled, client.streak == Self.streakMin else { return nil }
+        guard isEnabled, client.isDrawn else { return nil }
         let host = node.hosts[client.target.index]
         if host.hasSpareTime.load(ordering: .relaxed),
             host.guestCount.load(ordering: .relaxed) < Self.guestsMax
         {
             return client.target
         }
-        clients[index].streak = 0
+        clients[index].writes = 0
         return nil
     }
 

@@ -15,7 +15,7 @@ final class MigratingConnection: @unchecked Sendable {
 }
 
 extension Connection.Flags {
-    /// It has written to another core's key, and used none of this core's since.
+    /// It has written to another core's key, and most of its requests since went there.
     static var hasStreak: Self { Self(.hasStreak) }
     /// `CorePlacement` is asked about it when it receives.
     static var mayMigrate: Self { Self(.mayMigrate) }
@@ -35,12 +35,11 @@ extension CoreState {
     /// A request of the connection runs best on `core`.
     @inline(__always)
     mutating func notePlace(_ index: ConnectionIndex, _ core: CoreID, isWrite: @autoclosure () -> Bool) {
-        guard tuning.migratesConnections else { return }
-        guard core != id else { return connections[index].flags.subtract(.hasStreak) }
-        let (isWrite, continues) = (isWrite(), connections[index].flags.contains(.hasStreak))
-        guard isWrite || continues else { return }
-        let isDrawn = placement.noteRequest(
-            of: index.offset, to: core, isWrite: isWrite, continues: continues)
+        guard tuning.migratesConnections,
+            connections[index].flags.contains(.hasStreak) || core != id && isWrite()
+        else { return }
+        let (hasStreak, isDrawn) = placement.noteRequest(of: index.offset, to: core, isWrite: isWrite())
+        guard hasStreak else { return connections[index].flags.subtract(.hasStreak) }
         connections[index].flags.formUnion(isDrawn ? [.hasStreak, .mayMigrate] : .hasStreak)
     }
 
@@ -52,8 +51,7 @@ extension CoreState {
             connections[index].queuedBytes == 0, connections[index].transaction == nil, conditions.isEmpty,
             !isStopping
         else { return nil }
-        let core = placement.destination(
-            of: index.offset, continues: flags.contains(.hasStreak), isEnabled: tuning.migratesConnections)
+        let core = placement.destination(of: index.offset, isEnabled: tuning.migratesConnections)
         if core == nil, placement.home(of: index.offset) == id {
             connections[index].flags.remove(.mayMigrate)
         }
