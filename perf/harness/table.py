@@ -17,7 +17,7 @@ SAMPLES_FOR_INTERVAL = 10
 COLUMNS = {
     "count": [("calls/op", "callsPerOperation", "short"), ("calls/turn", "callsPerTurn", "short"),
               ("turns/op", "turnsPerOperation", "short"), ("allocations/op", "allocationsPerOperation", "short"),
-              ("references/op", "referencesPerOperation", "short")],
+              ("references/op", "referencesPerOperation", "short"), ("replica's turns/op", "replicaTurnsPerOperation", "short")],
     "latency": [("offered/s", "operationsPerSecond", "count"), ("p50 µs", "latencyMicrosP50", "short"),
                 ("p90 µs", "latencyMicrosP90", "short"), ("p99 µs", "latencyMicrosP99", "short"),
                 ("p99.9 µs", "latencyMicrosP999", "short"), ("max µs", "latencyMicrosMax", "short"),

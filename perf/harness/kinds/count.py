@@ -1,11 +1,14 @@
 """Counts: one client that waits for each answer, so that what the server does for it is the same on any machine, quiet or
-not: system calls, turns of its loop, and (of the node's cores) allocations and references counted."""
+not: system calls, turns of its loop, and (of the node's cores) allocations and references counted. With the option
+`replica`, also the replica's turns, which follow the sends to it."""
 
+import contextlib
 import tempfile
 from pathlib import Path
 
 from ..results import Measurement
 from ..servers import counter
+from .steady import with_replica
 
 starts_own = True
 
@@ -29,8 +32,12 @@ def _measure(server, cell, run, answer: Path) -> tuple:
     calls, metrics = run.generator.calls(server, cell.load, cell.load.seconds)
     if not server.is_coronet:
         return metrics, {"calls": calls}
-    before = counter.counts(server, answer)
-    units = run.generator.run(server, cell.load, cell.load.seconds)["operations"] * cell.load.per
-    allocations, references = (late - early for early, late in zip(before, counter.counts(server, answer)))
+    with with_replica(server, run) if cell.options.get("replica") else contextlib.nullcontext() as replica:
+        turns = replica.turns() if replica else 0
+        before = counter.counts(server, answer)
+        units = run.generator.run(server, cell.load, cell.load.seconds)["operations"] * cell.load.per
+        allocations, references = (late - early for early, late in zip(before, counter.counts(server, answer)))
+        if replica:
+            metrics["replicaTurnsPerOperation"] = (replica.turns() - turns) / units
     metrics |= {"allocationsPerOperation": allocations / units, "referencesPerOperation": references / units}
     return metrics, {"calls": calls}

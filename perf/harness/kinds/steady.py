@@ -73,12 +73,12 @@ def _scrape(server: Contender, port: int, done: threading.Event) -> None:
 
 
 @contextlib.contextmanager
-def with_replica(primary: Contender, run: Any) -> Iterator[None]:
+def with_replica(primary: Contender, run: Any) -> Iterator[Contender]:
     """A replica on this machine, so that it replicates over the network if the primary is remote."""
     rig.ask(primary, "CONFIG", "SET", "repl-diskless-sync-delay", 0)
     with rig.node(primary.binary, run.generator.cpus[-1:]) as replica:
         rig.follow(replica, primary)
-        yield
+        yield replica
         rig.caught_up(replica, primary)
         if (syncs := primary.info("stats")["sync_full"]) != "1":
             raise RuntimeError(f"the replica of {primary.name} fell behind and needed {syncs} full syncs")

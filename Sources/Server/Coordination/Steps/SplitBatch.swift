@@ -3,7 +3,7 @@ import Hooks
 import Keyspace
 import Wire
 
-/// Consecutive commands of one pipeline with the same name (DEL, UNLINK or MSET), which cross the cores as one step.
+/// Consecutive commands of one turn with the same name (DEL, UNLINK or MSET), which cross the cores as one step.
 /// They share its allocations, locks and messages. Each keeps its own reply, statistics and journal record.
 ///
 ///     requests    DEL a b │ DEL c d e │ DEL f g
@@ -15,6 +15,9 @@ package final class SplitBatch: Sendable {
         fileprivate let bytesEnd: Int
         /// Where its arguments end among those of `merged`.
         package let argumentsEnd: Int
+        package let client: ClientID
+        /// The place of its reply among the client's.
+        package let ticket: UInt32
     }
 
     /// What one shard has done for a member.
@@ -31,14 +34,15 @@ package final class SplitBatch: Sendable {
 
     /// What the members have in common.
     package struct Source: Equatable, Sendable {
-        package let client: ClientID
+        /// Set if the client tracks keys: with NOLOOP, the shards must know whose writes these are.
+        package let author: ClientID?
         package let command: CommandID
         package let database: DatabaseIndex
         package let flags: CallFlags
         package let version: RESPVersion
 
-        package init(_ call: borrowing Call, of client: ClientID, version: RESPVersion) {
-            (self.client, self.version) = (client, version)
+        package init(_ call: borrowing Call, author: ClientID?, version: RESPVersion) {
+            (self.author, self.version) = (author, version)
             (command, database, flags) = (call.command, call.database, call.flags)
         }
     }
@@ -73,7 +77,6 @@ package struct OpenSplitBatch: ~Copyable {
     private static var bytesMax: Int { 16 << 10 }
 
     private var source: SplitBatch.Source?
-    private var ticket: UInt32 = 0
     private var bytes = ByteBuffer()
     private var ranges: [ArgumentRange] = []
     private var members: [SplitBatch.Member] = []
@@ -83,14 +86,15 @@ package struct OpenSplitBatch: ~Copyable {
     package var isEmpty: Bool { source == nil }
 
     /// Whether a request can be appended. If not, `take` comes first.
-    package func accepts(_ next: SplitBatch.Source, ticket: UInt32) -> Bool {
-        source == next && ticket == self.ticket &+ UInt32(members.count) && members.count < Self.membersMax
-            && bytes.count < Self.bytesMax
+    package func accepts(_ next: SplitBatch.Source) -> Bool {
+        source == next && members.count < Self.membersMax && bytes.count < Self.bytesMax
     }
 
-    package mutating func append(_ arguments: Arguments, from source: SplitBatch.Source, ticket: UInt32) {
+    package mutating func append(
+        _ arguments: Arguments, from source: SplitBatch.Source, client: ClientID, ticket: UInt32
+    ) {
         if isEmpty {
-            (self.source, self.ticket) = (source, ticket)
+            self.source = source
             ranges.append(arguments.ranges[0])
         }
         let base = UInt32(bytes.count)
@@ -100,13 +104,14 @@ package struct OpenSplitBatch: ~Copyable {
             ranges.append(ArgumentRange(offset: base + range.offset, length: range.length))
         }
         members.append(
-            SplitBatch.Member(name: arguments.ranges[0], bytesEnd: bytes.count, argumentsEnd: ranges.count))
+            SplitBatch.Member(
+                name: arguments.ranges[0], bytesEnd: bytes.count, argumentsEnd: ranges.count, client: client,
+                ticket: ticket))
     }
 
-    /// What has been collected: one command with the arguments of all members, and the members if there are several. `ticket` is the place
-    /// of the first one's reply.
+    /// What has been collected: one command with the arguments of all members, and the members if there are several.
     package typealias Closed = (
-        source: SplitBatch.Source, ticket: UInt32, merged: RequestCopy, batch: SplitBatch?
+        source: SplitBatch.Source, first: SplitBatch.Member, merged: RequestCopy, batch: SplitBatch?
     )
 
     /// Ends the batch; nil if there is none.
@@ -117,7 +122,7 @@ package struct OpenSplitBatch: ~Copyable {
         let batch = members.count > 1 ? SplitBatch(merged: merged, members: members.map { $0 }) : nil
         bytes.removeAll()
         ranges.removeAll(keepingCapacity: true)
-        members.removeAll(keepingCapacity: true)
-        return (source, ticket, merged, batch)
+        defer { members.removeAll(keepingCapacity: true) }
+        return (source, members[0], merged, batch)
     }
 }

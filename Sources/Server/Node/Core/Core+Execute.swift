@@ -74,7 +74,6 @@ extension Core where Ring: ~Copyable {
         }
         state.statistics.cyclesMark = began
         state.followTime(to: began)
-        defer { if !state.ordering.writes.isEmpty { state.launchBatch() } }
         let ahead = state.shard.lookahead
         var isPlain = state.isPlain
         for index in requests {

@@ -62,15 +62,18 @@ extension CoreState {
         guard case .eachKey = profile.route, profile.flags.contains(.write), mayBatch(call),
             call.arguments.bytes.byteCount <= OpenSplitBatch.requestBytesMax
         else { return false }
+        let (client, isTracking) = (connections[index].socket, connections[index].flags.contains(.tracking))
         let source = SplitBatch.Source(
-            call, of: connections[index].socket, version: connections[index].reply.version)
-        let ticket = awaitPlace(index, for: call)
-        if ordering.writes.accepts(source, ticket: ticket) {
+            call, author: isTracking ? client : nil, version: connections[index].reply.version)
+        if ordering.writes.accepts(source) {
             statistics.counters.multiShardCalls += 1
         } else {
             launchBatch()
+            // It has been admitted, so whoever waits for the node's writes must see it before the batch is launched.
+            node.multiWrites.begin(on: id)
         }
-        ordering.writes.append(call.arguments, from: source, ticket: ticket)
+        ordering.writes.append(
+            call.arguments, from: source, client: client, ticket: awaitPlace(index, for: call))
         connections[index].flags.insert(.ordering)
         return true
     }
@@ -92,7 +95,6 @@ extension CoreState {
         if let account = replyAccount(index) { ordering.pairs.chargeLast(to: account) }
         ordering.pairs.noteAsker(connections[index].socket, ticket: awaitPlace(index, for: call))
         connections[index].flags.insert(.ordering)
-        // It has been admitted, so whoever waits for the node's writes must see it before the batch is launched.
         if profile.flags.contains(.write) { node.multiWrites.begin(on: id) }
         return true
     }
@@ -102,8 +104,7 @@ extension CoreState {
             && !conditions.contains(.region)
     }
 
-    /// Launches the open batch, if there is one: before any other step, at the end of the turn, and a `SplitBatch` as soon as its
-    /// connection's requests have been dispatched.
+    /// Launches the open batch, if there is one: before any other step, and at the end of the turn.
     @inline(never)
     mutating func launchBatch() {
         if let pairs = ordering.pairs.take() {
@@ -111,15 +112,16 @@ extension CoreState {
             return launch(
                 Step(.pairs(pairs), parts: parts, isWrite: pairs.batch.isWrite, origin: id, at: now))
         }
-        guard let (source, ticket, request, batch) = ordering.writes.take() else { return }
+        guard let (source, first, request, batch) = ordering.writes.take() else { return }
         let profile = commands.profile(of: source.command)
         let merged = Call(source.command, request.arguments, hash: .none, database: source.database, now: now)
         let step = Step(
             .split(StepCommand(merged, profile), batch), of: request, flags: source.flags,
             parts: parts(of: merged, profile), isWrite: true, origin: id, at: now,
-            answering: (source.client, ticket, source.version))
+            answering: (first.client, first.ticket, source.version))
         ordering.keepRecent(step)
         launch(step)
+        node.multiWrites.end(on: id)
     }
 
     var allShards: [Part] { (0..<coreCount).map { Part(core: CoreID($0)) } }

@@ -298,8 +298,8 @@ extension CoreState {
         let parts =
             storesPairs(command, step) ? [] : step.parts.map { (bytes: $0.reply, results: $0.results) }
         let share = parts.isEmpty ? step.parts.reduce(0) { $0 &+ $1.cycles } / UInt64(batch.members.count) : 0
-        let (client, isLarge) = (step.client, step.request.bytes.count >= tuning.noteworthyBytes)
-        for index in batch.members.indices {
+        let isLarge = step.request.bytes.count >= tuning.noteworthyBytes
+        for (index, member) in batch.members.enumerated() {
             var (cycles, count) = (share, 0)
             for (bytes, results) in parts where !results[index].reply.isEmpty {
                 ordering.merge.begin(partCount: 1)
@@ -311,10 +311,11 @@ extension CoreState {
             if !refuses(command, of: step, &reply) { ordering.merge.write(command.route.merge, into: &reply) }
             noteShared(StatIndex(command.id), cycles: cycles, reply: reply.buffer.bytes)
             if cycles >= tuning.noteworthyCycles || isLarge {
-                let member = batch.request(at: index)
-                noteDone(cycles, command.id, member.arguments, reply.buffer.count, of: client.socket)
+                let request = batch.request(at: index)
+                noteDone(cycles, command.id, request.arguments, reply.buffer.count, of: member.client)
             }
-            fulfil(client.socket, ticket: client.ticket &+ UInt32(index), with: reply.buffer.bytes)
+            noteWrite(of: member.client)
+            fulfil(member.client, ticket: member.ticket, with: reply.buffer.bytes)
         }
     }
 

@@ -1,0 +1,54 @@
+import Reactor
+import Testing
+
+@testable import Node
+
+/// MSETs and DELs that several clients send in one turn share a step, and each client sees only its own.
+@Suite struct SplitBatchTests {
+    private let harness: NodeHarness
+    private let clients: [SimulatedPeer]
+
+    init() throws {
+        let harness = try NodeHarness(seed: 1, cores: 2, bufferSize: 4096, cutsStreams: false)
+        (self.harness, clients) = (harness, (0..<4).map { _ in harness.connect(core: 0) })
+        for client in clients { _ = harness.ask(client, ["HELLO", "3"]) }
+    }
+
+    private func keys(_ name: Int) -> [String] { (0..<2).map { harness.tag(of: $0) + "\(name)" } }
+
+    /// Sends one request from each client before any core runs. Returns the replies, and the number of messages between cores.
+    private func askAtOnce(_ request: (Int) -> [String]) -> (replies: [String], messages: UInt64) {
+        let before = harness.sum { $0.statistics.counters.messagesSent }
+        for (number, client) in clients.enumerated() { client.send(RequestText.bytes(request(number))) }
+        harness.wait(millis: 10)
+        return (clients.map { harness.ask($0) }, harness.sum { $0.statistics.counters.messagesSent } - before)
+    }
+
+    @Test func theyCostTheMessagesOfOne() {
+        let alone = askAtOnce { $0 == 0 ? ["MSET"] + keys(0).flatMap { [$0, "v"] } : ["PING"] }
+        let all = askAtOnce { number in ["MSET"] + keys(number).flatMap { [$0, "\(number)"] } }
+        #expect(all.replies == Array(repeating: "+OK\r\n", count: 4))
+        #expect(alone.messages > 0 && all.messages == alone.messages)
+        #expect(harness.ask(clients[0], ["MGET"] + keys(3)) == "*2\r\n$1\r\n3\r\n$1\r\n3\r\n")
+        #expect(harness.leftOvers == [] && harness.node.multiWrites.areDone)
+    }
+
+    @Test func eachClientGetsItsOwnCount() {
+        _ = harness.ask(
+            clients[0], ["MSET", keys(1)[0], "v", keys(2)[0], "v", keys(2)[1], "v", keys(3)[1], "v"])
+        #expect(askAtOnce { ["DEL"] + keys($0) }.replies == [":0\r\n", ":1\r\n", ":2\r\n", ":1\r\n"])
+        _ = harness.ask(clients[0], ["MSET"] + keys(0).flatMap { [$0, "v"] })
+        #expect(
+            askAtOnce { _ in ["DEL"] + keys(0) }.replies.sorted() == [":0\r\n", ":0\r\n", ":0\r\n", ":2\r\n"])
+    }
+
+    @Test(arguments: 0..<4)
+    func aClientWithNoLoopHearsOfTheOthersWritesOnly(tracker: Int) {
+        _ = harness.ask(clients[tracker], ["CLIENT", "TRACKING", "ON", "BCAST", "NOLOOP"])
+        let heard = askAtOnce { ["MSET"] + keys($0).flatMap { [$0, "v"] } }.replies[tracker]
+        for number in 0..<4 {
+            #expect(
+                keys(number).allSatisfy { heard.contains($0) == (number != tracker) }, "\(number): \(heard)")
+        }
+    }
+}
