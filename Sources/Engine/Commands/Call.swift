@@ -23,7 +23,7 @@ public struct Call: ~Copyable, ~Escapable {
     /// Where chance comes from (RANDOMKEY).
     public var random: UInt64
     /// The node's `maxmemory`; 0 if it has none.
-    private(set) var maxMemory = 0
+    @usableFromInline var maxMemory = 0
 
     /// A call; `stringLengthMax` is 512 MiB unless configured.
     @_lifetime(copy arguments)
@@ -45,7 +45,7 @@ public struct Call: ~Copyable, ~Escapable {
 
     /// A call on a node with this `maxmemory`.
     @_lifetime(copy arguments)
-    @inline(__always)
+    @inlinable @inline(__always)
     package init(
         _ command: CommandID, _ arguments: Arguments, hash: KeyHash, database: DatabaseIndex, now: UnixMillis,
         flags: CallFlags, stringLengthMax: Int, databaseCount: Int, random: UInt64 = 0, maxMemory: Int

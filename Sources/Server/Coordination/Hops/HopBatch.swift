@@ -112,9 +112,8 @@ extension HopBatch.Body {
         var copy = request
         copy.base = UInt32(bytes.count)
         copy.firstRange = UInt32(ranges.count)
-        let (start, first) = (Int(request.base), Int(request.firstRange))
-        bytes.append(other.bytes.bytes.extracting(start..<(start + Int(request.length))))
-        for index in first..<(first + Int(request.rangeCount)) { ranges.append(other.ranges[index]) }
+        bytes.append(other.bytes.bytes.extracting(request.bytes))
+        for index in request.ranges { ranges.append(other.ranges[index]) }
         requests.append(copy)
     }
 
@@ -178,11 +177,8 @@ extension HopBatch.Body {
     /// The arguments of one of its requests.
     @_lifetime(borrow self)
     package borrowing func arguments(of request: HopRequest) -> Arguments {
-        let start = Int(request.base)
-        let first = Int(request.firstRange)
-        return Arguments(
-            bytes: bytes.bytes.extracting(start..<(start + Int(request.length))),
-            ranges: ranges.span.extracting(first..<(first + Int(request.rangeCount))))
+        Arguments(
+            bytes: bytes.bytes.extracting(request.bytes), ranges: ranges.span.extracting(request.ranges))
     }
 
     /// The reply to request `index`.

@@ -31,6 +31,10 @@ package struct HopRequest: Sendable {
     /// Of EXEC and scripts, whose profiles do not say it.
     package var writes = false
 
+    /// Where it lies in the batch's `bytes` and `ranges`.
+    package var bytes: Range<Int> { Int(base)..<Int(base) + Int(length) }
+    package var ranges: Range<Int> { Int(firstRange)..<Int(firstRange) + Int(rangeCount) }
+
     /// A request without arguments: its attachment says all.
     package init(_ command: CommandID, of asker: Asker, version: RESPVersion) {
         self.init(

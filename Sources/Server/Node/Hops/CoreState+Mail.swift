@@ -1,3 +1,5 @@
+import BasicContainers
+import Buffers
 import Commands
 import Coordination
 import Hooks
@@ -173,21 +175,38 @@ extension CoreState {
     mutating func serveOne(
         _ request: HopRequest, at index: Int, _ body: inout HopBatch.Body, of origin: CoreID
     ) {
+        let (charge, mayLend) = (body.charge(at: index), body.loans.areAllowed)
+        let (loan, spent, isTorn) = serve(
+            request, &body.bytes, &body.ranges, &body.replies, charge: charge, mayLend: mayLend, of: origin)
+        if isTorn { body.requests[index].isTorn = true }
+        if request.flags.contains(.mayBlock), let wait = body.replies.takeWait() {
+            body.waits.append((index, wait))
+        }
+        if let loan { body.loans.add(loan, from: id, request: index) }
+        if spent >= tuning.noteworthyCycles { noteSlow(spent, at: index, in: &body, of: origin) }
+        if shard.awaited.hasWritten, !request.flags.contains(.holdsKeys) { serveWaiters() }
+    }
+
+    /// Takes the fields of the batch one by one, since a borrow of the request would keep its replies from being written.
+    @inline(__always)
+    private mutating func serve(
+        _ request: HopRequest, _ bytes: inout ByteBuffer, _ ranges: inout UniqueArray<ArgumentRange>,
+        _ replies: inout ReplyWriter, charge: ReplyCharge?, mayLend: Bool, of origin: CoreID
+    ) -> (loan: ValueLoan?, cycles: UInt64, isTorn: Bool) {
         chooseExpiryView(for: request.flags)
-        var replies = ReplyWriter(version: request.version)
-        swap(&replies, &body.replies)
         replies.version = request.version
         let start = replies.buffer.count
-        let charge = body.charge(at: index)
         charge?.begin(&replies)
-        let call = body.call(of: request, at: request.asker.time(at: now), tuning, random: statistics.chance)
+        let arguments = Arguments(
+            bytes: bytes.bytes.extracting(request.bytes), ranges: ranges.span.extracting(request.ranges))
+        let call = request.call(arguments, at: request.asker.time(at: now), tuning, random: statistics.chance)
         attribute(request, call, of: origin)
         var loan: ValueLoan?
         if request.flags.contains(.checksKeys),
             let error = redirection(of: call, usesOtherPort: request.usesOtherPort)
         {
             replies.error(error)
-        } else if call.isPlainGet, body.loans.areAllowed, case .connection = request.asker {
+        } else if call.isPlainGet, mayLend, case .connection = request.asker {
             loan = Executor.get(call, on: &shard, reply: &replies)
         } else if effects.isOn {
             executeJournaled(call, reply: &replies)
@@ -196,20 +215,14 @@ extension CoreState {
         }
         endAttribution()
         let spent = noteServed(call, of: request.asker, replies, since: start)
-        let bytes = replies.buffer.count &- start &+ (loan?.byteCount ?? 0)
-        noteTraffic(call.command, call.arguments, spent, bytes, of: request.asker, on: origin)
+        let count = replies.buffer.count &- start &+ (loan?.byteCount ?? 0)
+        noteTraffic(call.command, call.arguments, spent, count, of: request.asker, on: origin)
         charge?.end(&replies, since: start, lentBytes: loan?.byteCount ?? 0)
-        if case .gathering(_, _, let began, _) = request.asker, mayBeTorn(call, began: began) {
-            replies.buffer.truncate(to: start)
-            body.requests[index].isTorn = true
+        guard case .gathering(_, _, let began, _) = request.asker, mayBeTorn(call, began: began) else {
+            return (loan, spent, false)
         }
-        if request.flags.contains(.mayBlock), let wait = replies.takeWait() {
-            body.waits.append((index, wait))
-        }
-        swap(&replies, &body.replies)
-        if let loan { body.loans.add(loan, from: id, request: index) }
-        if spent >= tuning.noteworthyCycles { noteSlow(spent, at: index, in: &body, of: origin) }
-        if shard.awaited.hasWritten, !request.flags.contains(.holdsKeys) { serveWaiters() }
+        replies.buffer.truncate(to: start)
+        return (loan, spent, true)
     }
 
     // MARK: Replies
@@ -275,9 +288,19 @@ extension HopBatch.Body {
     borrowing func call(of request: HopRequest, at now: UnixMillis, _ tuning: CoreTuning, random: UInt64 = 0)
         -> Call
     {
+        request.call(arguments(of: request), at: now, tuning, random: random)
+    }
+}
+
+extension HopRequest {
+    @_lifetime(copy arguments) @inline(__always)
+    fileprivate func call(_ arguments: Arguments, at now: UnixMillis, _ tuning: CoreTuning, random: UInt64)
+        -> Call
+    {
         Call(
-            request.command, arguments(of: request), hash: request.hash, database: request.database, now: now,
-            flags: request.flags, stringLengthMax: tuning.parserLimits.maxBulkLength,
-            databaseCount: tuning.databases, random: random, maxMemory: tuning.maxMemory)
+            command, arguments, hash: hash, database: database, now: now, flags: flags,
+            stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
+            random: random,
+            maxMemory: tuning.maxMemory)
     }
 }
