@@ -1,6 +1,8 @@
 """The charts of a result. Each function draws one, or gives None where the result has no data for it."""
 
 import math
+from collections.abc import Mapping
+from typing import Any
 
 from matplotlib.ticker import LogLocator, NullFormatter
 
@@ -109,23 +111,29 @@ def percentiles(result: Result):
     cells = result.scenarios["latency"]["cells"]
     cell = next((each for each in cells if each["options"].get("share") == 0.5), cells[len(cells) // 2])
     figure, (panel,) = style.figure(1)
-    ends = []
-    for server in _measured(result, "latency"):
-        points = _distribution(result.details("latency", cell["name"], server, "percentiles"))
-        if not points:
-            continue
-        places = [_nines(percent) for percent, _ in points]
-        panel.plot(places, [wait for _, wait in points], color=style.colour(server), linewidth=2)
-        ends.append((places[-1], points[-1][1], server, server))
+    runs = {server: result.details("latency", cell["name"], server, "percentiles") for server in _measured(result, "latency")}
+    ends = draw_percentiles(panel, runs, {server: server for server in runs})
     if not ends:
         return None
-    marks = [50, 90, 99, 99.9, 99.99]
-    panel.set_xticks([_nines(mark) for mark in marks], [f"{mark:g}" for mark in marks])
-    panel.set_xlim(_nines(50), max(end[0] for end in ends) + 0.75)
-    _axes(panel, "percent of the operations that waited at most so long", "µs", logarithmic=True)
     style.label_ends(panel, ends)
     return style.finish(figure, f"Who waits how long at {cell['name']} of the maximum",
                         "The slower half of the operations, from when each was due; the median of the repetitions at each percentile")
+
+
+def draw_percentiles(panel: Any, runs: Mapping[str, list], titles: Mapping[str, str], last: float = 99.99, room: float = 0.75) -> list:
+    """A line for each server's runs, from the median to the percentile `last`. Returns their ends, for which `room` is left."""
+    ends = []
+    for server, each in runs.items():
+        points = [(_nines(percent), wait) for percent, wait in _distribution(each) if percent <= last + 1e-9]
+        if points:
+            panel.plot(*zip(*points), color=style.colour(server), linewidth=2)
+            ends.append((*points[-1], titles[server], server))
+    marks = [mark for mark in (50, 90, 99, 99.9, 99.99) if mark <= last]
+    panel.set_xticks([_nines(mark) for mark in marks], [f"{mark:g}" for mark in marks])
+    panel.set_xlim(_nines(50), _nines(last) + room)
+    if ends:
+        _axes(panel, "percentile", "µs", logarithmic=True)
+    return ends
 
 
 def _measured(result, scenario) -> list:

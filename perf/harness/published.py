@@ -36,24 +36,16 @@ def _key_overhead(result: Result, size: int, server: str = "coronet") -> float:
 
 
 def _columns(result: Result, pipeline: int) -> dict[str, Place]:
-    """The README's servers by title."""
+    """The README's servers by title. Each has one core: a second would share its CPU with the load."""
     peers = {f"{name.capitalize()} {result.programs[name]['version']}": _one_core(64, pipeline, name) for name in ("redis", "valkey")}
-    ours = {"Coronet, 1 core": _one_core(64, pipeline), "Coronet, 2 cores": _two_cores(64, pipeline, "main port")}
-    return ours | peers | ({"Floor": _one_core(64, pipeline, "floor")} if "floor" in result.programs else {})
+    floor = {"Floor": _one_core(64, pipeline, "floor")} if "floor" in result.programs else {}
+    return {"Coronet": _one_core(64, pipeline)} | peers | floor
 
 
 def _rate(result: Result, place: Place) -> str:
     samples = [each.metrics for each in result.measurements if (each.scenario, each.cell, each.server) == place]
-    is_limited = place[0] == "headline-cores" or statistics.median_high(map(is_bound_by_generator, samples))
+    is_limited = statistics.median_high(map(is_bound_by_generator, samples))
     return f"{'≥ ' if is_limited else ''}{round(_median(result, place, 'operationsPerSecond'), -3):,.0f}"
-
-
-def _p99(result: Result, server: str) -> str:
-    place = ("headline-latency", "200,000/s", server)
-    # Requests that were never sent are in no percentile.
-    if _median(result, place, "unsentShare"):
-        return "overloaded"
-    return table.written(_median(result, place, "latencyMicrosP99") / 1000, "short")
 
 
 def _table(head: list[str], rows: list[list[str]]) -> str:
@@ -70,15 +62,13 @@ def headline(result: Result) -> str:
     rows = [[f"Requests/s, {title}", *(_rate(result, place) for place in _columns(result, pipeline).values())]
             for pipeline, title in PIPELINES.items()]
     present = [server for server in SERVERS if server in result.programs]
-    p99 = [_p99(result, server) for server in present]
     overhead = ["" if server == "floor" else f"{_key_overhead(result, 64, server):.0f}" for server in present]
-    rows.append(["p99 at 200,000 requests/s of 1 KiB, ms", p99[0], "", *p99[1:]])
-    rows.append(["Resident bytes of overhead per key with a TTL", overhead[0], "", *overhead[1:]])
+    rows.append(["Resident bytes of overhead per key with a TTL", *overhead])
     method = (
         f"Measured by `perf/headline` on {_machine(result)}: 95 % GET, 5 % SET, 64-byte values.\n"
-        "The floor is a server that answers a constant. ≥ marks a rate that the load generator limited or took CPU time from."
+        "≥ marks a rate that the load generator limited."
     )
-    return f"{_table(['', *_columns(result, 1)], rows)}\n\n![Server CPU time per request]({CHART})\n\n{method}"
+    return f"{_table(['One core', *_columns(result, 1)], rows)}\n\n![Server CPU time per request]({CHART})\n\n{method}"
 
 
 def ratios(result: Result) -> str:

@@ -1,0 +1,207 @@
+"""The latency of one core with eviction, `everysec`, a replica and the cluster bus all on: the servers, the load and the runs."""
+
+import os
+import re
+import threading
+import time
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass, field, replace
+from statistics import median
+
+from .background import beside
+from .distributed import rig
+from .distributed.sink import acknowledging_replica
+from .load import Generator
+from .scenario import Load
+from .servers import Contender
+
+# The keys need somewhat more than maxmemory: most reads hit, and a write of a missing key evicts.
+LOAD = Load(mix="get=95,set=5", value_size="1024", keys=100_000, misses=True)
+MAXMEMORY = "100mb"
+PIPELINES = (4, 8)
+SLOW_TURN_MICROS = 250
+# An event begins so long after the load.
+EVENT_DELAY_SECONDS = 0.2
+
+
+@dataclass(frozen=True)
+class Plan:
+    """`replica` is "node", "acknowledging" or "none"."""
+
+    generator: Generator
+    rate: int
+    seconds: float
+    repeats: int
+    has_aof: bool = True
+    replica: str = "node"
+
+
+@dataclass
+class Runs:
+    """One server's runs at one pipeline depth: the metrics of each, and its list of (percent, microseconds)."""
+
+    metrics: list[rig.Metrics] = field(default_factory=list)
+    percentiles: list[list[tuple[float, float]]] = field(default_factory=list)
+
+    def median(self, metric: str) -> float:
+        return median(each[metric] for each in self.metrics)
+
+    @property
+    def is_overloaded(self) -> bool:
+        """Its queue grows for as long as a run lasts, so its percentiles only show that length."""
+        return self.median("unsentShare") > 0 or self.median("latencyMicrosP50") > 10_000
+
+
+@dataclass
+class Row:
+    """One pipeline depth: the runs by server, their CPU time at full load, `turn_cpu_usec`, and the time of slow turns by phase."""
+
+    pipeline: int
+    rate: int
+    runs: dict[str, Runs]
+    cpu_micros: dict[str, list[float]] = field(default_factory=dict)
+    turns: dict[str, int] = field(default_factory=dict)
+    slow_micros: dict[str, int] = field(default_factory=dict)
+
+    def ratio(self, metric: str) -> float:
+        """The node's figure over the floor's in the same repetition."""
+        pairs = zip(self.runs["coronet"].metrics, self.runs["floor"].metrics, strict=True)
+        return median(ours[metric] / floor[metric] for ours, floor in pairs)
+
+    @property
+    def cpu_ratio(self) -> float | None:
+        """Over the better peer's; None without peers."""
+        peers = [median(each) for name, each in self.cpu_micros.items() if name != "coronet"]
+        return median(self.cpu_micros["coronet"]) / min(peers) if peers else None
+
+    @property
+    def short_turns(self) -> float:
+        return self.turns["le_250"] / self.turns["turns"]
+
+
+@contextmanager
+def loaded(binary: str, plan: Plan) -> Iterator[Contender]:
+    """A full primary on CPU 0. Its replica and its peer on the bus share the load's CPU."""
+    common = {"cluster_enabled": "yes", "repl_diskless_sync_delay": 0}
+    primary = rig.node(
+        binary, (0,), maxmemory=MAXMEMORY, maxmemory_policy="allkeys-lru", appendonly="yes" if plan.has_aof else "no",
+        appendfsync="everysec", auto_aof_rewrite_percentage=0, **common,
+    )
+    with primary, rig.node(binary, (rig.REPLICA_CPU,), **common) as peer, ExitStack() as stack:
+        rig.form_cluster([primary], [peer])
+        plan.generator.populate(primary, LOAD)
+        if plan.replica == "node":
+            rig.ask(peer, "CLUSTER", "REPLICATE", rig.ask(primary, "CLUSTER", "MYID"))
+            rig.caught_up(peer, primary)
+        elif plan.replica == "acknowledging":
+            stack.enter_context(acknowledging_replica(primary.address, rig.REPLICA_CPU))
+        rig.ask(primary, "CONFIG", "RESETSTAT")
+        yield primary
+        if plan.replica == "node":
+            rig.caught_up(peer, primary)
+
+
+def check(server: Contender) -> None:
+    """The runs so far were what they were meant to be."""
+    stats = server.info("stats")
+    if stats["sync_full"] != "0" or stats["evicted_keys"] == "0":
+        raise RuntimeError(f"{server.name} had {stats['sync_full']} full syncs and {stats['evicted_keys']} evictions")
+
+
+def carried_rate(node: Contender, load: Load, plan: Plan) -> int:
+    """The wanted rate, or the highest eighth of it at which no queue builds up in one of two trials."""
+    for eighths in range(8, 0, -1):
+        rate = plan.rate * eighths // 8
+        for _ in range(2):
+            metrics, _ = plan.generator.measure(node, load, min(1, plan.seconds), rate)
+            if not metrics["unsentShare"] and metrics["latencyMicrosP50"] < 1000:
+                return rate
+    raise RuntimeError("this machine carries not even an eighth of the rate")
+
+
+def measure(servers: Mapping[str, Contender], pipeline: int, plan: Plan) -> Row:
+    """The servers take turns. The floor is always next to the node, and which of the two comes first alternates."""
+    load, node = replace(LOAD, pipeline=pipeline), servers["coronet"]
+    row = Row(pipeline, carried_rate(node, load, plan), {name: Runs() for name in servers})
+    peers = [name for name in servers if name not in ("coronet", "floor")]
+    for repetition in range(plan.repeats):
+        for name in [*(("coronet", "floor") if repetition % 2 else ("floor", "coronet")), *peers]:
+            metrics, report = plan.generator.measure(servers[name], load, plan.seconds, row.rate)
+            row.runs[name].metrics.append(metrics)
+            row.runs[name].percentiles.append([(percent, micros) for percent, micros in report["percentiles"]])
+            _settle(servers[name])
+    for name in ["coronet", *peers] * min(3, plan.repeats) * bool(peers):
+        metrics, _ = plan.generator.measure(servers[name], load, plan.seconds / 2)
+        row.cpu_micros.setdefault(name, []).append(metrics["cpuMicrosPerOperation"])
+        _settle(servers[name])
+    _count_turns(node, load, row, plan)
+    return row
+
+
+def _settle(server: Contender) -> None:
+    """What a run has left for the disk and the replica must not fall into the next server's."""
+    if server.name != "floor":
+        with server.connect(timeout=60) as connection:
+            info = server.info("everything")
+            connection.ask("SET", "settled", 1)
+            connection.ask("WAITAOF", info["aof_enabled"], 0, 5000)
+
+
+def _count_turns(node: Contender, load: Load, row: Row, plan: Plan) -> None:
+    """Reading the CPU time costs a system call in each turn, so it is kept out of the latencies."""
+    rig.ask(node, "DEBUG", "TIME-TURNS", 1)
+    plan.generator.run(node, load, 2 * plan.seconds, row.rate)
+    rig.ask(node, "DEBUG", "TIME-TURNS", 0)
+    row.turns = {name: int(count) for name, count in re.findall(r"(\w+)=(\d+)", node.info("coronet")["turn_cpu_usec"])}
+    rig.ask(node, "CONFIG", "SET", "slow-turn-usecs", SLOW_TURN_MICROS)
+    before = _slow_micros(node)
+    plan.generator.run(node, load, 2 * plan.seconds, row.rate)
+    row.slow_micros = {phase: micros - before[phase] for phase, micros in _slow_micros(node).items()}
+    rig.ask(node, "CONFIG", "SET", "slow-turn-usecs", 0)
+
+
+def _slow_micros(node: Contender) -> dict[str, int]:
+    rows = {name.removeprefix("slowturn_"): text for name, text in node.info("coronet").items() if name.startswith("slowturn_")}
+    return {phase: int(dict(pair.split("=") for pair in text.split(","))["usec"]) for phase, text in rows.items()}
+
+
+def _in_background(command: str, status: str, *running: str) -> Callable[[Contender], None]:
+    def event(node: Contender) -> None:
+        rig.ask(node, command)
+        rig.wait_for(lambda: all(node.info("persistence")[name] == "0" for name in running), f"{command} did not end", 120, 0.05)
+        if node.info("persistence")[status] != "ok":
+            raise RuntimeError(f"{command} failed")
+
+    return event
+
+
+def _full_sync(node: Contender) -> None:
+    with acknowledging_replica(node.address, rig.REPLICA_CPU):
+        pass
+
+
+#: Each returns when it is over.
+EVENTS: dict[str, Callable[[Contender], None]] = {
+    "AOF rewrite": _in_background("BGREWRITEAOF", "aof_last_bgrewrite_status", "aof_rewrite_in_progress", "aof_rewrite_scheduled"),
+    "Snapshot": _in_background("BGSAVE", "rdb_last_bgsave_status", "rdb_bgsave_in_progress"),
+    "Full sync": _full_sync,
+}
+
+
+def during(event: str, node: Contender, pipeline: int, rate: int, plan: Plan) -> Runs:
+    """Runs in each of which the event happens once. Their metrics include its `eventSeconds`."""
+    def happen(_: threading.Event) -> float:
+        os.sched_setaffinity(0, {rig.REPLICA_CPU})
+        time.sleep(min(EVENT_DELAY_SECONDS, plan.seconds / 2))
+        began = time.monotonic()
+        EVENTS[event](node)
+        return time.monotonic() - began
+
+    runs = Runs()
+    for _ in range(min(3, plan.repeats)):
+        with beside(happen) as seconds:
+            metrics, _ = plan.generator.measure(node, replace(LOAD, pipeline=pipeline), 2 * plan.seconds, rate)
+        runs.metrics.append(metrics | {"eventSeconds": seconds.result()})
+        _settle(node)
+    return runs
