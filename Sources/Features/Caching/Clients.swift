@@ -33,13 +33,16 @@ package enum KeyVisibility: Sendable {
         }
     }
 
-    package func reveals(_ key: [UInt8]) -> Bool { reveals(key.span.raw) }
+    package func reveals(_ hot: HotKey) -> Bool {
+        let key = hot.key
+        return reveals(key.span.raw, in: hot.database)
+    }
 
-    package func reveals(_ key: RawSpan) -> Bool {
+    package func reveals(_ key: RawSpan, in database: Int) -> Bool {
         switch self {
         case .noKeys: false
         case .allKeys: true
-        case .readable(let user): user.mayRead(key: key)
+        case .readable(let user): user.mayRead(key: key, in: database)
         }
     }
 

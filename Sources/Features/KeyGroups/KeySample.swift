@@ -48,12 +48,15 @@ package struct KeySample: Sendable {
     /// - Parameter lengths: of the values that the node would compress.
     package func take(
         from shard: borrowing Shard, amongCores coreCount: Int, lengths: ClosedRange<Int>, at now: UnixMillis,
-        revealing mayRead: (RawSpan) -> Bool, revealingValue mayGet: (RawSpan, _ database: Int) -> Bool
+        revealing mayRead: (RawSpan, _ database: Int) -> Bool,
+        revealingValue mayGet: (RawSpan, _ database: Int) -> Bool
     ) -> [Key] {
         var (keys, bytesLeft) = ([Key](), (valueBytes ?? 0) / coreCount)
         shard.sampleKeys(count, seed: .random(in: 1 ... .max), at: now) { id, database, weight in
             let key = shard.key(of: id)
-            let name = mayRead(key) ? key.extracting(0..<min(key.byteCount, Self.nameBytesMax)).copied() : nil
+            let name =
+                mayRead(key, database.number)
+                ? key.extracting(0..<min(key.byteCount, Self.nameBytesMax)).copied() : nil
             var value: [UInt8]?
             if valueBytes != nil, shard.kind(of: id) == .string, !shard.isCompressed(id),
                 lengths.contains(shard.valueLength(of: id)), mayGet(key, database.number)

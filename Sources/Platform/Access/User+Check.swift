@@ -35,6 +35,14 @@ extension User {
         return false
     }
 
+    /// Whether the user may read this key of this database, with any command.
+    package func mayRead(key: RawSpan, in database: Int) -> Bool {
+        for selector in definition.selectors where selector.databases.numbers?.contains(database) ?? true {
+            if selector.allows(key: key, .read) { return true }
+        }
+        return false
+    }
+
     /// Whether the user may GET this key.
     package func mayGet(_ key: RawSpan, in database: Int) -> Bool {
         for selector in definition.selectors where selector.commands.allows(CommandCatalog.index(of: .get)) {

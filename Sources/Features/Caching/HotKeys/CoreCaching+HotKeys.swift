@@ -70,7 +70,7 @@ package struct HotKeysCommand: Sendable {
 
     /// - Parameter found: the hot keys of each core.
     package func write(_ found: [[HotKey]], visibility: KeyVisibility, to reply: inout ReplyWriter) {
-        let visible = found.joined().filter { visibility.reveals($0.key) }
+        let visible = found.joined().filter { visibility.reveals($0) }
         let top = visible.sorted { $0.rate > $1.rate }.prefix(count)
         reply.array(top.count)
         for hot in top {

@@ -309,7 +309,7 @@ extension CoreState {
     private mutating func announce(_ news: [HotKey]) {
         let subscribers = pubsub.subscriptions.clients(of: HotKey.channel, .channel)
         for hot in news where !subscribers.isEmpty {
-            let allowed = subscribers.filter { visibility(to: connections[$0].socket).reveals(hot.key) }
+            let allowed = subscribers.filter { visibility(to: connections[$0].socket).reveals(hot) }
             _ = deliver(
                 Publication(channel: HotKey.channel, payload: hot.announcement), matching: nil, to: allowed)
         }

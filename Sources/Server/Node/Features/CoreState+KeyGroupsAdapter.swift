@@ -48,7 +48,7 @@ extension CoreState {
         return askAllCores(for: index) {
             sample.take(
                 from: $0.shard, amongCores: $0.coreCount, lengths: $0.tuning.values.compression.lengths,
-                at: $0.now, revealing: { visibility.reveals($0) },
+                at: $0.now, revealing: { visibility.reveals($0, in: $1) },
                 revealingValue: { visibility.revealsValue(of: $0, in: $1) })
         } finish: { _, cores, reply in
             sample.write(cores, to: &reply)

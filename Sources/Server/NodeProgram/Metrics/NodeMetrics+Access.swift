@@ -28,6 +28,7 @@ extension NodeMetrics {
             }
         }
         guard let user = caller, user.mayRun(CommandID.hotkeys) else { return .needsLogin }
-        return .granted { key in user.mayRead(key: key.span.raw) }
+        // The hot keys come from all databases.
+        return .granted { key in !user.limitsDatabases && user.mayRead(key: key.span.raw) }
     }
 }
