@@ -199,16 +199,33 @@ extension CoreKeyGroups {
         return room
     }
 
-    /// The node is above `maxmemory` by `excess`, and all keys that could go are reserved. Then a group pays for its own write.
-    /// Nil if none of the groups has a key to evict.
-    package mutating func evictOwnKeys(of groups: [Int], for bytes: Int, excess: Int) -> GroupRoom? {
-        guard let board,
-            let group = groups.first(where: { board.accounts[$0].evictable.load(ordering: .relaxed) > 0 })
-        else { return nil }
+    /// The group with limits that all of these arguments belong to, if there is one.
+    package func soleGroup(of keys: [Int], in arguments: Arguments, on shard: borrowing Shard) -> Int? {
+        guard let first = keys.first else { return nil }
+        let group = shard.keyGroup(of: arguments[first])
+        for index in keys.dropFirst() where shard.keyGroup(of: arguments[index]) != group { return nil }
+        return rules[group].isLimited ? group : nil
+    }
+
+    /// What a write to these groups cannot evict, because other groups have reserved it.
+    package func reservedBytes(besides groups: [Int]) -> Int {
+        guard let board else { return 0 }
+        return limited.filter { !groups.contains($0) }.reduce(0) {
+            $0 + min(rules[$1].reservedBytes, board.accounts[$1].bytes.load(ordering: .relaxed))
+        }
+    }
+
+    /// The node is above `maxmemory` by `excess`, and all keys that could go are reserved. Then a group pays for its own write, and not
+    /// for the excess, which others may have caused. Only a small one, as rounding leaves it, is worked off too.
+    /// Nil if the group has no key to evict.
+    package mutating func evictOwnKeys(of group: Int?, for bytes: Int, excess: Int) -> GroupRoom? {
+        guard let board, let group, board.accounts[group].evictable.load(ordering: .relaxed) > 0 else {
+            return nil
+        }
         let (account, near) = (board.accounts[group], terms.limit / 64)
         let owed = account.owed.load(ordering: .acquiring)
-        let wanted = min(excess, near) + bytes - owed
-        if wanted > 0 { deal(wanted, ifOwed: owed, of: account, board) }
-        return excess <= near ? .made : .later
+        guard owed <= near else { return .later }
+        deal(bytes + (excess <= near ? min(excess, bytes) : 0), ifOwed: owed, of: account, board)
+        return .made
     }
 }

@@ -28,6 +28,14 @@ package enum KeyGroupText {
     static func read(_ words: [String], after earlier: String) throws(Complaint) -> String {
         let added = try words.count == 1 ? rules(of: words[0]) : rules(of: words)
         guard !added.isEmpty else { return "" }
+        // A mistyped option would otherwise begin another group, and leave the one before it without its limit.
+        for rule in added.dropFirst() {
+            let prefix = String(decoding: rule.prefix, as: UTF8.self)
+            guard prefix.lowercased().hasSuffix("b"), prefix.first?.isNumber == true,
+                MemoryText.parse(prefix) != nil
+            else { continue }
+            throw Complaint("'\(rule.name)' is no option of a key group: use 'max' or 'reserved'")
+        }
         let all = try rules(of: earlier) + added
         guard all.count <= KeyGroupRule.countMax else {
             throw Complaint("there can be at most \(KeyGroupRule.countMax) key groups")

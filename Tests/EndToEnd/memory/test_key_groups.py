@@ -119,6 +119,7 @@ def test_bad_settings_are_explained_and_change_nothing(start):
         (["key-group", "a a: max"], "must be a memory value"),
         (["key-group", "a a: max -1"], "must be a memory value"),
         (["key-group", "a a: max 99999999999999999999"], "must be a memory value"),
+        (["key-group", "a a: reserve 1mb"], "no option of a key group"),
         (["key-group", "a a: max 1mb max 2mb"], "twice"),
         (["key-group", "a a: max 1mb reserved 2mb"], "reserves more than its max"),
         (["key-group", 'a "a:'], "unbalanced quotes"),
@@ -233,6 +234,32 @@ def test_groups_that_reserve_all_memory_pay_for_their_own_writes(start, cores):
     fill(node, "a:", 500)
     fill(node, "b:", 1000)
     assert groups(node)["a"]["evicted"] == 0 and groups(node)["b"]["evicted"] > 400
+
+
+@pytest.mark.parametrize("excess", ["an open transaction", "one large value", "keys without a TTL"])
+def test_a_reserve_does_not_pay_for_what_others_have_caused(start, cores, excess):
+    node = start({"key-group": "a a: reserved 4mb", "maxmemory": "8mb", "maxmemory-policy": "volatile-lru"}, cores=cores)
+    fill(node, "a:", 500, "EX", 1000)
+    with node.connect(timeout=60) as other:
+        if excess == "an open transaction":
+            other.pipeline([("MULTI",), *[("SET", "b", "x" * 60_000)] * 200])
+        elif excess == "one large value":
+            other.ask("SETRANGE", "b", 7 * MIB, "x")
+        else:
+            wait_for(lambda: isinstance(other.ask("APPEND", f"b:{random.random()}", "x" * 60_000), ErrorReply), seconds=60, every=0)
+        mixed = ["a:0", "v", *(word for number in range(10) for word in (f"c:{number}", VALUE))]
+        wait_for(lambda: str(ask(node, "MSET", *mixed)).startswith("OOM"), seconds=60)
+        for number in range(10):
+            assert ask(node, "SET", f"a:new{number}", VALUE, "EX", 1000) == b"OK"
+        assert groups(node)["a"]["keys"] >= 480
+
+
+def test_a_value_that_cannot_fit_beside_the_reserves_is_refused(start, cores):
+    node = start({"key-group": "a a: reserved 8mb", "maxmemory": "16mb", "maxmemory-policy": "allkeys-lru"}, cores=cores)
+    fill(node, "a:", 1800)
+    fill(node, "b:", 100)
+    assert ask(node, "SET", "b:big", "x" * 10_000_000).startswith("OOM")
+    assert [groups(node)[name]["keys"] for name in ("a", "other")] == [1800, 100]
 
 
 def test_a_replica_follows_its_primarys_evictions_and_has_its_own_limit_once_promoted(start):

@@ -89,9 +89,10 @@ def test_names_are_sampled_only_from_the_users_databases(start):
     with Client(start()) as client:
         for database in (1, 0):
             client.run_all([("SELECT", database), ("SET", f"in{database}", "v")])
-        client.run("ACL", "SETUSER", "tenant", "on", ">word", "+memory", "~*", "db=0")
+        client.run("ACL", "SETUSER", "tenant", "on", ">word", "+memory", "+eval", "~*", "db=0")
         client.run("AUTH", "tenant", "word")
         assert {(row[0], row[1]) for row in client.run("MEMORY", "SAMPLE", 10)} == {(b"in0", 0), (None, 1)}
+        assert "not allowed from script" in client.ask("EVAL", "return redis.call('MEMORY', 'SAMPLE', 10)", 0)
 
 
 def test_values_are_sampled_only_for_users_who_may_get_them(start):

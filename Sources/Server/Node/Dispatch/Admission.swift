@@ -21,7 +21,7 @@ extension CoreState {
         case .later: return .later
         case .none:
             let room = keyGroups.evictOwnKeys(
-                of: demand.groups, for: bytes, excess: pressure.used - tuning.maxMemory)
+                of: demand.soleGroup, for: bytes, excess: pressure.used - tuning.maxMemory)
             return room == nil ? .lacksMemory : room == .made ? .admitted : .later
         }
     }

@@ -68,6 +68,8 @@ extension CoreState {
             demand.bytesOverLimit = WriteCost.bytesBrought(byteCount: bytes, keys: keys)
             if keyGroups.hasLimits, !isPrimaryLink(index) {
                 demand.groups = groupsWritten(by: command, arguments).groups
+                demand.soleGroup = keyGroups.soleGroup(
+                    of: command.grownKeyIndices(in: arguments), in: arguments, on: shard)
                 groupError = groupRefusal(of: command, arguments)
                 if groupError != nil { demand.bytesOverLimit = nil }
             }
@@ -156,8 +158,9 @@ extension CoreState {
         guard tuning.maxMemory > 0 else { return false }
         let bytes = arguments.byteCount + command.unpackedBytes(in: arguments)
         guard bytes > Self.largeBytes else { return false }
-        return tuning.eviction.policy == .noEviction
-            ? pressure.used + bytes > tuning.maxMemory : bytes > Shard.valueBytesMax(under: tuning.maxMemory)
+        if tuning.eviction.policy == .noEviction { return pressure.used + bytes > tuning.maxMemory }
+        let reserved = keyGroups.reservedBytes(besides: groupsWritten(by: command, arguments).groups)
+        return bytes > Shard.valueBytesMax(under: max(1, tuning.maxMemory - reserved))
     }
 
     /// Replies with a refusal. A refused EXEC ends its transaction.

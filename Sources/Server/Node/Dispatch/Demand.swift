@@ -12,6 +12,8 @@ struct Demand {
     var bytesOverLimit: Int?
     /// The key groups with limits that it adds data to, while a limit is in the way.
     var groups: [Int] = []
+    /// Set if all of that data goes to one of them.
+    var soleGroup: Int?
 
     init(
         flags: CommandFlags, refusal: String? = nil, pausesAs: CommandFlags? = nil, bytesOverLimit: Int? = nil

@@ -94,7 +94,7 @@ extension CommandTable {
                     )
                     .tips("nondeterministic_output", "request_policy:all_shards", "response_policy:special")
                     .arguments(.string("group").optional)
-                subcommand(.memorySample, "memory|sample", -3, [], .server, since: "1.0.0")
+                subcommand(.memorySample, "memory|sample", -3, [.noScript], .server, since: "1.0.0")
                     .summary("Lists random keys of each core with their sizes.", "O(N) in the count")
                     .also([.keyspace, .dangerous])
                     .tips("nondeterministic_output", "request_policy:all_shards", "response_policy:special")
