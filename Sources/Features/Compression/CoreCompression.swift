@@ -40,7 +40,6 @@ package struct CoreCompression {
     private var eviction = (evicted: UInt64(0), changes: UInt64(0), until: Instant.past)
     private var fullestGroup = (percent: 0, nextLook: Instant.past)
     private var countsAsFreeing = false
-    private var countedBytes = 0
 
     package init(_ settings: CompressionSettings, id: CoreID, coreCount: Int, node: NodeDictionaries) {
         (self.settings, self.coreCount, self.node) = (settings, coreCount, node)
@@ -190,21 +189,19 @@ package struct CoreCompression {
         shard.freeUnpackBuffers()
     }
 
-    /// Bytes beside the shard that count toward `maxmemory`. The first core counts the dictionaries.
-    package mutating func countBytes(with shard: borrowing Shard) -> Int {
-        countedBytes = (compressor?.byteCount ?? 0) + (decoding.decompressor?.byteCount ?? 0)
-        countedBytes += shard.unpackBufferBytes + (isFirstCore ? node.byteCount : 0)
-        return countedBytes
-    }
+    /// Bytes beside the shard that count toward `maxmemory`: on the first core, the dictionaries. Work buffers come and go with reads, and
+    /// no key is evicted for them.
+    package var dictionaryBytes: Int { isFirstCore ? node.byteCount : 0 }
 
     // MARK: Statistics
 
-    /// Its overhead is as of `countBytes`.
     package func report(of shard: borrowing Shard) -> CompressionReport {
         var report = CompressionReport()
         (report.isOn, report.totals, report.counts) = (settings.isOn, shard.compressedTotals, counts)
         (report.decompressions, report.decompressionMicros) = (decoding.count, Cycles.micros(decoding.cycles))
-        (report.dictionaryCount, report.overheadBytes) = (isFirstCore ? node.count : 0, countedBytes)
+        report.dictionaryCount = isFirstCore ? node.count : 0
+        report.overheadBytes = dictionaryBytes + shard.unpackBufferBytes
+        report.overheadBytes += (compressor?.byteCount ?? 0) + (decoding.decompressor?.byteCount ?? 0)
         return report
     }
 

@@ -1,12 +1,12 @@
 /// How near the node is to `maxmemory`, and what follows for compression. Pure.
 ///
 /// ```
-///  used   0 ---------- 85 % ---------- 90 % ------- 94 % ------- 100 %
+///  used   0 ---------- 85 % ---------------------- 94 % ------- 100 %
 ///         idle values  | new ones too, and the unused sooner     | all, unless keys can be evicted
 ///         hot values become plain ------------------| only while writes evict keys anyway
-///         when off, all do ------------|
+///         off: all do  |
 /// ```
-/// Eviction begins at 95 %, so making values plain costs no key.
+/// Eviction begins at 95 %, and counts up to 6 % for the gaps that values leave when they all become plain.
 package struct MemorySituation {
     let used: Int
     /// 0 for none.
@@ -42,5 +42,5 @@ package struct MemorySituation {
 
     func hasRoomForHotValues(of bytes: Int) -> Bool { !exceeds(percent: 94, with: bytes) }
 
-    func hasRoomToRestore(_ bytes: Int) -> Bool { !exceeds(percent: 90, with: bytes) }
+    func hasRoomToRestore(_ bytes: Int) -> Bool { !exceeds(percent: 85, with: bytes) }
 }

@@ -215,12 +215,26 @@ def test_data_that_fitted_fits_on_a_replica_and_after_a_restart(start, full, cor
 
 def test_turning_it_off_at_the_limit_loses_nothing(full):
     node, _, values = full
-    wait_until(node, "used_memory", lambda used: used < 8.5 * MB)
+    ask(node, "CONFIG", "SET", "value-compression-idle", 0)
+    wait_until_compressed(node, len(values))
     compressed = number(node, "compressed_values")
     ask(node, "CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "value-compression", "no")
     wait_until(node, "compressed_values", lambda count: count < compressed)
     assert_holds(node, values)
     assert number(node, "evicted_keys") == 0 and number(node, "used_memory") <= 10 * MB
+
+
+def test_reading_large_values_costs_no_key(start):
+    node = start(with_cores(8, **AT_ONCE, **{"value-compression-max-size": "1mb", "maxmemory": 48 * MB}))
+    text = b"".join(value if isinstance(value, bytes) else value.encode() for value in records(1500).values())[:1_000_000]
+    values = {f"big{n}": b"%03d" % n + text for n in range(40)}
+    for count, pair in enumerate(values.items(), 1):
+        ask(node, "SET", *pair)
+        wait_until_compressed(node, count)
+    ask(node, "CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+    assert all(ask(node, "STRLEN", key) == len(value) and ask(node, "GETRANGE", key, 0, 9) == value[:10] for key, value in values.items())
+    assert number(node, "used_memory") < 30 * MB
+    assert ask(node, "SET", "small", 1) == b"OK" and number(node, "evicted_keys") == 0
 
 
 def test_a_node_that_is_really_full_refuses_writes(start):

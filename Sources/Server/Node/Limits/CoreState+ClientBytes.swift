@@ -14,7 +14,7 @@ extension CoreState {
         }
         var sum = connections.byteCount + bufferPool.bytes
         sum += caching.byteCount(with: shard) + (zeroCopy?.heldBytes ?? 0) + memory.scriptBytes
-        sum += compression.countBytes(with: shard)
+        sum += compression.dictionaryBytes
         // Beyond `maxmemory-clients` it is clients that go, not keys.
         guard tuning.clientBytesMax == 0 else {
             sum += min(clientBudget.bytes + clientBudget.backlogBytes, tuning.clientBytesMax)
