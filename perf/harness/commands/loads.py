@@ -20,7 +20,7 @@ LEFT_OUT = {
     "needs an LFU eviction policy; otherwise the same as OBJECT IDLETIME": "object|freq",
     "administration, which applications do not repeat": (
         "flushall flushdb swapdb script|flush script|kill function|delete function|dump function|flush function|kill "
-        "function|list function|load function|restore function|stats lease.void script|show hotkeys|count"
+        "function|list function|load function|restore function|stats lease.void script|show hotkeys|count memory|sample"
     ),
 }
 
