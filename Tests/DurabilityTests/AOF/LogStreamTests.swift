@@ -113,38 +113,15 @@ import Testing
         stream.wroteNow(from: 5 * second, to: 5 * second + 1)
         #expect(stream.acknowledged == 10)
         #expect(stream.step(appended: 10, now: 5 * second + 1) == .sync)
-        #expect(stream.step(appended: 20, now: 5 * second + 2) == .writeNow)
+        // While it is under way, through the ring.
+        #expect(stream.step(appended: 20, now: 5 * second + 2) == .write(durable: false))
         #expect(stream.acknowledged == 10)
-        stream.wroteNow(from: 5 * second + 2, to: 5 * second + 3)
+        stream.wrote(now: 5 * second + 3)
         #expect(stream.acknowledged == 20)
         stream.synced(now: 5 * second + 4)
         #expect(stream.step(appended: 20, now: 5 * second + 5) == .rest)
         #expect(stream.deadline == 6 * second + 1)
         #expect(stream.step(appended: 20, now: 6 * second + 1) == .sync)
-    }
-
-    /// A sync, with a write during it; then, so many seconds later, a write so long after the start of another. In microseconds.
-    @Test(
-        arguments: [
-            (10_000, 5, 1, 100, true), (10_000, 5, 1, 24_000, true), (10_000, 5, 1, 26_000, false),
-            (26_000, 5, 1, 100, false), (26_000, 5, 3, 100, true),
-            (10_000, 1100, 1, 100, false), (10_000, 1100, 29, 100, false), (10_000, 1100, 31, 100, true),
-        ] as [(UInt64, UInt64, UInt64, UInt64, Bool)])
-    func onlyAHealthySyncHasWritesInPlace(
-        row: (sync: UInt64, write: UInt64, seconds: UInt64, age: UInt64, isInPlace: Bool)
-    ) {
-        var stream = LogStream(policy: .everySecond, reserveBytes: 0)
-        _ = stream.step(appended: 10, now: second)
-        stream.wroteNow(from: second, to: second)
-        #expect(stream.step(appended: 10, now: second) == .sync)
-        #expect(stream.step(appended: 20, now: second) == .writeNow)
-        stream.wroteNow(from: second, to: second + row.write * 1000)
-        stream.synced(now: second + row.sync * 1000)
-        #expect(stream.synced == 10)
-        let later = (1 + row.seconds) * second
-        #expect(stream.step(appended: 20, now: later) == .sync)
-        let step = stream.step(appended: 30, now: later + row.age * 1000)
-        #expect(step == (row.isInPlace ? .writeNow : .write(durable: false)))
     }
 
     @Test func aSyncOlderThanTwoSecondsHoldsReplies() {

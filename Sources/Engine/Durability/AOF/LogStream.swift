@@ -18,9 +18,7 @@ public enum SyncPolicy: String, Sendable, CaseIterable {
 ///
 /// **How it writes.** On ext4 every buffered write through the ring is handed to a worker thread; into the page cache
 /// of a healthy disk a plain write costs a fraction of that. So it writes in place (`writeNow`), and through the ring
-/// when the disk may hold a write up, which must not hold up the core: after a slow write, and during a slow sync. The first
-/// milliseconds of a sync count as healthy. They are a hundredth of every second, and would otherwise be the p99. A sync writes
-/// the data before it commits the file system's journal, so a stalled disk shows before that commit can block a write.
+/// while a sync is under way, or has been found slow: a write that the disk holds up must not hold up the core.
 ///
 /// **How it commits.** Under `always` a commit is a write and a sync, or one write with O_DSYNC, whichever the disk does
 /// faster. O_DSYNC is for what fits into the file's room (`LogRoom`) alone: what makes the file grow is synced with all of
@@ -96,8 +94,6 @@ public struct LogStream: Sendable {
     private var oldestSyncing: UInt64?
     private var isLate = false
     private var slowUntil: UInt64 = 0
-    /// Until then a sync counts as slow from its start.
-    private var slowSyncsUntil: UInt64 = 0
     /// A write has failed: not before then is it tried again.
     private var retryAt: UInt64?
     /// Somebody wants everything synced whatever the policy (WAITAOF, a switch of files).
@@ -111,10 +107,6 @@ public struct LogStream: Sendable {
     static let slowNanos: UInt64 = 5_000_000
     /// How long it is then taken for slow.
     static let slowForNanos: UInt64 = 1_000_000_000
-    /// A sync that takes longer is slow, and so is the next one expected to be.
-    static let slowSyncNanos: UInt64 = 25_000_000
-    /// A write in place that takes longer during a sync shows a file system on which writes wait for syncs; and how long that is remembered.
-    static let (heldNanos, heldForNanos): (UInt64, UInt64) = (1_000_000, 30_000_000_000)
     /// Between two attempts to write.
     static let retryNanos: UInt64 = 200_000_000
 
@@ -158,8 +150,7 @@ public struct LogStream: Sendable {
             }
             return .writeNow
         }
-        let isSyncSlow = syncingTo != nil && (now < slowSyncsUntil || now > syncBegan &+ Self.slowSyncNanos)
-        guard !isSyncSlow, now >= slowUntil else {
+        guard syncingTo == nil, now >= slowUntil else {
             writingTo = appended
             return .write(durable: false)
         }
@@ -242,7 +233,6 @@ public struct LogStream: Sendable {
     /// What was written in this call, records or room, has taken so long.
     public mutating func noteDuration(from began: UInt64, to now: UInt64) {
         if now > began &+ Self.slowNanos { slowUntil = now &+ Self.slowForNanos }
-        if syncingTo != nil, now > began &+ Self.heldNanos { slowSyncsUntil = now &+ Self.heldForNanos }
     }
 
     /// The write through the ring has taken everything.
@@ -295,9 +285,6 @@ public struct LogStream: Sendable {
     public mutating func synced(now: UInt64) {
         guard let end = syncingTo else { preconditionFailure("a sync ended that never began") }
         syncingTo = nil
-        if now > syncBegan &+ Self.slowSyncNanos {
-            slowSyncsUntil = max(slowSyncsUntil, now &+ 2 * Self.syncNanos)
-        }
         synced = max(synced, end)
         syncedRoomEnd = syncingRoomEnd
         oldestSyncing = nil

@@ -170,7 +170,7 @@ extension AOFState {
     private static var uncacheStep: Int64 { 1 << 20 }
 
     /// With `everysec` what has been written goes to the disk in steps, so that the sync at the end of the second is
-    /// short: during a long one, each write takes the longer way through the ring.
+    /// short: while it lasts, each write takes the longer way through the ring.
     private mutating func beginWriteback(_ ring: inout some RingDriver & ~Copyable) {
         let end = writer.offset & ~(Self.writebackStep - 1)
         guard end > writer.begunBytes, writer.stream.policy == .everySecond, !writer.stream.isSyncSuspended
