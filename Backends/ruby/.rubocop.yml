@@ -8,3 +8,6 @@ Metrics:
   Enabled: false
 Style/StringLiterals:
   EnforcedStyle: double_quotes
+# A cache's `fetch` takes no default value.
+Style/RedundantFetchBlock:
+  Enabled: false

@@ -8,6 +8,6 @@ Gem::Specification.new do |spec|
   spec.license = "Apache-2.0"
   spec.files = Dir.glob(["lib/**/*.rb", "LICENSE"], base: __dir__)
   spec.required_ruby_version = ">= 3.1"
-  spec.add_dependency "activesupport", ">= 6.1"
+  spec.add_dependency "activesupport", ">= 6.1", "< 8.3"
   spec.add_dependency "redis", ">= 4.8"
 end

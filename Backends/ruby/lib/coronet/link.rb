@@ -1,0 +1,114 @@
+# frozen_string_literal: true
+
+module Coronet
+  # A store's way to the cache, shared by all threads. Once a call has stalled, `call` sends nothing more to that node until a
+  # `Recovery` has heard from it, so a hung node costs one time-out.
+  class Link
+    # The commands that end leases are worth repeating for this long.
+    attr_reader :lease_seconds
+
+    # `redis` returns the store's client or pool. The block gets the name of a command and its error.
+    def initialize(redis, lease_seconds, &reporter)
+      @redis = redis
+      @lease_seconds = lease_seconds
+      @reporter = reporter
+      @lock = Mutex.new
+      @recoveries = []
+      @kind = nil
+    end
+
+    # The reply, or nil if the cache fails. The second word is the key. Calls the block if a reply may have been lost, which can
+    # happen even though the client's next attempt has one.
+    def call(words, &) = exchange(words, nil, &)
+
+    # The replies, or nil if any command fails. Only if `pipelines?`.
+    def call_all(commands, &) = exchange(commands.first, commands, &)
+
+    def pipelines? = @kind == :single
+
+    # Sends the command in the background, once its node answers.
+    def defer(words) = recover(words[1], words, nil)
+
+    # :single, :distributed or :cluster. Raises if there is no client yet and none can be made.
+    def kind = @kind || with_client { @kind }
+
+    # Yields a client. Unlike `call`, it always tries, and raises.
+    def with_client
+      redis = @redis.call
+      return yield(note_kind(redis)) if redis.is_a?(::Redis) || redis.is_a?(::Redis::Distributed)
+
+      redis.with { |client| yield note_kind(client) }
+    end
+
+    def node_for(client, key) = @kind == :distributed ? client.node_for(key) : client
+
+    def report(command, error) = @reporter.call(command, error)
+
+    private
+
+    def note_kind(client)
+      @kind ||= if client.respond_to?(:node_for) then :distributed
+                elsif Cluster.client?(client) then :cluster
+                else
+                  :single
+                end
+      client
+    end
+
+    def exchange(words, pipeline)
+      key = words[1]
+      errors = {}
+      reply = error = nil
+      unless (skipped = outage(key))
+        began = Failure.now
+        begin
+          # Threads that have queued for the connection of a call that stalls must find the outage when they get it.
+          with_node(key) do |node|
+            reply = Attempts.track(errors) { transmit(node, words, pipeline) } unless (skipped = outage(key))
+          rescue *Failure::ALL => e
+            error = note_failure(key, e, began)
+          end
+        rescue *Failure::ALL => e
+          error = note_failure(key, e, began)
+        end
+      end
+      return reply unless skipped || error || !errors.empty?
+
+      # One rejected command of a pipeline hides the replies of the others.
+      yield if block_given? && ((pipeline && error) || [*errors.values, *error].any? { |each| Failure.reply_lost?(each) })
+      report(words.first, error || skipped) if error || skipped
+      reply
+    end
+
+    def with_node(key)
+      with_client do |client|
+        node = node_for(client, key)
+        node.is_a?(::Redis) ? node.send(:synchronize) { yield node } : yield(node)
+      end
+    end
+
+    def transmit(node, words, pipeline)
+      pipeline ? node.pipelined { |batch| pipeline.each { |command| batch.call(*command) } } : node.call(*words)
+    end
+
+    # The error that keeps calls from the key's node.
+    def outage(key)
+      @recoveries.filter_map { |recovery| recovery.outage(key) }.first unless @recoveries.empty?
+    end
+
+    def note_failure(key, error, began)
+      recover(key, nil, error) if Failure.stall?(error, began)
+      error
+    end
+
+    def recover(key, words, stall)
+      Thread.handle_interrupt(Object => :never) do
+        @lock.synchronize do
+          next if @recoveries.any? { |recovery| recovery.accept(key, words, stall) }
+
+          @recoveries += [Recovery.new(self, key, words, stall) { |done| @lock.synchronize { @recoveries -= [done] } }]
+        end
+      end
+    end
+  end
+end
