@@ -4,45 +4,22 @@
 #
 #   rails_app.rb URL node|cluster checks CLOSED_PORT
 #   rails_app.rb URL node|cluster herd DATABASE_URL KEY REQUESTS
-require "logger"
 require "net/http"
-require "securerandom"
-require "active_support/all"
-require "coronet/cache"
+require_relative "rails_store"
 
-URL, KIND, MODE, *ARGUMENTS = ARGV.slice!(0..)
-
-# A caller that waits for a lease in vain makes the test time out. The pool is smaller than any herd.
-def store(url = URL, **options)
-  location = KIND == "cluster" ? { cluster: [url] } : { url: url }
-  patience = { lease: 600, wait: 600, read_timeout: 60, pool_size: 2, pool_timeout: 60 }
-  ActiveSupport::Cache.lookup_store(:coronet_store, namespace: "shop", **patience, **location, **options)
-end
-
-def together(count = 10, &task) = Array.new(count) { |index| Thread.new(index, &task) }.map(&:value)
-
+MODE, *ARGUMENTS = ARGV.slice!(0..)
 CACHE = store(error_handler: ->(exception:, **) { abort exception.full_message })
 if MODE == "herd"
   database, key, requests = ARGUMENTS
-  puts together(requests.to_i) { CACHE.fetch(key) { Net::HTTP.get(URI(database)) } }
+  puts(together(requests.to_i) { CACHE.fetch(key) { Net::HTTP.get(URI(database)) } })
   exit
 end
 
-require "action_controller"
-require "action_view"
 require "active_record"
 require "minitest/autorun"
+require_relative "rails_pages"
 ActiveRecord::Base.establish_connection(adapter: "sqlite3", database: ":memory:")
-
-# Renders a template with the `cache` helper.
-class Pages < ActionController::Base
-  self.cache_store = CACHE
-  self.perform_caching = true
-
-  def self.fragment(key, **options, &body)
-    render(inline: "<p><% cache(key, skip_digest: true, **options) do %><b><%= body.call %></b><% end %>", locals: { key:, options:, body: })
-  end
-end
+Pages.cache_store = CACHE
 
 # What the store promises.
 class Checks < Minitest::Test
@@ -208,7 +185,8 @@ class Checks < Minitest::Test
     ActiveSupport::Notifications.subscribed(->(name, *, event) { events << [name[/\w+/], event[:hit]] }, /^cache_/) do
       2.times { CACHE.fetch(@key) { "row" } }
     end
-    assert_equal [["cache_read", false], ["cache_generate", nil], ["cache_write", nil], ["cache_read", true], ["cache_fetch_hit", nil]], events
+    miss = [["cache_read", false], ["cache_generate", nil], ["cache_write", nil]]
+    assert_equal [*miss, ["cache_read", true], ["cache_fetch_hit", nil]], events
   end
 
   def test_the_block_runs_when_the_cache_is_down

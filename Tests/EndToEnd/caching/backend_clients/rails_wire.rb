@@ -1,0 +1,39 @@
+# frozen_string_literal: true
+
+# Sees the commands where the client writes them to the socket, which is below all its retries, and can fail them there.
+module Wire
+  REDIS_RB_5 = Redis::VERSION.to_i >= 5
+  ERRORS = if REDIS_RB_5
+             { timeout: RedisClient::ReadTimeoutError, reset: RedisClient::ConnectionError }
+           else
+             { timeout: Redis::TimeoutError, reset: Errno::ECONNRESET }
+           end
+
+  # `tap` gets each command of this thread, and may return an error and whether the server is to run the command first.
+  def self.through(tap)
+    Thread.current[:wire_tap] = tap
+    yield
+  ensure
+    Thread.current[:wire_tap] = nil
+  end
+
+  def write(command) = intercept([command]) { super }
+  def write_multi(commands) = intercept(commands) { super }
+
+  private
+
+  def intercept(commands)
+    tap = Thread.current[:wire_tap] unless %w[cluster command readonly].include?(commands[0][0].to_s.downcase)
+    error, runs = tap&.call(commands[0])
+    return yield unless error
+
+    if runs
+      yield
+      commands.each { read }
+    end
+    raise ERRORS.fetch(error), "made to fail"
+  end
+end
+
+require "redis/connection/ruby" unless Wire::REDIS_RB_5
+(Wire::REDIS_RB_5 ? RedisClient::RubyConnection : Redis::Connection::Ruby).prepend(Wire)
