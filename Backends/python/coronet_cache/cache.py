@@ -6,6 +6,7 @@ import pickle
 from collections.abc import Callable
 from typing import Any, ParamSpec, TypeVar, cast
 
+from .formats import Format
 from .leases import Serializer, Server, Tags, Terms, in_thread, tag_names
 
 P = ParamSpec("P")
@@ -26,15 +27,18 @@ class Cache:
     async def aget_or_set(
         self, key: str, loader: Callable[[], Any], *, ttl: float | None, stale: float = 0, tags: Tags = ()
     ) -> Any:
-        """The same; `loader` may return an awaitable."""
+        """`get_or_set` for coroutines. `loader` may return an awaitable."""
         terms = Terms(ttl, stale, tag_names(self._prefix, tags))
         return await self._server.afetch(self._prefix + key, loader, terms, self._serializer)
 
     def cached(
         self, key: str, *, ttl: float | None, stale: float = 0, tags: Tags = ()
     ) -> Callable[[Callable[P, T]], Callable[P, T]]:
-        """Caches a function or coroutine function. `key` and `tags` are format strings over its parameters, such as "user:{id}"."""
-        templates = tag_names("", tags)
+        """Caches a function or coroutine function. `key` and `tags` are format strings over its parameters, such as "user:{id}".
+
+        A call raises TypeError if one of them names an argument that prints as its memory address.
+        """
+        key_format, tag_formats = Format(key), [Format(tag) for tag in tag_names("", tags)]
 
         def decorate(function: Callable[P, T]) -> Callable[P, T]:
             signature = inspect.signature(function)
@@ -42,7 +46,7 @@ class Cache:
             def through(fetch: Callable[..., Any], args: Any, kwargs: Any) -> Any:
                 bound = signature.bind(*args, **kwargs)
                 bound.apply_defaults()
-                name, *names = (template.format_map(bound.arguments) for template in [key, *templates])
+                name, names = key_format.key(bound.arguments), [tag.tag(bound.arguments) for tag in tag_formats]
                 return fetch(name, lambda: function(*args, **kwargs), ttl=ttl, stale=stale, tags=names)
 
             def call(*args: Any, **kwargs: Any) -> Any:

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from support import programs
+from support import programs, settings
 from support.stampede import Database, entrance, fresh_keys
 from support.waiting import wait_for
 
@@ -77,3 +77,20 @@ def test_200_requests_of_two_processes_make_one_query(cache, launch):
         database.finish.set()
         assert [word for process in processes for word in process.communicate(timeout=120)[0].split()] == ["row"] * 200
         assert len(database.queries) == 1
+
+
+def check_python(django, script, *arguments):
+    """Runs a file of checks on the installed package."""
+    words = [sys.executable, "-B", CLIENTS / script, *map(str, arguments)]
+    done = subprocess.run(words, env={**os.environ, **django[1]}, capture_output=True, text=True, timeout=1500 if settings.LONG else 150)
+    assert done.returncode == 0, done.stderr
+
+
+def test_pages_are_cached_as_django_caches_them(cache, django):
+    # The steps are prime, so that every value of each column of the table is used.
+    steps = (1, 11) if settings.LONG else (23, 211)
+    check_python(django, "django_pages.py", *cache[1], steps[cache[1][1] != "node"])
+
+
+def test_arguments_make_keys_of_their_own(node1, django):
+    check_python(django, "python_keys.py", f"redis://127.0.0.1:{node1.port}", "node")

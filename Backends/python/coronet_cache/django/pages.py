@@ -13,6 +13,7 @@ from django.conf import settings
 from django.core.cache import DEFAULT_CACHE_ALIAS, caches
 from django.middleware.cache import CacheMiddleware
 
+from ..formats import Format
 from ..leases import Load, Tags, Terms, await_turn, in_thread, running, tag_names, wait
 from .backend import CoronetCache
 
@@ -20,6 +21,23 @@ from .backend import CoronetCache
 class _Busy(Exception):
     def __init__(self, pause: float) -> None:
         self.pause = pause
+
+
+def _is_rendered_late(response: Any) -> bool:
+    return callable(getattr(response, "render", None))
+
+
+def _may_share(response: Any, varies_on: list[str]) -> bool:
+    """Whether a stored response belongs under a key that was made from the request headers `varies_on`.
+
+    An earlier release chose the key before the rendering, but stored the response after it, so its own headers give it away.
+    """
+    vary = {"HTTP_" + name.upper().replace("-", "_") for name in response.get("Vary", "").replace(",", " ").split()}
+    control = response.get("Cache-Control", "").lower()
+    if (response.cookies and "HTTP_COOKIE" in vary) or "private" in control or "no-cache" in control or "no-store" in control:
+        return False
+    # With translations, the key has the language instead.
+    return all(name in varies_on or (name == "HTTP_ACCEPT_LANGUAGE" and settings.USE_I18N) for name in vary)
 
 
 class _Page(CacheMiddleware):
@@ -32,6 +50,7 @@ class _Page(CacheMiddleware):
         self.cached_response: Any = None
         self.loads: dict[str, Load] = {}
         self.writes: list[tuple[str, Any, Any]] = []
+        self.varies_on: list[str] = []
 
     @property
     def cache(self) -> "_Page":
@@ -46,7 +65,13 @@ class _Page(CacheMiddleware):
                 load.payload = self.server.attempt("GET", key)
             if load.payload is None and (pause := load.poll()) is not None:
                 raise _Busy(pause)
-        return None if load.payload is None else self.serializer.loads(load.payload)
+        value = None if load.payload is None else self.serializer.loads(load.payload)
+        if isinstance(value, list):
+            self.varies_on = value
+        elif _is_rendered_late(value) and not _may_share(value, self.varies_on):
+            load.payload = value = None
+            load.seize()
+        return value
 
     def set(self, name: str, value: Any, timeout: Any) -> None:
         self.writes.append((self.backend.make_and_validate_key(name), self.serializer.dumps(value), timeout))
@@ -63,15 +88,20 @@ class _Page(CacheMiddleware):
         return [load for load in self.loads.values() if load.token is not None]
 
     def conclude(self, response: Any) -> Any:
-        response = self.process_response(self.request, response)
-        if getattr(response, "is_rendered", True):
+        if _is_rendered_late(response) and not response.is_rendered:
+            # Outer decorators, REST framework and the template itself still add headers and cookies.
+            response.add_post_render_callback(functools.partial(self.process_response, self.request))
+        else:
+            response = self.process_response(self.request, response)
             self.finish()
             return response
 
+        original = response.render
+
         def render() -> Any:
-            del response.render
+            vars(response).pop("render", None)
             try:
-                return response.render()
+                return original()
             finally:
                 self.finish()
 
@@ -148,11 +178,11 @@ def cache_page(
     timeout: float | None, *, cache: str | None = None, key_prefix: str | None = None, stale: float | None = None, tags: Tags = ()
 ) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
     """Django's decorator with leases. `tags` are format strings over the view's keyword arguments, such as "product:{pk}"."""
-    templates = tag_names("", tags)
+    formats = [Format(tag) for tag in tag_names("", tags)]
 
     def begin(request: Any, arguments: dict[str, Any]) -> _Page:
         request = getattr(request, "_request", request)
-        tag_page(request, *(template.format_map(arguments) for template in templates))
+        tag_page(request, *(tag.tag(arguments) for tag in formats))
         return _Page(request, _backend(cache or DEFAULT_CACHE_ALIAS), stale, page_timeout=timeout, key_prefix=key_prefix)
 
     def decorate(view: Callable[..., Any]) -> Callable[..., Any]:

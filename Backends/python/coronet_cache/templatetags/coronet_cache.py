@@ -8,6 +8,8 @@ from django.core.cache.utils import make_template_fragment_key
 from django.template import Library, Node, TemplateSyntaxError
 
 from ..django import CoronetCache
+from ..formats import identifies
+from ..leases import logger
 
 register = Library()
 
@@ -26,8 +28,13 @@ class _Fragment(Node):
         alias = options.pop("using", "template_fragments" if "template_fragments" in settings.CACHES else "default")
         if alias not in settings.CACHES:
             raise TemplateSyntaxError(f"the cache tag names an unknown cache: {alias!r}")
-        cache = caches[alias]
-        key = make_template_fragment_key(self.name, [value.resolve(context) for value in self.vary_on])
+        cache, values = caches[alias], [value.resolve(context) for value in self.vary_on]
+        texts = list(map(str, values))
+        if not all(map(identifies, values, texts)):
+            # Django's tag accepts such a value, so the page must still work.
+            logger.error("the fragment %s is not cached: it varies on a value whose text is a memory address or abbreviated", self.name)
+            return self.nodelist.render(context)
+        key = make_template_fragment_key(self.name, texts)
         return cache.get_or_set(key, lambda: self.nodelist.render(context), timeout, **(options if isinstance(cache, CoronetCache) else {}))
 
 
