@@ -3,33 +3,40 @@
 import functools
 import inspect
 import pickle
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any, ParamSpec, TypeVar, cast
 
+from .fetching import afetch, fetch, in_thread
 from .formats import Format
-from .leases import Serializer, Server, Tags, Terms, in_thread, tag_names
+from .server import Server
+from .terms import Serializer, Tags, Terms, tag_names
 
 P = ParamSpec("P")
 T = TypeVar("T")
 
 
 class Cache:
-    """`prefix` goes before every key and tag. `options` are `cluster`, `lease`, `wait`, and those of redis-py."""
+    """`prefix` goes before every key and tag. `options` are `cluster`, `lease`, `wait`, and those of redis-py.
 
-    def __init__(self, url: str = "redis://127.0.0.1:6379", *, prefix: str = "", serializer: Serializer = pickle, **options: Any) -> None:
+    With `cluster=True`, `url` may list several nodes.
+    """
+
+    def __init__(
+        self, url: str | Sequence[str] = "redis://127.0.0.1:6379", *, prefix: str = "", serializer: Serializer = pickle, **options: Any
+    ) -> None:
         self._server, self._prefix, self._serializer = Server(url, **options), prefix, serializer
 
     def get_or_set(self, key: str, loader: Callable[[], T], *, ttl: float | None, stale: float = 0, tags: Tags = ()) -> T:
         """The cached value. Of all callers that miss it, one calls `loader`."""
         terms = Terms(ttl, stale, tag_names(self._prefix, tags))
-        return cast(T, self._server.fetch(self._prefix + key, loader, terms, self._serializer))
+        return cast(T, fetch(self._server, self._prefix + key, loader, terms, self._serializer))
 
     async def aget_or_set(
         self, key: str, loader: Callable[[], Any], *, ttl: float | None, stale: float = 0, tags: Tags = ()
     ) -> Any:
         """`get_or_set` for coroutines. `loader` may return an awaitable."""
         terms = Terms(ttl, stale, tag_names(self._prefix, tags))
-        return await self._server.afetch(self._prefix + key, loader, terms, self._serializer)
+        return await afetch(self._server, self._prefix + key, loader, terms, self._serializer)
 
     def cached(
         self, key: str, *, ttl: float | None, stale: float = 0, tags: Tags = ()
@@ -43,11 +50,11 @@ class Cache:
         def decorate(function: Callable[P, T]) -> Callable[P, T]:
             signature = inspect.signature(function)
 
-            def through(fetch: Callable[..., Any], args: Any, kwargs: Any) -> Any:
+            def through(get_or_set: Callable[..., Any], args: Any, kwargs: Any) -> Any:
                 bound = signature.bind(*args, **kwargs)
                 bound.apply_defaults()
                 name, names = key_format.key(bound.arguments), [tag.tag(bound.arguments) for tag in tag_formats]
-                return fetch(name, lambda: function(*args, **kwargs), ttl=ttl, stale=stale, tags=names)
+                return get_or_set(name, lambda: function(*args, **kwargs), ttl=ttl, stale=stale, tags=names)
 
             def call(*args: Any, **kwargs: Any) -> Any:
                 return through(self.get_or_set, args, kwargs)

@@ -94,3 +94,9 @@ def test_pages_are_cached_as_django_caches_them(cache, django):
 
 def test_arguments_make_keys_of_their_own(node1, django):
     check_python(django, "python_keys.py", f"redis://127.0.0.1:{node1.port}", "node")
+
+
+def test_leases_end_and_stale_values_stay_stale(cache, django):
+    if cache[1][1] != "node" and not settings.LONG:
+        pytest.skip("the long tier runs this on a cluster")
+    check_python(django, "django_leases.py", *cache[1], "long" if settings.LONG else "quick")

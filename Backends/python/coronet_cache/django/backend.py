@@ -11,7 +11,10 @@ from django.core.cache.backends.redis import RedisCache, RedisCacheClient
 from django.db import transaction
 from django.utils.module_loading import import_string
 
-from ..leases import CACHE_ERRORS, Server, Tags, Terms, logger, tag_names
+from ..fetching import afetch, fetch
+from ..recovery import CACHE_ERRORS, logger
+from ..server import Server
+from ..terms import Tags, Terms, tag_names
 
 # Django makes a backend for each thread and each asynchronous request. Those with equal settings share their connections.
 _clients: list[tuple[Any, "_Client"]] = []
@@ -23,7 +26,7 @@ class _Client(RedisCacheClient):
         for name in ("pool_class", "parser_class"):
             if isinstance(options.get(name), str):
                 options[name] = import_string(options[name])
-        self.server, self.serializer, self.stale = Server(servers[0], **options), self._serializer, stale
+        self.server, self.serializer, self.stale = Server(servers, **options), self._serializer, stale
 
     def get_client(self, key: str | None = None, *, write: bool = False) -> Any:
         return self.server.client
@@ -69,7 +72,7 @@ class CoronetCache(RedisCache):
         """Of all callers that miss the key, one calls `default`. It is also called when the cache is down."""
         key, client = self.make_and_validate_key(key, version=version), self._cache
         loader = default if callable(default) else lambda: default
-        return client.server.fetch(key, loader, self.terms(timeout, stale, tags), client.serializer)
+        return fetch(client.server, key, loader, self.terms(timeout, stale, tags), client.serializer)
 
     async def aget_or_set(
         self, key: str, default: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None,
@@ -84,7 +87,7 @@ class CoronetCache(RedisCache):
             value = default() if inspect.iscoroutinefunction(default) else await sync_to_async(default)()
             return await value if inspect.isawaitable(value) else value
 
-        return await client.server.afetch(key, loader, self.terms(timeout, stale, tags), client.serializer)
+        return await afetch(client.server, key, loader, self.terms(timeout, stale, tags), client.serializer)
 
     def set(self, key: str, value: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None, *, tags: Tags = ()) -> None:
         terms = self.terms(timeout, 0, tags)

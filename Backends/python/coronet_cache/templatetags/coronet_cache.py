@@ -9,7 +9,7 @@ from django.template import Library, Node, TemplateSyntaxError
 
 from ..django import CoronetCache
 from ..formats import identifies
-from ..leases import logger
+from ..recovery import logger
 
 register = Library()
 

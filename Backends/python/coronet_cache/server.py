@@ -1,0 +1,121 @@
+"""The connection to a node, a proxy or a cluster."""
+
+import threading
+import time
+from collections.abc import Sequence
+from typing import Any
+
+import redis
+
+from . import cluster as clusters
+from .recovery import CACHE_ERRORS, Command, Recovery, is_stall, logger
+from .terms import millis
+
+INVALIDATION_ATTEMPTS = 3
+INVALIDATION_PAUSE_SECONDS = 0.1
+
+
+class Server:
+    """Shared between threads; connects on first use. Of several URLs, a cluster uses any that answers, and otherwise the first counts."""
+
+    def __init__(self, url: str | Sequence[str], *, cluster: bool = False, lease: float = 30, wait: float = 10, **options: Any) -> None:
+        self.urls = [url] if isinstance(url, str) else list(url)
+        if not self.urls:
+            raise ValueError("the cache needs at least one URL")
+        if not 0 < lease <= 3600 or wait < 0:
+            raise ValueError("lease must be above 0 and at most 3600 seconds, and wait must not be negative")
+        if options.get("decode_responses"):
+            raise ValueError("decode_responses would corrupt cached values")
+        self.is_cluster, self.lease_millis, self.wait = cluster, millis(lease), wait
+        self.recovery = Recovery(self._send, self._node_name, lease)
+        # A connection is taken for one command, so the number of threads bounds the pool.
+        self._options = {"socket_connect_timeout": 1, "socket_timeout": 6, "max_connections": 2**31, **options}
+        self._client: Any = None
+        self._lock = threading.Lock()
+
+    @property
+    def client(self) -> Any:
+        if self._client is None:
+            # Not under the lock: a cluster client connects here, and callers must not queue behind its time-out.
+            client = self._connect()
+            with self._lock:
+                self._client = self._client or client
+        return self._client
+
+    def _connect(self) -> Any:
+        if self.is_cluster:
+            return clusters.connect(self.urls, self._options)
+        options = dict(self._options)
+        pool_class = options.pop("pool_class", redis.ConnectionPool)
+        if issubclass(pool_class, redis.BlockingConnectionPool) and options["max_connections"] == 2**31:
+            del options["max_connections"]
+        return redis.Redis(connection_pool=pool_class.from_url(self.urls[0], **options))
+
+    def _node_name(self, key: str) -> str:
+        node = clusters.node_of(self._client, key) if self.is_cluster and self._client is not None else None
+        return "" if node is None else str(node.name)
+
+    def _send(self, words: Command) -> Any:
+        if not self.is_cluster:
+            return self.client.execute_command(*words)
+        # With a named node, redis-py follows redirections but does not retry, which would multiply a time-out.
+        return self.client.execute_command(*words, target_nodes=clusters.node_of(self.client, words[1]))
+
+    def attempt(self, *words: Any, if_lost: Command | None = None) -> Any:
+        """The reply to a command on one key that the application can do without. A failure is logged, and gives None.
+
+        If the server may have run the command although no reply came, `if_lost` is sent in the background.
+        """
+        if self.recovery.is_suspended(words[1]):
+            return None
+        began = time.monotonic()
+        try:
+            return self._send(words)
+        except CACHE_ERRORS as error:
+            logger.warning("%s failed: %s", words[0], error)
+            if is_stall(error, began):
+                self.recovery.suspend(words[1])
+            if if_lost and self._client is not None and _may_have_run(error):
+                self.recovery.deliver(if_lost)
+            return None
+        except BaseException:
+            # A signal handler or a green thread's time-out has interrupted the call.
+            if if_lost:
+                self.recovery.deliver(if_lost)
+            raise
+
+    def insist(self, *words: Any) -> None:
+        """Sends a command that is safe to repeat: now, or in the background once the server answers."""
+        is_done = False
+        try:
+            is_done = self.attempt(*words) is not None
+        finally:
+            if not is_done:
+                self.recovery.deliver(words)
+
+    def invalidate(self, tags: tuple[str, ...], *, soft: bool) -> None:
+        """Raises if some shard may still serve the keys."""
+        if not tags:
+            return
+        # A last word SOFT is the option, unless it is the only word.
+        if not soft and len(tags) > 1 and tags[-1].upper() == "SOFT":
+            self.invalidate(tags[-1:], soft=False)
+            return self.invalidate(tags[:-1], soft=False)
+        target = {"target_nodes": redis.RedisCluster.RANDOM} if self.is_cluster else {}
+        for attempt in range(1, INVALIDATION_ATTEMPTS + 1):
+            try:
+                self.client.execute_command("TAG.INVALIDATE", *tags, *(["SOFT"] if soft else []), **target)
+                return
+            except CACHE_ERRORS as error:
+                is_final = isinstance(error, redis.ResponseError) and not str(error).startswith("PARTIAL")
+                if is_final or attempt == INVALIDATION_ATTEMPTS:
+                    raise
+            time.sleep(INVALIDATION_PAUSE_SECONDS * attempt)
+
+
+def _may_have_run(error: Exception) -> bool:
+    if isinstance(error, redis.ResponseError):
+        # Any other error reply is a refusal, except that the proxy also gives up on commands that it has forwarded.
+        return "may or may not have run" in str(error) or "the proxy gave up" in str(error)
+    # Only its message tells a failure to connect from a connection that broke.
+    return " connecting to " not in str(error)

@@ -1,0 +1,137 @@
+"""The Python package of Backends/ while nodes hang, die, or have their addresses taken."""
+
+import asyncio
+import concurrent.futures
+import contextlib
+import importlib
+import threading
+from pathlib import Path
+
+import pytest
+from redis import RedisError
+from redis.connection import AbstractConnection
+
+from support.cluster import Cluster
+from support.freezing import frozen
+from support.proxy import Proxy
+from support.waiting import wait_for
+
+# A lease that is left behind outlasts the test.
+PATIENT = {"lease": 600, "wait": 600}
+# In a cluster of two primaries, these belong to the first and the second.
+FIRST, SECOND = "{b}", "{a}"
+
+
+@pytest.fixture
+def package(monkeypatch):
+    monkeypatch.syspath_prepend(Path(__file__).parents[3] / "Backends/python")
+    return importlib.import_module("coronet_cache")
+
+
+@pytest.fixture
+def time_outs(monkeypatch):
+    """The reads that have kept a request waiting until they failed."""
+    failed, read = [], AbstractConnection.read_response
+
+    def counted(*arguments, **options):
+        try:
+            return read(*arguments, **options)
+        except RedisError as error:
+            if "Timeout" in str(error) and threading.current_thread().name != "coronet-cache-recovery":
+                failed.append(error)
+            raise
+    monkeypatch.setattr(AbstractConnection, "read_response", counted)
+    return failed
+
+
+def url(node):
+    return f"redis://127.0.0.1:{node.port}"
+
+
+def is_cached(cache, key):
+    cache.get_or_set(key, lambda: "stored", ttl=600)
+    return cache.get_or_set(key, lambda: "loaded", ttl=600) == "stored"
+
+
+def form(cluster, count, primaries):
+    cluster.start(count, {"cluster-node-timeout": 600_000}, cores=1)
+    return cluster.form(primaries=primaries).nodes
+
+
+@pytest.mark.parametrize("kind", ["node", "cluster"])
+def test_a_hung_cache_costs_one_time_out_and_is_used_again_without_leases_left(package, start, cluster, time_outs, kind):
+    nodes = form(cluster, 2, 2) if kind == "cluster" else [start()]
+    cache = package.Cache(url(nodes[0]), cluster=kind == "cluster", socket_timeout=0.5, **PATIENT)
+    keys = [f"{shard}{number}" for number in range(5) for shard in (FIRST, SECOND)]
+    wait_for(lambda: is_cached(cache, FIRST) and is_cached(cache, SECOND))
+    with contextlib.ExitStack() as stack:
+        for node in nodes:
+            stack.enter_context(frozen(node))
+        time_outs.clear()
+        assert [cache.get_or_set(key, key.upper, ttl=600) for key in keys] == [key.upper() for key in keys]
+        assert asyncio.run(cache.aget_or_set("other", lambda: "row", ttl=600)) == "row"
+        assert len(time_outs) == 1
+    # The first key's lease is granted only now, to nobody.
+    for key in keys:
+        wait_for(lambda key=key: is_cached(cache, key))
+
+
+def test_concurrent_tasks_do_not_queue_for_a_time_out_each(package, start, time_outs):
+    node = start()
+    cache = package.Cache(url(node), socket_timeout=0.3, **PATIENT)
+
+    async def burst():
+        asyncio.get_running_loop().set_default_executor(concurrent.futures.ThreadPoolExecutor(4))
+        return await asyncio.gather(*(cache.aget_or_set(f"{number}", number.__int__, ttl=600) for number in range(40)))
+    with frozen(node):
+        assert asyncio.run(burst()) == list(range(40))
+    assert 1 <= len(time_outs) <= 4
+
+
+def test_the_healthy_nodes_of_a_cluster_stay_in_use(package, cluster):
+    nodes = form(cluster, 2, 2)
+    cache = package.Cache(url(nodes[0]), cluster=True, socket_timeout=0.5, **PATIENT)
+    wait_for(lambda: is_cached(cache, FIRST) and is_cached(cache, SECOND))
+    with nodes[0].frozen():
+        assert not is_cached(cache, FIRST)
+        wait_for(lambda: is_cached(cache, SECOND))
+
+
+def test_nobody_waits_for_a_shard_that_the_proxy_reports_as_busy_because_it_is_down(package, cluster):
+    nodes = form(cluster, 1, 1)
+    with Proxy("--cluster", nodes[0], "--miss-after-ms", "50") as proxy:
+        cache = package.Cache(url(proxy), socket_timeout=60, **PATIENT)
+        wait_for(lambda: is_cached(cache, "warm"))
+        with nodes[0].frozen():
+            assert cache.get_or_set("key", lambda: "row", ttl=600) == "row"
+        wait_for(lambda: is_cached(cache, "key"))
+
+
+def test_a_cluster_is_reached_through_any_listed_node(package, cluster):
+    primary, replica = form(cluster, 2, 1)
+    replica.kill()
+    urls, options = [url(replica), url(primary)], {"cluster": True, "socket_connect_timeout": 60, "socket_timeout": 60}
+    assert is_cached(package.Cache(urls, **options), "key")
+    backend = importlib.import_module("coronet_cache.django").CoronetCache(urls, {"OPTIONS": options})
+    backend.set("session", 1)
+    assert backend.get("session") == 1
+
+
+def test_another_cluster_at_a_known_address_is_used_only_once_the_own_one_is_gone(package, cluster):
+    primary, replica = form(cluster, 2, 1)
+    wait_for(lambda: len(primary.run("CLUSTER", "SLOTS")[0]) == len(replica.run("CLUSTER", "SLOTS")[0]) == 4)
+    cache = package.Cache([url(replica), url(primary)], cluster=True, socket_connect_timeout=60, socket_timeout=60)
+    assert is_cached(cache, "key")
+    replica.kill()
+    with Cluster() as other:
+        stranger = other.add(port=replica.port)
+        other.form(primaries=1)
+        # redis-py asks the known nodes in random order, and the one that failed last at the end.
+        cache._server.client.nodes_manager.initialize(last_failed_node_name=primary.endpoint)
+        assert is_cached(cache, "ours")
+        assert (primary.run("EXISTS", "ours"), stranger.run("DBSIZE")) == (1, 0)
+    primary.kill()
+    with Cluster() as rebuilt:
+        rebuilt.add(port=primary.port)
+        rebuilt.form(primaries=1)
+        wait_for(lambda: is_cached(cache, "again"))
