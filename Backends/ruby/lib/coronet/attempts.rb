@@ -5,6 +5,8 @@ module Coronet
   # connection error without telling the caller. Inside `track` the errors are recorded, and a node that has timed out is not
   # waited for again. Other commands are not affected.
   module Attempts
+    HIDDEN = ::Redis::VERSION.to_i >= 5
+
     # Fills `errors` with the last connection error of each address. An error of a request is kept over one of connecting.
     def self.track(errors)
       Thread.current[:coronet_attempts] = errors
@@ -30,4 +32,4 @@ module Coronet
   end
 end
 
-RedisClient.register(Coronet::Attempts) if Redis::VERSION.to_i >= 5
+RedisClient.register(Coronet::Attempts) if Coronet::Attempts::HIDDEN

@@ -73,7 +73,7 @@ module Coronet
     def lease_for(name, options) = Lease.new(normalize_key(name, options), @lease_millis, @link)
 
     def usable?(entry, name, options)
-      return false if entry.nil? || (entry.version && entry.mismatched?(normalize_version(name, options)))
+      return false if !entry || (entry.version && entry.mismatched?(normalize_version(name, options)))
 
       entry.value if UNREADABLE
       true
@@ -135,7 +135,7 @@ module Coronet
     # Nil if this caller is to load the value.
     def await_entry(lease, name, options)
       entry = ask_entry(lease, name, options)
-      entry = ask_entry(lease, name, options) while entry.nil? && lease.foreign? && lease.pause(@wait)
+      entry = ask_entry(lease, name, options) while !entry && lease.foreign? && lease.pause(@wait)
       entry
     end
 

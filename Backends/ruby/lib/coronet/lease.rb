@@ -17,14 +17,13 @@ module Coronet
     AWAITS_MILLIS = 1000
     # Keeps an application's key that ends in one of the three suffixes apart from those keys.
     ESCAPE_SUFFIX = ":coronet-escaped"
+    SUFFIXES = [UNCACHED_SUFFIX, AWAITS_SUFFIX, ESCAPE_SUFFIX].freeze
     CYCLE_LENGTH_MAX = 16
     PAUSE_SECONDS = (0.005..0.1)
     # The client copies every word that is not binary.
     GET = "lease.get".b.freeze
 
     class << self
-      def escape(key) = key&.end_with?(UNCACHED_SUFFIX, AWAITS_SUFFIX, ESCAPE_SUFFIX) ? key + ESCAPE_SUFFIX : key
-
       # The leases of the loads that this fiber is in.
       def held = Thread.current[:coronet_leases] ||= []
 
@@ -36,14 +35,16 @@ module Coronet
         return leases.each(&:ask) unless leases.size > 1 && link.pipelines?
 
         lost = false
-        replies = link.call_all(leases.map(&:request)) { lost = true }
+        commands = leases.map(&:request)
+        replies = link.call(commands.first, commands) { lost = true }
         leases.zip(replies || []) { |lease, reply| lease.receive(reply, lost) }
       end
 
       def surrender_all(link, leases)
         return leases.each(&:give_back) unless leases.size > 1 && link.pipelines?
 
-        replies = link.call_all(leases.map(&:surrender))
+        commands = leases.map(&:surrender)
+        replies = link.call(commands.first, commands)
         leases.zip(replies || []) { |lease, reply| lease.ended(reply) }
       end
     end

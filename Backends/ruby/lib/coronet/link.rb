@@ -9,21 +9,50 @@ module Coronet
 
     # `redis` returns the store's client or pool. The block gets the name of a command and its error.
     def initialize(redis, lease_seconds, &reporter)
-      @redis = redis
+      @source = redis
       @lease_seconds = lease_seconds
       @reporter = reporter
       @lock = Mutex.new
       @recoveries = []
-      @kind = nil
+      @kind = @unpooled = nil
     end
 
-    # The reply, or nil if the cache fails. The second word is the key. Calls the block if a reply may have been lost, which can
-    # happen even though the client's next attempt has one.
-    def call(words, &) = exchange(words, nil, &)
+    # The reply, or nil if the cache fails. The second word is the key. With `pipeline`, a list of commands that begins with
+    # `words`, it returns their replies, or nil if any fails. Calls the block if a reply may have been lost, which can happen even
+    # though the client's next attempt has one.
+    #
+    # Threads that have queued for the connection of a call that stalls must find the outage when they get it. So the outage is
+    # noted, and looked for again, while the connection is held. Every hit passes here, and a Ruby call costs about 1 % of one.
+    def call(words, pipeline = nil)
+      key = words[1]
+      if !@recoveries.empty? && (skipped = outage(key))
+        report(words.first, skipped)
+        return
+      end
 
-    # The replies, or nil if any command fails. Only if `pipelines?`.
-    def call_all(commands, &) = exchange(commands.first, commands, &)
+      began = Process.clock_gettime(Process::CLOCK_MONOTONIC)
+      errors = {} if Attempts::HIDDEN
+      reply = error = nil
+      begin
+        with_node(key) do |node|
+          next if (skipped = !@recoveries.empty? && outage(key))
 
+          reply = errors ? Attempts.track(errors) { transmit(node, words, pipeline) } : transmit(node, words, pipeline)
+        rescue *Failure::ALL => e
+          error = note_failure(key, e, began)
+        end
+      rescue *Failure::ALL => e
+        error = note_failure(key, e, began)
+      end
+      return reply unless skipped || error || errors&.any?
+
+      # One rejected command of a pipeline hides the replies of the others.
+      yield if block_given? && ((pipeline && error) || [*errors&.values, *error].any? { |each| Failure.reply_lost?(each) })
+      report(words.first, error || skipped) if error || skipped
+      reply
+    end
+
+    # Whether `call` can take a pipeline of any keys.
     def pipelines? = @kind == :single
 
     # Sends the command in the background, once its node answers.
@@ -34,10 +63,11 @@ module Coronet
 
     # Yields a client. Unlike `call`, it always tries, and raises.
     def with_client
-      redis = @redis.call
-      return yield(note_kind(redis)) if redis.is_a?(::Redis) || redis.is_a?(::Redis::Distributed)
+      redis = @source.call
+      return redis.with { |client| yield note_kind(client) } unless redis.is_a?(::Redis) || redis.is_a?(::Redis::Distributed)
 
-      redis.with { |client| yield note_kind(client) }
+      @unpooled = redis if note_kind(redis).is_a?(::Redis)
+      yield redis
     end
 
     def node_for(client, key) = @kind == :distributed ? client.node_for(key) : client
@@ -55,32 +85,9 @@ module Coronet
       client
     end
 
-    def exchange(words, pipeline)
-      key = words[1]
-      errors = {}
-      reply = error = nil
-      unless (skipped = outage(key))
-        began = Failure.now
-        begin
-          # Threads that have queued for the connection of a call that stalls must find the outage when they get it.
-          with_node(key) do |node|
-            reply = Attempts.track(errors) { transmit(node, words, pipeline) } unless (skipped = outage(key))
-          rescue *Failure::ALL => e
-            error = note_failure(key, e, began)
-          end
-        rescue *Failure::ALL => e
-          error = note_failure(key, e, began)
-        end
-      end
-      return reply unless skipped || error || !errors.empty?
-
-      # One rejected command of a pipeline hides the replies of the others.
-      yield if block_given? && ((pipeline && error) || [*errors.values, *error].any? { |each| Failure.reply_lost?(each) })
-      report(words.first, error || skipped) if error || skipped
-      reply
-    end
-
     def with_node(key)
+      return @unpooled.send(:synchronize) { yield @unpooled } if @unpooled
+
       with_client do |client|
         node = node_for(client, key)
         node.is_a?(::Redis) ? node.send(:synchronize) { yield node } : yield(node)
@@ -92,9 +99,7 @@ module Coronet
     end
 
     # The error that keeps calls from the key's node.
-    def outage(key)
-      @recoveries.filter_map { |recovery| recovery.outage(key) }.first unless @recoveries.empty?
-    end
+    def outage(key) = @recoveries.filter_map { |recovery| recovery.outage(key) }.first
 
     def note_failure(key, error, began)
       recover(key, nil, error) if Failure.stall?(error, began)

@@ -49,7 +49,10 @@ module ActiveSupport
 
       private
 
-      def normalize_key(key, options) = Coronet::Lease.escape(super)
+      def normalize_key(name, options)
+        key = super
+        key&.end_with?(*Coronet::Lease::SUFFIXES) ? key + Coronet::Lease::ESCAPE_SUFFIX : key
+      end
 
       def write_entry(key, entry, coronet_lease: nil, tags: nil, **options)
         names = tag_names(tags, options)
