@@ -157,6 +157,11 @@ class Entries < Minitest::Test
     end
   end
 
+  def test_the_first_threads_share_one_pool
+    cache = store
+    assert_equal [ConnectionPool], together { cache.redis }.uniq.map(&:class)
+  end
+
   def test_hash_slots_are_the_servers
     skip "only a cluster has slots" unless KIND == "cluster"
     ["a", "é" * 9, "{a}b", "a{}b", "a{}{b}", "{{a}}", "}{a", "a{b}{c}", "\n{a\n}", "\xff".b].each do |key|

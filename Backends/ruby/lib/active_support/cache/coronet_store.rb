@@ -42,6 +42,8 @@ module ActiveSupport
         @wait = wait.to_f
         @link = Coronet::Link.new(-> { redis }, lease.to_f) { |command, error| report(command, error) }
         super(**options)
+        # Rails 6.1 makes the pool at its first use, and threads that come meanwhile replace it with clients of their own.
+        redis if options[:pool_size] || options[:pool_timeout]
       end
 
       # Rails 6.1 and 7.0 ask this before they send MGET.
