@@ -23,7 +23,8 @@ def fetch(server: Server, key: str, loader: Callable[[], Any], terms: Terms, ser
         load.store(serializer.dumps(value), terms)
         return value
     finally:
-        load.release()
+        if load.token is not None:
+            load.release()
 
 
 async def afetch(server: Server, key: str, loader: Callable[[], Any], terms: Terms, serializer: Serializer) -> Any:

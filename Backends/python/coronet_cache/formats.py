@@ -11,6 +11,7 @@ from typing import Any
 # Every suffix that this package gives a key begins so.
 RESERVED = ":coronet-"
 _ADDRESS = re.compile(r" at 0x[0-9a-fA-F]+\b")
+_SELF_EVIDENT = (str, int, bytes, float)
 _FORMATTER = string.Formatter()
 # The width in a format specification such as "04d".
 _WIDTH = re.compile(r"(?:.?[<>=^])?[-+ ]?#?(\d+)")
@@ -18,7 +19,7 @@ _WIDTH = re.compile(r"(?:.?[<>=^])?[-+ ]?#?(\d+)")
 
 def identifies(value: Any, text: str) -> bool:
     """False if `text`, which is how `value` prints, holds a memory address or leaves out elements. Other values then print alike."""
-    if value is None or isinstance(value, str | bytes | int | float):
+    if value is None or isinstance(value, _SELF_EVIDENT):
         return True
     has_address = bool(_ADDRESS.search(text)) or f"{id(value):x}" in text or str(id(value)) in text
     if not has_address and "..." not in text:

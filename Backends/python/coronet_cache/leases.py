@@ -50,6 +50,8 @@ class Load:
         self._waits_since: float | None = None
         # A cancelled coroutine releases while its last poll may still run, or has yet to.
         self._lock = threading.Lock()
+        # Ends a lease whose token never arrived: any write does, and this one changes nothing. At worst, another's load is not stored.
+        self._voiding = ("SETRANGE", key, 0, "")
 
     def poll(self) -> float | None:
         """Returns the seconds after which to call again, while another caller loads the key."""
@@ -77,21 +79,17 @@ class Load:
         with self._lock:
             if self._is_released:
                 return None, None
-            reply = self.server.attempt("LEASE.GET", self.key, self.server.lease_millis, *options, if_lost=self._voiding())
+            reply = self.server.attempt("LEASE.GET", self.key, self.server.lease_millis, *options, if_lost=self._voiding)
             state, payload, self.token = reply or (None, None, None)
             self._has_old_value = state == b"refresh"
             return state, payload if self.token is None else None
-
-    def _voiding(self) -> tuple[str, str, int, str]:
-        """Ends a lease whose token never arrived: any write does, and this one changes nothing. At worst, another's load is not stored."""
-        return ("SETRANGE", self.key, 0, "")
 
     def _is_shard_down(self) -> bool:
         """A proxy with --miss-after-ms answers `busy` for a shard that it cannot reach, also to PEEK, which a node never does."""
         reply = self.server.attempt("LEASE.GET", self.key, self.server.lease_millis, "PEEK")
         if not reply or reply[0] != b"busy":
             return False
-        self.server.recovery.deliver(self._voiding())
+        self.server.recovery.deliver(self._voiding)
         return True
 
     def _outer_loads(self) -> list["Load"]:

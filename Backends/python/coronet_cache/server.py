@@ -26,7 +26,9 @@ class Server:
             raise ValueError("lease must be above 0 and at most 3600 seconds, and wait must not be negative")
         if options.get("decode_responses"):
             raise ValueError("decode_responses would corrupt cached values")
-        self.is_cluster, self.lease_millis, self.wait = cluster, millis(lease), wait
+        self.is_cluster, self.wait = cluster, wait
+        # Encoded once, since every hit sends it.
+        self.lease_millis = b"%d" % millis(lease)
         self.recovery = Recovery(self._send, self._node_name, lease)
         # A connection is taken for one command, so the number of threads bounds the pool.
         self._options = {"socket_connect_timeout": 1, "socket_timeout": 6, "max_connections": 2**31, **options}

@@ -16,7 +16,8 @@ class Serializer(Protocol):
     def loads(self, payload: bytes, /) -> Any: ...
 
 
-@dataclass(frozen=True, slots=True)
+# Not frozen, which would triple the cost of making one for each hit.
+@dataclass(slots=True)
 class Terms:
     """How a value is stored: fresh for `ttl` seconds (None for ever), and then served for `stale` more while it is reloaded."""
 
@@ -59,7 +60,9 @@ def _each_tag(tags: Tags) -> Iterator[str]:
 
 def tag_names(prefix: str, tags: Tags | None) -> tuple[str, ...]:
     """`tags` is one tag, or a collection of tags and collections. Raises TypeError or ValueError for anything else but None."""
-    names = () if tags is None else tuple(prefix + tag for tag in _each_tag(tags))
+    if tags is None or (isinstance(tags, tuple) and not tags):
+        return ()
+    names = tuple(prefix + tag for tag in _each_tag(tags))
     for name in names:
         if name == prefix or len(name.encode()) > TAG_BYTES_MAX:
             raise ValueError(f"a tag must have 1 to {TAG_BYTES_MAX} bytes")

@@ -2,7 +2,6 @@
 
 from typing import Any
 
-from django.conf import settings
 from django.core.cache import caches
 from django.core.cache.utils import make_template_fragment_key
 from django.template import Library, Node, TemplateSyntaxError
@@ -25,8 +24,9 @@ class _Fragment(Node):
             timeout = None if timeout is None else int(timeout)
         except (TypeError, ValueError):
             raise TemplateSyntaxError(f"the timeout of a cache tag must be an integer or None, not {timeout!r}") from None
-        alias = options.pop("using", "template_fragments" if "template_fragments" in settings.CACHES else "default")
-        if alias not in settings.CACHES:
+        aliases = caches.settings
+        alias = options.pop("using", "template_fragments" if "template_fragments" in aliases else "default")
+        if alias not in aliases:
             raise TemplateSyntaxError(f"the cache tag names an unknown cache: {alias!r}")
         cache, values = caches[alias], [value.resolve(context) for value in self.vary_on]
         texts = list(map(str, values))
