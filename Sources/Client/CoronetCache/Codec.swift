@@ -12,6 +12,17 @@ extension CacheKey where Self: CustomStringConvertible {
     public var cacheKey: String { description }
 }
 
+extension CacheKey where Self: NSObject {
+    /// The description. Traps if that is the inherited one, which is the object's memory address: a later object may get the same.
+    public var cacheKey: String {
+        let (text, address) = (description, String(UInt(bitPattern: ObjectIdentifier(self)), radix: 16))
+        precondition(
+            !text.hasSuffix(address + ">"),
+            "\(Self.self) is described by its memory address; give it a cacheKey")
+        return text
+    }
+}
+
 extension String: CacheKey {}
 extension Int: CacheKey {}
 extension Int64: CacheKey {}

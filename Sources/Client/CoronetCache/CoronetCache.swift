@@ -11,7 +11,8 @@ import NIOCore
 /// let product = try await products.getOrFetch(42) { try await database.product(42) }
 /// ```
 ///
-/// However many tasks and processes miss a key at once, one of them loads it. The server's key is `name:key`.
+/// However many tasks and processes miss a key at once, one of them loads it. The server's key is `name:key`, so no
+/// cache's name should be another's name with a colon and more behind it.
 public final class Cache<Value: Sendable>: Sendable {
     let codec: Codec<Value>
     let reader: ReadThrough
@@ -100,7 +101,7 @@ public final class Cache<Value: Sendable>: Sendable {
     var store: LeaseStore { reader.store }
     var events: Events { reader.store.events }
 
-    func serverKey(_ key: some CacheKey) -> String { prefix + key.cacheKey }
+    func serverKey(_ key: some CacheKey) -> String { distinctFromCompanions(prefix + key.cacheKey) }
 
     /// Every copy, hot here or not: another process may be reading them.
     func copies(of key: String) -> [String] { hotKeys?.copies(of: key) ?? [] }
