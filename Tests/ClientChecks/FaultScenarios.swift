@@ -22,7 +22,9 @@ private func fullNode(_ servers: Servers) async throws {
 
 /// Runs each line `KEY NUMBER` of the test as an RPUSH, and says what became of it.
 private func relay(_ servers: Servers) async throws {
-    let client = servers.client { $0.timeout = .milliseconds(1500) }
+    let client = servers.client {
+        ($0.timeout, $0.topologyRefreshInterval) = (.milliseconds(1500), .milliseconds(500))
+    }
     var outcome = "ready"
     while true {
         let words = await ask(outcome).split(separator: " ").map(String.init)

@@ -10,7 +10,7 @@ import threading
 
 import pytest
 
-from support import settings
+from support import another_cluster, settings
 from support.cluster import Cluster, eventually
 from support.freezing import freeze
 from support.replication import follow
@@ -310,3 +310,20 @@ def test_sentinel_failover_repeats_no_write(start):
         with Scenario("failover", sentinel, kind="sentinel") as scenario, scenario.asks("kill the primary"):
             primary.kill()
         primary.start()
+
+
+@pytest.mark.parametrize("case", another_cluster.CASES)
+def test_it_stays_with_its_cluster(case):
+    @contextlib.contextmanager
+    def program(seeds):
+        with Scenario("relay", *seeds, kind="cluster") as scenario:
+            assert scenario.request() == "ready"
+
+            def push(number):
+                scenario.answer(f"m:{number} 1")
+                scenario.request()
+
+            yield another_cluster.Program(push, another_cluster.has_key)
+            scenario.answer()
+
+    another_cluster.check(case, program)

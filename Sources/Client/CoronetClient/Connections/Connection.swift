@@ -13,6 +13,8 @@ final class Connection: Sendable {
         var onClose: @Sendable (Connection, ClientError) -> Void
         /// A connection that listens for pushes is pinged when idle, so that a silent break is noticed.
         var onPush: (@Sendable ([Reply]) -> Void)?
+        /// If set, the handshake ends with `KnownCluster.question`.
+        var cluster: KnownCluster?
     }
 
     private struct Inbox {

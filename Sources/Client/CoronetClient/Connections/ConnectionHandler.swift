@@ -208,7 +208,11 @@ final class ConnectionHandler: ChannelInboundHandler {
     }
 
     private func receiveHandshake(_ reply: Reply) throws(ClientError) {
-        if case .error(let message) = reply {
+        if let cluster = events.cluster, partial.count == handshake.commandCount - 1 {
+            guard !cluster.isStranger(greeting: reply, at: connection.endpoint) else {
+                throw ClientError(.unavailable, "\(connection.endpoint): \(KnownCluster.refusal)")
+            }
+        } else if case .error(let message) = reply {
             let isTemporary = ["LOADING", "BUSY", "ERR max number of clients"].contains(
                 where: message.hasPrefix)
             throw ClientError(isTemporary ? .unavailable : .handshake, "\(connection.endpoint): \(message)")

@@ -20,9 +20,11 @@ final class Node: Sendable {
     let endpoint: Endpoint
     let environment: Environment
     private let handshake: Request
+    private let cluster: KnownCluster?
     private let state = Mutex(State())
 
-    init(_ endpoint: Endpoint, handshake: Request, environment: Environment) {
+    init(_ endpoint: Endpoint, handshake: Request, environment: Environment, cluster: KnownCluster? = nil) {
+        self.cluster = cluster
         self.endpoint = endpoint
         self.handshake = handshake
         self.environment = environment
@@ -142,7 +144,9 @@ final class Node: Sendable {
             onClose: { connection, reason in
                 self.forget(connection, reason)
                 onClose?()
-            }, onPush: onPush)
+            }, onPush: onPush, cluster: cluster)
+        var handshake = handshake
+        if cluster != nil { handshake.append(KnownCluster.question) }
         let connection = Connection(
             to: endpoint, handshake: handshake, environment: environment, events: events)
         state.all[ObjectIdentifier(connection)] = connection

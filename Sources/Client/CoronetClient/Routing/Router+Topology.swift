@@ -90,16 +90,42 @@ extension Router {
                 if case .sentinel(_, let name, _) = deployment {
                     return [try await shard(name, from: source)]
                 }
-                let layouts = try ShardLayout.parse(
-                    shards: await ask(source, "CLUSTER", "SHARDS"), askedHost: source.endpoint.host,
-                    usesTLS: environment.tls != nil)
-                if !layouts.isEmpty { return layouts }
-                failure = ClientError(.unavailable, "\(source.endpoint) knows no node with slots")
+                return try await layouts(from: source)
             } catch {
+                if error.serverCode == "LOADING" { cluster?.noteLoadingNode() }
                 failure = ClientError(error.code, error.message)
             }
         }
         throw failure
+    }
+
+    private func layouts(from source: Node) async throws(ClientError) -> [ShardLayout] {
+        let (reply, host, usesTLS) = (
+            try await shards(of: source), source.endpoint.host, environment.tls != nil
+        )
+        let layouts = try ShardLayout.parse(shards: reply, askedHost: host, usesTLS: usesTLS)
+        guard !layouts.isEmpty else {
+            throw ClientError(.unavailable, "\(source.endpoint) knows no node with slots")
+        }
+        let members = try ShardLayout.endpoints(shards: reply, askedHost: host, usesTLS: usesTLS)
+        guard cluster?.accepts(members, from: source.endpoint) != false else {
+            throw ClientError(.unavailable, "\(source.endpoint): \(KnownCluster.refusal)")
+        }
+        return layouts
+    }
+
+    /// A stranger at a seed's address is asked too, on a connection that carries nothing else: the cluster may have been rebuilt.
+    private func shards(of source: Node) async throws(ClientError) -> Reply {
+        do {
+            return try await ask(source, "CLUSTER", "SHARDS")
+        } catch {
+            guard cluster?.seeds.contains(source.endpoint) == true,
+                error.message.hasSuffix(KnownCluster.refusal)
+            else { throw error }
+            let stranger = Node(source.endpoint, handshake: handshake, environment: environment)
+            defer { stranger.close(Self.closed) }
+            return try await ask(stranger, "CLUSTER", "SHARDS")
+        }
     }
 
     private func shard(_ name: String, from sentinel: Node) async throws(ClientError) -> ShardLayout {

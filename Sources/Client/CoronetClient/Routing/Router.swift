@@ -26,7 +26,8 @@ final class Router: Sendable {
     let isCluster: Bool
     let sentinels: [Node]
     let state = Mutex(State())
-    private let handshake: Request
+    let cluster: KnownCluster?
+    let handshake: Request
     private let readsFromPrimaries: Bool
 
     init(_ deployment: Deployment, _ environment: Environment) {
@@ -34,6 +35,7 @@ final class Router: Sendable {
         self.environment = environment
         let configuration = environment.configuration
         isCluster = if case .cluster = deployment { true } else { false }
+        cluster = if case .cluster(let seeds) = deployment { KnownCluster(seeds: seeds) } else { nil }
         readsFromPrimaries = configuration.readFrom == .primary
 
         var handshake = Self.hello(configuration.credentials, name: configuration.clientName)
@@ -77,7 +79,7 @@ final class Router: Sendable {
 
     func node(at endpoint: Endpoint, _ state: inout State) -> Node {
         if let node = state.nodes[endpoint] { return node }
-        let node = Node(endpoint, handshake: handshake, environment: environment)
+        let node = Node(endpoint, handshake: handshake, environment: environment, cluster: cluster)
         if state.isClosed { node.close(Self.closed) } else { state.nodes[endpoint] = node }
         return node
     }
