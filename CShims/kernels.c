@@ -3,6 +3,12 @@
 
 #include <stdbool.h>
 #include <string.h>
+#include <xxhash.h>
+
+// Where the library has it, this header makes XXH3_64bits choose the processor's best vector instructions.
+#if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
+#include <xxh_x86dispatch.h>
+#endif
 
 enum { REGISTERS = 16384, DENSE_BYTES = 12288, HEADER_BYTES = 16 };
 
@@ -290,29 +296,4 @@ struct coronet_run coronet_find_run(int level, const void *string, size_t count,
 
 // MARK: XXH3
 
-_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "words are loaded lowest byte first");
-
-INLINE void xxh3_stripes(uint64_t *lanes, const uint8_t *input, size_t stripes, const uint8_t *secret) {
-    u64x4 sums[2];
-    memcpy(sums, lanes, sizeof(sums));
-    for (size_t stripe = 0; stripe < stripes; stripe++) {
-        for (size_t half = 0; half < 2; half++) {
-            const u64x4 words = *(const u64x4 *)(input + 64 * stripe + 32 * half);
-            const u64x4 keyed = words ^ *(const u64x4 *)(secret + 8 * (stripe % 16) + 32 * half);
-            sums[half] += __builtin_shufflevector(words, words, 1, 0, 3, 2) + (keyed & 0xFFFFFFFF) * (keyed >> 32);
-        }
-        if (stripe % 16 != 15) continue;
-        for (size_t half = 0; half < 2; half++) {
-            sums[half] = (sums[half] ^ sums[half] >> 47 ^ *(const u64x4 *)(secret + 128 + 32 * half)) * 0x9E3779B1;
-        }
-    }
-    memcpy(lanes, sums, sizeof(sums));
-}
-
-AVX2 static void xxh3_stripes_avx2(uint64_t *lanes, const uint8_t *input, size_t stripes, const uint8_t *secret) {
-    xxh3_stripes(lanes, input, stripes, secret);
-}
-
-void coronet_xxh3_stripes(int level, uint64_t lanes[8], const void *input, size_t stripes, const void *secret) {
-    (uses_avx2(level) ? xxh3_stripes_avx2 : xxh3_stripes)(lanes, input, stripes, secret);
-}
+uint64_t coronet_xxh3(const void *input, size_t count) { return XXH3_64bits(input, count); }

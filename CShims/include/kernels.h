@@ -52,5 +52,5 @@ struct coronet_run {
 /// The offset is -1 unless the runs cover exactly 16,384 registers; it may also be -1 if two long runs of zeros follow each other.
 struct coronet_run coronet_find_run(int level, const void *string, size_t count, int32_t index);
 
-/// Accumulates the first stripes of 64 bytes of an XXH3 input, and scrambles after every 16. The secret has 192 bytes.
-void coronet_xxh3_stripes(int level, uint64_t lanes[8], const void *input, size_t stripes, const void *secret);
+/// The 64-bit XXH3 hash of libxxhash, with seed 0 and the default secret.
+uint64_t coronet_xxh3(const void *input, size_t count);

@@ -97,17 +97,8 @@ import Testing
         }
     }
 
-    /// DIGEST's tests compare the best instruction set with Redis.
-    @Test func allAccumulateXXH3Alike() {
-        var dice = Dice(seed: 5)
-        let (input, secret) = (noise(40 * 64, &dice), noise(192, &dice))
-        let results = VectorKernels.all.map { kernels in
-            var lanes = [8 of UInt64](repeating: 1)
-            with(input) { input in
-                with(secret) { kernels.accumulateXXH3(stripes: 40, of: input, secret: $0, into: &lanes) }
-            }
-            return (0..<8).map { lanes[$0] }
-        }
-        #expect(Set(results).count == 1)
+    /// Streams store these hashes. DIGEST's tests compare other lengths with Redis.
+    @Test func xxh3IsTheStandardOne() {
+        #expect(with([]) { VectorKernels.xxh3($0) } == 0x2D06_8005_38D3_94C2)
     }
 }

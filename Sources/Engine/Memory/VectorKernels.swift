@@ -109,19 +109,8 @@ package struct VectorKernels: Sendable {
 
     // MARK: XXH3
 
-    /// Accumulates the input's first stripes of 64 bytes, and scrambles the lanes after every 16.
-    package func accumulateXXH3(
-        stripes: Int, of input: RawSpan, secret: RawSpan, into lanes: inout [8 of UInt64]
-    ) {
-        precondition(0...input.byteCount / 64 ~= stripes && secret.byteCount == 192, "the stripes are there")
-        var span = lanes.mutableSpan
-        unsafe span.withUnsafeMutableBufferPointer { lanes in
-            unsafe input.withUnsafeBytes { input in
-                unsafe secret.withUnsafeBytes {
-                    unsafe coronet_xxh3_stripes(
-                        level, lanes.baseAddress, input.baseAddress, stripes, $0.baseAddress)
-                }
-            }
-        }
+    /// The 64-bit hash with seed 0 and the default secret. libxxhash chooses the instructions.
+    package static func xxh3(_ input: RawSpan) -> UInt64 {
+        unsafe input.withUnsafeBytes { unsafe coronet_xxh3($0.baseAddress, $0.count) }
     }
 }

@@ -94,7 +94,7 @@ extension Streams {
                 pair.append(word: UInt64(2 * call.arguments[field].byteCount + half), length: 8)
                 pair.append(call.arguments[field])
                 pair.append(call.arguments[field + 1])
-                sums[half] &+= XXH3.hash(pair.bytes)
+                sums[half] &+= Kernels.xxh3(pair.bytes)
             }
         }
         pair.removeAll()

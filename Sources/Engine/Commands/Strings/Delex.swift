@@ -42,7 +42,7 @@ extension Strings {
         throws(CommandError)
     {
         guard let id = try shard.readString(call) else { return reply.null() }
-        let digits = XXH3.hexadecimal(shard.value(of: id))
+        let digits = hexadecimalDigest(of: shard.value(of: id))
         reply.bulk(digits.span.raw)
     }
 }
@@ -74,11 +74,20 @@ enum ValueComparison: Equatable, BitwiseCopyable {
         guard argument.byteCount == 16 else {
             throw .message("ERR must be exactly 16 hexadecimal characters")
         }
-        let digits = XXH3.hexadecimal(value)
+        let digits = hexadecimalDigest(of: value)
         for place in digits.indices {
             let byte = argument.byte(at: place)
             if (byte &- UInt8(ascii: "A") < 26 ? byte | 0x20 : byte) != digits[place] { return isNegated }
         }
         return !isNegated
+    }
+}
+
+/// A value's XXH3 hash as 16 digits in lower case, which DIGEST, IFDEQ and IFDNE use.
+private func hexadecimalDigest(of value: RawSpan) -> [16 of UInt8] {
+    let hash = Kernels.xxh3(value)
+    return [16 of UInt8] { place in
+        let digit = UInt8(hash >> UInt64(60 - 4 * place) & 15)
+        return digit + (digit < 10 ? UInt8(ascii: "0") : UInt8(ascii: "a") - 10)
     }
 }
