@@ -3,6 +3,7 @@ import Testing
 @testable import Reactor
 
 @Suite struct MailboxTests {
+    @available(*, deprecated)
     @Test func messagesArriveInOrderOncePublished() throws {
         let mailbox = Mailbox(capacity: 8)
         var producer = Mailbox.Producer(mailbox)
@@ -35,6 +36,7 @@ import Testing
         #expect(sent > 1000)
     }
 
+    @available(*, deprecated)
     @Test func aFullStreetTakesNoMoreUntilCellsAreReleased() throws {
         let mailbox = Mailbox(capacity: 4)
         var producer = Mailbox.Producer(mailbox)
@@ -67,6 +69,7 @@ import Testing
     }
 }
 
+@available(*, deprecated)
 func put(_ value: UInt64, _ producer: inout Mailbox.Producer) -> Bool {
     guard let cell = unsafe producer.reserve() else { return false }
     for word in 0..<8 {
@@ -75,6 +78,7 @@ func put(_ value: UInt64, _ producer: inout Mailbox.Producer) -> Bool {
     return true
 }
 
+@available(*, deprecated)
 func take(_ consumer: inout Mailbox.Consumer) -> UInt64? {
     guard let cell = unsafe consumer.next() else { return nil }
     let value = unsafe cell.load(as: UInt64.self)

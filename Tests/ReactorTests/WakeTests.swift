@@ -5,6 +5,7 @@ import Testing
 @testable import Reactor
 
 /// What two cores of a stress run share with their test.
+@available(*, deprecated)
 private final class Meeting: Sendable {
     let streets = [Mailbox(capacity: 64), Mailbox(capacity: 64)]
     let bells = [Doorbell(), Doorbell()]
@@ -41,6 +42,7 @@ private final class Race: Sendable {
 @Suite(EachBackend()) struct WakeTests {
     /// Two cores send each other tokens; a core with nothing to do sleeps without a deadline of its own. The two
     /// seconds it gives the ring are only there to turn a lost wake-up into a failure instead of a hang.
+    @available(*, deprecated)
     @Test(.enabled(if: TestTier.isLong), arguments: [1 as UInt64, 2, 3])
     func noWakeUpIsLost(seed: UInt64) throws {
         let meeting = Meeting()
@@ -61,6 +63,7 @@ private final class Race: Sendable {
     }
 
     /// Sends `messages` in bursts, each burst after the peer's answer to the last, and answers the peer's.
+    @available(*, deprecated)
     private static func core(
         _ me: Int, _ backend: IOBackend, _ meeting: Meeting, _ messages: UInt64, _ seed: UInt64
     ) {
@@ -115,6 +118,7 @@ private final class Race: Sendable {
 
     /// The four steps of `Doorbell` alone, on two processors at once, round after round: in no round may the
     /// consumer see no message and the producer see nobody asleep.
+    @available(*, deprecated)
     @Test(.enabled(if: TestTier.isLong)) func sleeperAndProducerNeverMissEachOther() throws {
         let rounds = 200_000
         let meeting = Meeting()

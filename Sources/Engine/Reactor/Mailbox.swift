@@ -12,6 +12,7 @@ import Synchronization
 /// At the bound `reserve` returns nil: the producer keeps its message and tries again next turn.
 ///
 /// This object is only the memory. Its two ends are values of their own, each made by the core that uses it.
+@available(*, deprecated, message: "Coronet does not use it: cores exchange mail through lock-free inboxes.")
 @safe
 public final class Mailbox: @unchecked Sendable {
     /// Bytes in a cell: one cache line.

@@ -2,6 +2,7 @@
 /// receiving takes it out. Unread values are given up when the receiving end goes.
 ///
 /// One value must fit a cell; an enum of references does.
+@available(*, deprecated, message: "Coronet does not use it: cores exchange mail through lock-free inboxes.")
 @safe
 public struct MessageSender<Message: Sendable>: ~Copyable {
     @usableFromInline var producer: Mailbox.Producer
@@ -27,6 +28,7 @@ public struct MessageSender<Message: Sendable>: ~Copyable {
 }
 
 /// See `MessageSender`.
+@available(*, deprecated, message: "Coronet does not use it: cores exchange mail through lock-free inboxes.")
 @safe
 public struct MessageReceiver<Message: Sendable>: ~Copyable {
     @usableFromInline var consumer: Mailbox.Consumer

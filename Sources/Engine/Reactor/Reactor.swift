@@ -1,9 +1,9 @@
 // Reactor: one ring on one thread.
 //
 // Everything that touches the kernel's network path lives here: submission, completions (pulled in batches, not
-// called back), receive buffers, sends, accepts, cancellation, wake-ups and mailboxes between cores, pinning; and files,
+// called back), receive buffers, sends, accepts, cancellation, wake-ups between cores, pinning; and files,
 // since they go through the same ring.
-// A ring belongs to the thread that made it; nothing here is shared except what says so (`Mailbox`, `Doorbell`).
+// A ring belongs to the thread that made it; nothing here is shared except what says so (`Doorbell`).
 //
 // Reading order:
 //   RingDriver            what a core sees of sockets, time and wake-ups; FileDriver in Files/: of files
@@ -12,5 +12,5 @@
 //   Epoll/                executes its submissions where io_uring is not available
 //   TurnPacing            for how many requests a busy core waits, by Coalescing
 //   Simulated/            the same for tests: clock, network, disk and wake-ups from a seed
-//   Mailbox, Doorbell     from core to core
+//   Doorbell              from core to core
 //   Listener, RemoteAddress, PinnedThread, Affinity, Cycles   what a core needs before its first turn, and beside it
