@@ -1,3 +1,4 @@
+import Configuration
 import Testing
 
 @testable import Monitoring
@@ -58,7 +59,7 @@ import Testing
     @Test func keyNamesAreShownAsText() {
         #expect(Snapshot.displayed(Array("größe\n\u{202E}".utf8)) == #"größe\x0a\xe2\x80\xae"#)
         #expect(Snapshot.displayed([97, 0xFF]) == #"a\xff"#)
-        #expect(JSON.text("<\"\\\n").encoded == #""\u003c\u0022\u005c\u000a""#)
+        #expect(JSON.text("<\"\\\n").encodedForBrowser == #""\u003c\"\\\u000a""#)
     }
 
     @Test(arguments: [

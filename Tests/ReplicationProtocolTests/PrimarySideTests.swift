@@ -7,7 +7,7 @@ struct PrimarySideTests {
         var roster = ReplicaRoster()
         for id: UInt64 in 1...2 {
             roster.add(
-                id, address: ServerAddress(host: "localhost", port: UInt16(id)), streamOffset: 0, now: 0)
+                id, address: NodeAddress(host: "localhost", port: UInt16(id)), streamOffset: 0, now: 0)
             roster.set(id, to: .online, now: 0)
         }
         return roster

@@ -112,7 +112,7 @@ struct ReplicaTests {
     @Test func aClusterReplicaConnectsOnlyToAConfirmedPrimary() {
         let core = TestCore(isCluster: true)
         #expect(core.command("REPLICAOF", "NO", "ONE") == "-ERR REPLICAOF not allowed in cluster mode.\r\n")
-        core.state.setPrimary(ServerAddress(host: "127.0.0.1", port: 7000), &core.links)
+        core.state.setPrimary(NodeAddress(host: "127.0.0.1", port: 7000), &core.links)
         core.turn(2)
         #expect(core.requestNames.last == "confirmPrimary")
         #expect(core.link == nil)

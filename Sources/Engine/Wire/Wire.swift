@@ -13,6 +13,7 @@
 //   Decimal            64-bit integers as text
 //   FloatText          floating-point numbers as text
 //   Slot               which of the 16384 hash slots a key belongs to
+//   Topology/          addresses, the replies that describe a cluster, and how to recognise that cluster again
 //   Glob               pattern matching of keys and channels
 //
 // All bytes seen here come from strangers. The rules: never trap on them, never set memory aside in proportion

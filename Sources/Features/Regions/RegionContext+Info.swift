@@ -13,7 +13,7 @@ extension RegionContext {
         ]
         for (index, link) in state.links.enumerated() {
             var parts =
-                "name=\(link.peer),address=\(link.address),state=\(link.state.rawValue),lag_ms=\(link.lagMillis),"
+                "name=\(link.peer),address=\(link.address.unbracketed),state=\(link.state.rawValue),lag_ms=\(link.lagMillis),"
             parts +=
                 "pending=\(link.pending),sent=\(link.sent),conflicts=\(link.conflicts),full_syncs=\(link.fullSyncs)"
             parts += ",up=\(link.state == .down || link.state == .stopped ? 0 : 1)"

@@ -3,6 +3,7 @@ import Configuration
 import Hooks
 import Reactor
 import Synchronization
+import Wire
 
 /// What the cores of a node in a region share. Requests read their own core's `RegionView` instead of `state`.
 package final class RegionContext: Sendable {
@@ -23,7 +24,7 @@ package final class RegionContext: Sendable {
     static let peersMax = 16
 
     let identity: RegionIdentity
-    let seeds: [String: [PeerAddress]]
+    let seeds: [String: [NodeAddress]]
     /// Holds the role once a promotion has changed it.
     let path: String
     let disk: any Disk
@@ -53,7 +54,7 @@ package final class RegionContext: Sendable {
     }
 
     private init(
-        _ region: RegionSettings, seeds: [String: [PeerAddress]], role: RegionRole, path: String,
+        _ region: RegionSettings, seeds: [String: [NodeAddress]], role: RegionRole, path: String,
         disk: any Disk
     ) {
         (self.seeds, self.path, self.disk) = (seeds, path, disk)
@@ -64,17 +65,17 @@ package final class RegionContext: Sendable {
         state = Mutex(State(role: role, isStarting: firstView.isStarting))
     }
 
-    private static func seeds(in region: RegionSettings) throws(Failure) -> [String: [PeerAddress]] {
+    private static func seeds(in region: RegionSettings) throws(Failure) -> [String: [NodeAddress]] {
         let words = region.peerWords
         guard words.count % 3 == 0 else {
             throw Failure(message: "region-peer takes a name, a host and a port")
         }
-        var seeds: [String: [PeerAddress]] = [:]
+        var seeds: [String: [NodeAddress]] = [:]
         for index in stride(from: 0, to: words.count, by: 3) {
             guard let port = UInt16(words[index + 2]), port > 0 else {
                 throw Failure(message: "region-peer \(words[index]): \(words[index + 2]) is not a port")
             }
-            seeds[words[index], default: []].append(PeerAddress(host: words[index + 1], port: port))
+            seeds[words[index], default: []].append(NodeAddress(host: words[index + 1], port: port))
         }
         for name in [region.name] + seeds.keys where !RegionRole.isName(name) {
             throw Failure(message: "region name '\(name)': use up to 64 letters, digits, '-', '_' and '.'")

@@ -7,7 +7,7 @@ public enum DirectiveDescription {
     /// The whole object, on many lines, without the last newline.
     public static var json: String {
         let switches = CommandLineOptions.Switch.allCases.map { one in
-            object([("name", quoted(one.rawValue)), ("help", quoted(one.help))])
+            JSON.members([("name", .text(one.rawValue)), ("help", .text(one.help))]).encoded
         }
         let directives = Directive.Group.allCases.flatMap { group in
             Directive.all.filter { $0.group == group }.map(describe)
@@ -17,20 +17,14 @@ public enum DirectiveDescription {
     }
 
     private static func describe(_ directive: Directive) -> String {
-        object([
-            ("name", quoted(directive.name)), ("alias", directive.alias.map(quoted) ?? "null"),
-            ("group", quoted(directive.group.rawValue)), ("help", quoted(directive.help)),
-            ("default", quoted(directive.shownDefault)), ("value", quoted(directive.valueWord)),
-            ("values", JSONText.list(directive.kind.words)), ("change", quoted(directive.change.word)),
-            ("standing", quoted(directive.standing.word)),
-            ("reason", directive.standing.reason.map(quoted) ?? "null"),
-        ])
-    }
-
-    private static func quoted(_ text: String) -> String { JSONText.quoted(text) }
-
-    private static func object(_ fields: [(String, String)]) -> String {
-        "{" + fields.map { "\(quoted($0.0)):\($0.1)" }.joined(separator: ",") + "}"
+        JSON.members([
+            ("name", .text(directive.name)), ("alias", directive.alias.map(JSON.text) ?? .null),
+            ("group", .text(directive.group.rawValue)), ("help", .text(directive.help)),
+            ("default", .text(directive.shownDefault)), ("value", .text(directive.valueWord)),
+            ("values", .texts(directive.kind.words)), ("change", .text(directive.change.word)),
+            ("standing", .text(directive.standing.word)),
+            ("reason", directive.standing.reason.map(JSON.text) ?? .null),
+        ]).encoded
     }
 }
 

@@ -1,3 +1,5 @@
+import Wire
+
 /// A node's replicas and what they have acknowledged.
 package struct ReplicaRoster: Sendable {
     /// Under the names that INFO uses.
@@ -10,7 +12,7 @@ package struct ReplicaRoster: Sendable {
     package struct Replica: Sendable {
         /// The client ID of its connection.
         package let id: UInt64
-        package let address: ServerAddress
+        package let address: NodeAddress
         package var stage = Stage.awaitingSnapshot
         /// Nil before its first acknowledgement.
         package var offset: Int64?
@@ -27,7 +29,7 @@ package struct ReplicaRoster: Sendable {
 
     package init() {}
 
-    package mutating func add(_ id: UInt64, address: ServerAddress, streamOffset: Int64, now: Int64) {
+    package mutating func add(_ id: UInt64, address: NodeAddress, streamOffset: Int64, now: Int64) {
         if replicas.isEmpty { (samples, sampledOffset) = ([], streamOffset) }
         replicas.append(Replica(id: id, address: address, acknowledgedAt: now))
     }

@@ -39,22 +39,6 @@ package struct ReplicationHistory: Equatable, Sendable {
     }
 }
 
-/// Where a node listens for clients.
-package struct ServerAddress: Equatable, Sendable, CustomStringConvertible {
-    package let host: String
-    package let port: UInt16
-
-    package init(host: String, port: UInt16) { (self.host, self.port) = (host, port) }
-
-    package var description: String { "\(host):\(port)" }
-
-    /// Whether a text can be a host name or an IP address. It then cannot break a line of INFO or redis.conf.
-    package static func isHost(_ text: String) -> Bool {
-        (1...255).contains(text.utf8.count)
-            && text.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || ".-_:%".contains($0)) }
-    }
-}
-
 /// Why replication cannot go on, or a request is refused.
 package struct ReplicationError: Error, Equatable {
     package let text: String

@@ -1,3 +1,5 @@
+import Wire
+
 /// What a replica says about itself with REPLCONF before it asks for the stream.
 package struct ReplicaOptions: Sendable {
     package private(set) var host: String?
@@ -28,7 +30,7 @@ package struct ReplicaOptions: Sendable {
             guard let number = UInt16(value) else { throw .notInteger }
             port = number
         case "ip-address":
-            guard ServerAddress.isHost(value) else {
+            guard NodeAddress.isHost(value) else {
                 throw ReplicationError("ERR REPLCONF ip-address is not a host name or address")
             }
             host = value
@@ -58,7 +60,7 @@ package struct ReplicaOptions: Sendable {
 
 /// FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]
 package struct FailoverRequest: Equatable, Sendable {
-    package private(set) var target: ServerAddress?
+    package private(set) var target: NodeAddress?
     package private(set) var isForced = false
     package private(set) var isAbort = false
     package private(set) var timeoutMillis: Int64?
@@ -79,7 +81,7 @@ package struct FailoverRequest: Equatable, Sendable {
             case "to" where target == nil && rest.count >= 2:
                 let host = rest.removeFirst()
                 guard let port = UInt16(rest.removeFirst()) else { throw .notInteger }
-                target = ServerAddress(host: host, port: port)
+                target = NodeAddress(host: host, port: port)
             default: throw ReplicationError("ERR syntax error")
             }
         }
@@ -99,7 +101,7 @@ package struct FailoverRequest: Equatable, Sendable {
     }
 
     /// A replica that may take over from a primary which has stopped at `offset`.
-    package func successor(in roster: ReplicaRoster, offset: Int64) -> ServerAddress? {
+    package func successor(in roster: ReplicaRoster, offset: Int64) -> NodeAddress? {
         roster.replicas.first {
             $0.offset ?? -1 >= offset && $0.address.port != 0 && $0.address == target ?? $0.address
         }?.address

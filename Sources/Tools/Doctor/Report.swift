@@ -35,11 +35,13 @@ public struct Report: Sendable {
     /// One JSON object on one line: `{"ok":true,"findings":[{"check":...,"state":...,"found":...,"why":...,"remedy":...}]}`.
     public var json: String {
         let list = findings.map { finding in
-            let remedy = finding.remedy.map(JSONText.quoted) ?? "null"
-            return #"{"check":\#(JSONText.quoted(finding.name)),"state":"\#(finding.state.rawValue)","#
-                + #""found":\#(JSONText.quoted(finding.found)),"why":\#(JSONText.quoted(finding.why)),"remedy":\#(remedy)}"#
+            JSON.members([
+                ("check", .text(finding.name)), ("state", .text(finding.state.rawValue)),
+                ("found", .text(finding.found)), ("why", .text(finding.why)),
+                ("remedy", finding.remedy.map(JSON.text) ?? .null),
+            ])
         }
-        return #"{"ok":\#(exitCode == 0),"findings":[\#(list.joined(separator: ","))]}"#
+        return JSON.members([("ok", .flag(exitCode == 0)), ("findings", .array(list))]).encoded
     }
 
     private func pad(_ text: String, _ width: Int) -> String {

@@ -13,6 +13,7 @@
 //   Cache/      The primaries of a node or cluster, and the markers that show what they have applied
 //   Program/    A session, the main thread and the metrics
 import ClusterAdmin
+import Wire
 
 package struct FollowOptions: Sendable {
     /// A libpq connection string or URL.

@@ -6,6 +6,7 @@ import Etcd
 import Reactor
 import Synchronization
 import TLS
+import Wire
 
 package struct ProxyOptions: Sendable {
     /// 0: only `tlsPort`.

@@ -31,7 +31,7 @@ final class Router {
     var commandCount = 0
     var memory: MemoryUse
     /// At most one per replica.
-    var replicaHealth: [Endpoint: ReplicaHealth] = [:]
+    var replicaHealth: [NodeAddress: ReplicaHealth] = [:]
     /// Nil without `--hot-keys`.
     let hotCopies: HotCopies?
     /// Nil without `--miss-after-ms`.

@@ -1,5 +1,6 @@
 import ArgumentParser
 import ClusterAdmin
+import Wire
 
 /// What the commands that change a cluster have in common: show the plan, ask, apply.
 struct ClusterPlanOptions: ParsableArguments {

@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClusterAdmin
 import Service
+import Wire
 
 /// `coronet cluster`: the administration commands.
 struct ClusterCommand: ParsableCommand {

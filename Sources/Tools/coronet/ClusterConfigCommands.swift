@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClusterAdmin
 import Configuration
+import Wire
 
 struct ClusterConfigCommand: ParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClusterAdmin
 import Glibc
+import Wire
 
 struct ClusterRestartCommand: ParsableCommand {
     static let configuration = CommandConfiguration(

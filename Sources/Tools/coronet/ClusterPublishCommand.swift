@@ -2,6 +2,7 @@ import ArgumentParser
 import ClusterAdmin
 import Etcd
 import Service
+import Wire
 
 struct ClusterPublishCommand: ParsableCommand {
     static let configuration = CommandConfiguration(

@@ -3,6 +3,7 @@ import ClusterAdmin
 import Configuration
 import FollowPostgres
 import Service
+import Wire
 
 /// `coronet follow-postgres`.
 struct FollowPostgresCommand: ParsableCommand {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import ClusterAdmin
+import Wire
 
 /// `coronet keys`.
 struct KeysCommand: ParsableCommand {

@@ -4,6 +4,7 @@ import Configuration
 import Etcd
 import Proxy
 import Service
+import Wire
 
 /// `coronet proxy`.
 struct ProxyCommand: ParsableCommand {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import ClusterAdmin
+import Wire
 
 struct RegionCommand: ParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,5 +1,6 @@
 import ArgumentParser
 import ClusterAdmin
+import Wire
 
 /// `coronet top`.
 struct TopCommand: ParsableCommand {

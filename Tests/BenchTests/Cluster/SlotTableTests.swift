@@ -5,7 +5,9 @@ import Wire
 
 @Suite struct SlotTableTests {
     private func table(_ text: String, asked: String = "10.0.0.9") throws -> SlotTable? {
-        SlotTable(try Reply(Array(text.utf8).span.raw), asked: asked)
+        ClusterSlots(try Reply(Array(text.utf8).span.raw), asked: asked).flatMap {
+            $0.ranges.isEmpty ? nil : SlotTable($0)
+        }
     }
 
     private func range(_ first: Int, _ last: Int, _ host: String, _ port: Int) -> String {
@@ -48,7 +50,7 @@ import Wire
     func repliesThatAreNone(text: String) throws { #expect(try table(text) == nil) }
 
     @Test func whereAskPoints() {
-        func endpoint(_ text: String) -> SlotTable.Endpoint? { .init(redirection: text, by: "10.0.0.9") }
+        func endpoint(_ text: String) -> NodeAddress? { .init(redirection: text, by: "10.0.0.9") }
         #expect(endpoint("ASK 3999 127.0.0.1:6381") == .init(host: "127.0.0.1", port: 6381))
         #expect(endpoint("ASK 3999 ::1:6381") == .init(host: "::1", port: 6381))
         #expect(endpoint("ASK 3999 :6381") == .init(host: "10.0.0.9", port: 6381))

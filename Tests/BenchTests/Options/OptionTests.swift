@@ -116,7 +116,7 @@ import Testing
     @Test func aPasswordIsNotReported() {
         var options = BenchOptions()
         options.password = "secret"
-        #expect(!options.fields.contains { $0.1 == .text("secret") })
-        #expect(options.fields.contains { $0.0 == "password" && $0.1 == .text("(given)") })
+        #expect(!options.fields.contains { $0.1.encoded.contains("secret") })
+        #expect(options.fields.contains { $0.0 == "password" && $0.1.encoded == #""(given)""# })
     }
 }

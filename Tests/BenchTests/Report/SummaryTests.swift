@@ -1,3 +1,4 @@
+import Configuration
 import Testing
 
 @testable import Bench
@@ -48,21 +49,11 @@ import Testing
     }
 
     @Test func textIsQuoted() {
-        var json = JSONText()
-        json.object { json in
-            json.key("a\"\\\n")
-            json.string("\u{1}é")
-            json.key("n")
-            json.number(.infinity)
-            json.key("l")
-            json.array { json in
-                json.integer(1)
-                json.boolean(true)
-                json.object { _ in }
-                json.null()
-            }
-        }
-        #expect(json.text == #"{"a\"\\\u000a":"\u0001é","n":null,"l":[1,true,{},null]}"#)
+        let json = JSON.members([
+            ("a\"\\\n", .text("\u{1}é")), ("n", .rounded(.infinity)),
+            ("l", .array([.integer(1), .flag(true), .members([]), .null])),
+        ])
+        #expect(json.encoded == #"{"a\"\\\u000a":"\u0001é","n":null,"l":[1,true,{},null]}"#)
     }
 
     @Test(arguments: [

@@ -10,6 +10,8 @@ package struct HelloCommand {
         case shared
         /// A proxy does the waiting under `stampede-prefix` itself.
         case stampede
+        /// The greeting names the node, so that a client can tell whether an address still belongs to its cluster.
+        case nodeID
         /// The command ends with this reply.
         case invalid(reply: [UInt8])
     }
@@ -64,6 +66,9 @@ package struct HelloCommand {
             } else if option.spells("stampede") {
                 options.append(.stampede)
                 index += 1
+            } else if option.spells("nodeid") {
+                options.append(.nodeID)
+                index += 1
             } else {
                 error.error("ERR Syntax error in HELLO option '", quoting: option, "'")
                 return false
@@ -74,10 +79,10 @@ package struct HelloCommand {
 
     package static func greet(
         client id: UInt64, isCluster: Bool, isReplica: Bool, zone: String = "",
-        stampedePrefixes: [String] = [], reply: inout ReplyWriter
+        stampedePrefixes: [String] = [], nodeID: String? = nil, reply: inout ReplyWriter
     ) {
         let version = reply.version
-        reply.map(7 + (zone.isEmpty ? 0 : 1) + (stampedePrefixes.isEmpty ? 0 : 1))
+        reply.map(7 + (zone.isEmpty ? 0 : 1) + (stampedePrefixes.isEmpty ? 0 : 1) + (nodeID == nil ? 0 : 1))
         reply.bulk("server" as StaticString)
         reply.bulk(Compatibility.server)
         reply.bulk("version" as StaticString)
@@ -95,6 +100,10 @@ package struct HelloCommand {
         if !stampedePrefixes.isEmpty {
             reply.bulk("stampede_prefixes" as StaticString)
             reply.bulk(stampedePrefixes.joined(separator: " "))
+        }
+        if let nodeID {
+            reply.bulk("node_id" as StaticString)
+            reply.bulk(nodeID)
         }
         guard !zone.isEmpty else { return }
         reply.bulk("availability_zone" as StaticString)

@@ -1,21 +1,5 @@
 import Wire
 
-struct PeerAddress: Hashable, Comparable, Sendable, CustomStringConvertible {
-    var host: String
-    var port: UInt16
-
-    init(host: String, port: UInt16) {
-        self.host = host
-        self.port = port
-    }
-
-    var description: String { "\(host):\(port)" }
-
-    static func < (left: PeerAddress, right: PeerAddress) -> Bool {
-        (left.host, left.port) < (right.host, right.port)
-    }
-}
-
 struct RegionKey: Hashable, Sendable {
     var database: Int
     var name: [UInt8]
@@ -36,7 +20,7 @@ struct RegionKey: Hashable, Sendable {
 final class RegionChannel {
     /// What a reply will be the answer to.
     enum Request {
-        case setup, hello, slots, databases, scan
+        case setup, nodeID, hello, slots, databases, scan
         /// A DEL whose outcome does not matter.
         case cleanup
         case invalidation
@@ -53,11 +37,13 @@ final class RegionChannel {
     /// A peer that owes a reply for so long is given up. A large write gets another second per megabyte.
     static let silenceMillisMax: Int64 = 10_000
 
-    let address: PeerAddress
+    let address: NodeAddress
     var output = ReplyWriter()
     var isClosed = false
     var heardAt: Int64
     var nextHello: Int64 = 0
+    /// The node is not known to belong to another cluster than the peer's, so it may be greeted.
+    var isIdentified = true
     var isWelcome = false
     private(set) var writeCount = 0
     private(set) var writeBytes = 0
@@ -68,7 +54,7 @@ final class RegionChannel {
     private var requests: [Request] = []
     private var answered = 0
 
-    init(to address: PeerAddress, login: [String], now: Int64) {
+    init(to address: NodeAddress, login: [String], now: Int64) {
         self.address = address
         heardAt = now
         if !login.isEmpty { send(login, as: .setup) }

@@ -1,3 +1,5 @@
+import Wire
+
 /// What INFO says of a link.
 struct RegionLinkStatus: Equatable, Sendable {
     enum State: String, Sendable {
@@ -12,7 +14,7 @@ struct RegionLinkStatus: Equatable, Sendable {
     }
 
     var peer: String
-    var address: PeerAddress
+    var address: NodeAddress
     var state: State
     var lagMillis: Int64
     /// Keys and writes that the peer has not acknowledged.

@@ -38,8 +38,9 @@ final class RegionLink {
     /// Whether the first attempt to reach the peer has ended, in either way.
     private(set) var hasTried = false
 
-    let seeds: [PeerAddress]
-    private var learned: [PeerAddress] = []
+    let seeds: [NodeAddress]
+    private var peerCluster: KnownCluster
+    private var learned: [NodeAddress] = []
     private var attempts = 0
     private(set) var control: RegionChannel?
     private var controlRetryAt: Int64 = 0
@@ -47,7 +48,7 @@ final class RegionLink {
     private(set) var isRefused = false
     private(set) var heardAt: Int64?
     private var isLost = false
-    private(set) var peerSlots: [PeerAddress: SlotSet] = [:]
+    private(set) var peerSlots: [NodeAddress: SlotSet] = [:]
     private var mapDueAt: Int64 = 0
     private var sentSlots = SlotSet.empty
     private(set) var targets: [RegionTarget] = []
@@ -61,10 +62,11 @@ final class RegionLink {
     var writesSent = 0
     private(set) var pastFullSyncs = 0
 
-    init(peer: String, seeds: [PeerAddress], identity: RegionIdentity, node: String, context: Context) {
+    init(peer: String, seeds: [NodeAddress], identity: RegionIdentity, node: String, context: Context) {
         precondition(!seeds.isEmpty, "a peer has an address")
         self.peer = peer
         self.seeds = seeds
+        peerCluster = KnownCluster(seeds: seeds)
         self.identity = identity
         mergedPrefixes = MergedPrefixes(identity.prefixes)
         self.node = node
@@ -135,12 +137,13 @@ final class RegionLink {
             return acknowledged(key, since: since, kind, reply, by: target)
         }
         if case .cleanup = request { return }
+        if case .nodeID = request { return identify(channel, by: reply) }
         if case .invalidation = request, let target = target(of: channel) {
             return invalidationAnswered(failure: reply.failure, by: target, on: channel)
         }
         if let failure = reply.failure { return refused(channel, request, failure) }
         switch request {
-        case .setup, .write, .cleanup, .invalidation: break
+        case .setup, .nodeID, .write, .cleanup, .invalidation: break
         case .hello:
             guard let welcome = RegionWelcome(reply) else {
                 return failed(channel, reason: "malformed greeting")
@@ -171,13 +174,33 @@ final class RegionLink {
         targets.first { $0.channel === channel }
     }
 
-    private func open(_ address: PeerAddress) -> RegionChannel {
-        opened.append(RegionChannel(to: address, login: context.login, now: context.now))
-        return opened[opened.count - 1]
+    private func open(_ address: NodeAddress) -> RegionChannel {
+        let channel = RegionChannel(to: address, login: context.login, now: context.now)
+        if peerCluster.isKnown {
+            channel.isIdentified = false
+            channel.send(KnownCluster.question(version: .v2), as: .nodeID)
+        }
+        opened.append(channel)
+        return channel
+    }
+
+    /// Another cluster may have a region of the same name, which must get neither this one's role nor its writes.
+    private func identify(_ channel: RegionChannel, by greeting: Reply) {
+        if !peerCluster.isStranger(greeting: greeting) {
+            channel.isIdentified = true
+        } else if channel === control, KnownCluster.nodeID(in: greeting) != "" {
+            // It may have joined lately, or the cluster may have been rebuilt.
+            return channel.send(["CLUSTER", "SLOTS"], as: .slots)
+        } else if channel === control, peerCluster.accepts(["standalone"], from: channel.address) {
+            peerCluster.adopt([])
+            channel.isIdentified = true
+        } else {
+            return failed(channel, reason: KnownCluster.refusal)
+        }
     }
 
     private func greet(_ channel: RegionChannel, lagMillis: Int64?, slots: SlotSet = .empty) {
-        guard context.now >= channel.nextHello else { return }
+        guard channel.isIdentified, context.now >= channel.nextHello else { return }
         let hello = RegionHello(
             from: identity.name, to: peer, role: context.role, clockMillis: context.clockMillis,
             prefixes: identity.prefixes.joined(separator: " "), node: node, lagMillis: lagMillis,
@@ -221,29 +244,26 @@ final class RegionLink {
     }
 
     private func takeMap(_ reply: Reply, from channel: RegionChannel) {
-        func address(_ node: Reply) -> PeerAddress? {
-            guard let fields = node.items, fields.count >= 2,
-                let port = fields[1].number.flatMap({ UInt16(exactly: $0) })
-            else { return nil }
-            let host = fields[0].string ?? ""
-            return PeerAddress(host: host.isEmpty ? channel.address.host : host, port: port)
+        guard let listing = ClusterSlots(reply, asked: channel.address.host) else {
+            return failed(channel, reason: "malformed slot map")
         }
-        var (map, nodes, covered): ([PeerAddress: SlotSet], Set<PeerAddress>, SlotSet) = ([:], [], .empty)
-        for range in reply.items ?? [.null] {
-            guard let fields = range.items, fields.count >= 3, let first = fields[0].number,
-                let last = fields[1].number,
-                0 <= first, first <= last, last < Slot.count, covered.insert(first...last) == nil,
-                let primary = address(fields[2])
-            else { return failed(channel, reason: "malformed slot map") }
-            _ = map[primary, default: .empty].insert(first...last)
-            nodes.formUnion(fields[2...].prefix(16).compactMap(address))
+        // A node without slots names no IDs, which must not make the link forget its cluster.
+        guard
+            listing.nodeIDs.isEmpty
+                ? channel.isIdentified : peerCluster.accepts(listing.nodeIDs, from: channel.address)
+        else { return failed(channel, reason: KnownCluster.refusal) }
+        channel.isIdentified = true
+        var (map, nodes): ([NodeAddress: SlotSet], Set<NodeAddress>) = ([:], [])
+        for range in listing.ranges {
+            _ = map[range.primary, default: .empty].insert(range.slots)
+            nodes.formUnion([range.primary] + range.replicas.prefix(15))
         }
-        if covered != .all { mapDueAt = 0 }
+        if !listing.isComplete { mapDueAt = 0 }
         learned = nodes.subtracting(seeds).sorted()
         setMap(map)
     }
 
-    private func setMap(_ map: [PeerAddress: SlotSet]) {
+    private func setMap(_ map: [NodeAddress: SlotSet]) {
         guard map != peerSlots else { return }
         isPeerDoubtful = isPeerDoubtful || !peerSlots.isEmpty
         peerSlots = map

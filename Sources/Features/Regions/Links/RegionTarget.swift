@@ -1,6 +1,7 @@
 import ClusterProtocol
 import Commands
 import Keyspace
+import Wire
 
 /// A request to the node to put the current state of keys into the journal, addressed to one target.
 struct RegionExport: Sendable {
@@ -44,7 +45,7 @@ final class RegionTarget {
     }
 
     let id: Int
-    let address: PeerAddress
+    let address: NodeAddress
     /// This node's slots that the peer serves.
     private(set) var slots = SlotSet.empty
     var channel: RegionChannel?
@@ -73,7 +74,7 @@ final class RegionTarget {
     private var exporting: (keys: [RegionKey], scans: Bool)?
     private(set) var fullSyncs = 0
 
-    init(id: Int, address: PeerAddress) {
+    init(id: Int, address: NodeAddress) {
         self.id = id
         self.address = address
     }

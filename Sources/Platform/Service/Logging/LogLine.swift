@@ -48,19 +48,14 @@ package struct LogLine {
     }
 
     private func appendJSON(to bytes: inout [UInt8]) {
-        bytes += "{\"time\":\"".utf8
-        LogLine.appendTime(millis, to: &bytes)
-        bytes += "\",\"level\":\"\(LogLine.name(of: level))\"".utf8
-        if let core = metadata["core"].flatMap({ Int("\($0)") }) { bytes += ",\"core\":\(core)".utf8 }
-        bytes += ",\"message\":".utf8
-        JSONText.append(message, to: &bytes)
-        for (key, value) in rest {
-            bytes.append(UInt8(ascii: ","))
-            JSONText.append(key, to: &bytes)
-            bytes.append(UInt8(ascii: ":"))
-            JSONText.append("\(value)", to: &bytes)
-        }
-        bytes.append(UInt8(ascii: "}"))
+        var time: [UInt8] = []
+        LogLine.appendTime(millis, to: &time)
+        var members: [(String, JSON)] = [
+            ("time", .text(String(decoding: time, as: UTF8.self))), ("level", .text(LogLine.name(of: level))),
+        ]
+        if let core = metadata["core"].flatMap({ Int("\($0)") }) { members.append(("core", .integer(core))) }
+        members.append(("message", .text(message)))
+        JSON.members(members + rest.map { ($0.key, .text("\($0.value)")) }).append(to: &bytes)
     }
 
     private func appendLogfmt(to bytes: inout [UInt8]) {
@@ -70,7 +65,7 @@ package struct LogLine {
         if let core = metadata["core"] { bytes += " core=\(core)".utf8 }
         for (key, value) in [(key: "message", value: Logger.MetadataValue.string(message))] + rest {
             bytes += " \(key)=".utf8
-            JSONText.append("\(value)", to: &bytes)
+            JSON.text("\(value)").append(to: &bytes)
         }
     }
 
@@ -82,7 +77,7 @@ package struct LogLine {
     private static func appendOneLine(_ text: String, to bytes: inout [UInt8]) {
         for byte in text.utf8 {
             if byte < 32 || byte == 127 {
-                JSONText.appendEscape(byte, prefix: "\\x", to: &bytes)
+                JSON.appendEscape(byte, prefix: "\\x", to: &bytes)
             } else {
                 bytes.append(byte)
             }

@@ -28,7 +28,7 @@ extension GeneratorState {
         requeueAll()
     }
 
-    private mutating func indexOf(_ endpoint: SlotTable.Endpoint, _ address: RemoteAddress) -> UInt16 {
+    private mutating func indexOf(_ endpoint: NodeAddress, _ address: RemoteAddress) -> UInt16 {
         if let known = endpoints.firstIndex(of: endpoint) { return UInt16(known) }
         let index = endpoints.count
         endpoints.append(endpoint)

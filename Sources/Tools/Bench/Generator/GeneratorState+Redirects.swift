@@ -1,4 +1,5 @@
 import Reactor
+import Wire
 
 // Requests that the server they went to does not answer but sends elsewhere.
 //
@@ -19,7 +20,7 @@ extension GeneratorState {
             board.wantsMap.store(true, ordering: .releasing)
             retries.append(Redirect(request: request))
         } else if text.hasPrefix("ASK ") {
-            guard let asked = SlotTable.Endpoint(redirection: text, by: endpoints[endpoint].host) else {
+            guard let asked = NodeAddress(redirection: text, by: endpoints[endpoint].host) else {
                 return false
             }
             tally.asked += 1
@@ -30,7 +31,7 @@ extension GeneratorState {
         return true
     }
 
-    private mutating func ask(_ request: Pending, _ asked: SlotTable.Endpoint) {
+    private mutating func ask(_ request: Pending, _ asked: NodeAddress) {
         guard let endpoint = endpoints.firstIndex(of: asked) else {
             board.asked.withLock { _ = $0.insert(asked) }
             board.wantsMap.store(true, ordering: .releasing)
@@ -71,5 +72,5 @@ extension GeneratorState {
 struct Redirect {
     var request: Pending
     /// Where ASK sent it.
-    var asked: SlotTable.Endpoint?
+    var asked: NodeAddress?
 }

@@ -39,7 +39,7 @@ struct GeneratorState: ~Copyable {
     var greetList: [Int] = []
 
     // MARK: endpoints
-    var endpoints: [SlotTable.Endpoint] = []
+    var endpoints: [NodeAddress] = []
     var addresses: [RemoteAddress] = []
     /// Whether it serves any slot.
     var isServing: [Bool] = []

@@ -1,4 +1,5 @@
 import Reactor
+import TLS
 
 /// What is spoken with the server.
 public enum BenchProtocol: String, Sendable, CaseIterable {
@@ -27,7 +28,7 @@ public struct BenchOptions: Sendable {
     /// The ACL user; nil for the default user.
     package var user: String?
     /// Encrypts the connections.
-    package var security: (any ChannelSource)?
+    package var security: TLSSource?
     /// One generator core on each; empty for one that is not pinned.
     public var cpus: [Int] = []
 

@@ -32,8 +32,8 @@ public enum BenchProgram {
     static func measure(_ options: BenchOptions) throws(OptionError) -> Summary {
         let cores = options.coreCount
         // Contradictions are found here, before anything starts.
-        let plan = try Plan(options, core: 0, of: cores)
-        let source = MapSource(options, greeting: plan.greeting, greetings: plan.greetingCount)
+        _ = try Plan(options, core: 0, of: cores)
+        var source = MapSource(options)
         let board = RunBoard(try source.first(), cores: cores)
         try checkCPUs(options)
         let run = UInt32(truncatingIfNeeded: SystemClock.wallNanos)

@@ -1,5 +1,6 @@
 import Reactor
 import Synchronization
+import Wire
 
 /// What generator cores and the main thread tell each other while a run goes on.
 final class RunBoard: Sendable {
@@ -18,7 +19,7 @@ final class RunBoard: Sendable {
     /// A core has been sent elsewhere: the map is old, or lacks an endpoint.
     let wantsMap = Atomic<Bool>(false)
     /// Endpoints that ASK has named, whether they serve slots or not: every map from then on has them.
-    let asked = Mutex<Set<SlotTable.Endpoint>>([])
+    let asked = Mutex<Set<NodeAddress>>([])
     let map: Mutex<Map>
     let cores: [CoreBoard]
 

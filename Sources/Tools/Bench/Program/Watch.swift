@@ -7,7 +7,7 @@ import Synchronization
 struct Watch {
     private let board: RunBoard
     private let options: BenchOptions
-    private let source: MapSource
+    private var source: MapSource
     private let showsProgress: Bool
     private var answeredBefore: UInt64 = 0
     private var shownAt: UInt64
@@ -54,7 +54,7 @@ struct Watch {
         board.startAt.store(SystemClock.monotonic.nanoseconds + 5_000_000, ordering: .releasing)
     }
 
-    private func renewMap() {
+    private mutating func renewMap() {
         let known = board.map.withLock { $0 }
         let asked = board.asked.withLock { $0 }
         guard let map = source.again(knowing: known, asked: asked), map.table != known.table else { return }

@@ -1,124 +1,74 @@
+import Configuration
 import Histogram
 
 extension Summary {
     /// The result as JSON, version 1. Times are in the unit that their name says.
     public var json: String {
-        var json = JSONText()
-        json.object { json in
-            json.key("version")
-            json.integer(1)
-            json.key("config")
-            writeConfig(&json)
-            writeTotals(&json)
-            json.key("latencyMicros")
-            write(LatencyFigures(latency), &json)
-            json.key("percentiles")
-            writePercentiles(&json)
-            if options.rate != nil {
-                // How late requests left: beyond some µs the generator, not the server, was the limit.
-                json.key("sendDelayMicros")
-                write(LatencyFigures(tally.lateness), &json)
-            }
-            json.key("commands")
-            json.object { json in
-                for command in tally.commands {
-                    json.key(command.name)
-                    json.object { json in
-                        json.key("operations")
-                        json.integer(command.latency.totalCount)
-                        json.key("keys")
-                        json.integer(command.keys)
-                        json.key("latencyMicros")
-                        write(LatencyFigures(command.latency), &json)
-                    }
-                }
-            }
+        var members: [(String, JSON)] = [("version", .integer(1)), ("config", .members(options.fields))]
+        members += totals
+        members += [("latencyMicros", LatencyFigures(latency).json), ("percentiles", percentileCurve)]
+        // How late requests left: beyond some µs the generator, not the server, was the limit.
+        if options.rate != nil { members.append(("sendDelayMicros", LatencyFigures(tally.lateness).json)) }
+        let commands = tally.commands.map { command in
+            let figures = JSON.members([
+                ("operations", .integer(command.latency.totalCount)), ("keys", .integer(command.keys)),
+                ("latencyMicros", LatencyFigures(command.latency).json),
+            ])
+            return (command.name, figures)
         }
-        return json.text + "\n"
+        return JSON.members(members + [("commands", .members(commands))]).encoded + "\n"
     }
 
-    private func writeTotals(_ json: inout JSONText) {
-        json.key("elapsedSeconds")
-        json.number(elapsedSeconds, digits: 6)
-        json.key("operations")
-        json.integer(operations)
-        json.key("operationsPerSecond")
-        json.number(operationsPerSecond)
-        json.key("keysPerSecond")
-        json.number(keysPerSecond)
-        json.key("offeredPerSecond")
-        if let rate = options.rate { json.number(rate) } else { json.null() }
-        json.key("errors")
-        json.integer(tally.errors)
-        json.key("errorSamples")
-        json.array { json in
-            for (text, count) in tally.errorSamples.sorted(by: { ($1.value, $0.key) < ($0.value, $1.key) }) {
-                json.string(count == 1 ? text : "\(text) (\(count) times)")
-            }
-        }
-        json.key("wrongAnswers")
-        json.integer(tally.wrongAnswers)
-        json.key("wrongSamples")
-        json.array { json in for text in tally.wrongSamples { json.string(text) } }
+    private var totals: [(String, JSON)] {
+        let errors = tally.errorSamples.sorted { ($1.value, $0.key) < ($0.value, $1.key) }
         let counts: [(String, UInt64)] = [
             ("hits", tally.hits), ("misses", tally.misses), ("moved", tally.moved), ("asked", tally.asked),
             ("unsent", tally.unsent), ("connectionsFailed", tally.connectionsFailed),
-            ("bytesSent", tally.bytesSent),
-            ("bytesReceived", tally.bytesReceived),
+            ("bytesSent", tally.bytesSent), ("bytesReceived", tally.bytesReceived),
         ]
-        for (name, count) in counts {
-            json.key(name)
-            json.integer(count)
-        }
-        json.key("cpuSeconds")
-        json.object { json in
-            json.key("user")
-            json.number(tally.userSeconds, digits: 6)
-            json.key("system")
-            json.number(tally.systemSeconds, digits: 6)
-        }
-    }
-
-    private func write(_ figures: LatencyFigures, _ json: inout JSONText) {
-        let fields: [(String, Double)] = [
-            ("min", figures.min), ("mean", figures.mean), ("p50", figures.p50), ("p90", figures.p90),
-            ("p99", figures.p99), ("p99.9", figures.p999), ("max", figures.max),
+        var members: [(String, JSON)] = [
+            ("elapsedSeconds", .rounded(elapsedSeconds, digits: 6)), ("operations", .integer(operations)),
+            ("operationsPerSecond", .rounded(operationsPerSecond)),
+            ("keysPerSecond", .rounded(keysPerSecond)),
+            ("offeredPerSecond", options.rate.map { .rounded($0) } ?? .null),
+            ("errors", .integer(tally.errors)),
+            ("errorSamples", .texts(errors.map { $1 == 1 ? $0 : "\($0) (\($1) times)" })),
+            ("wrongAnswers", .integer(tally.wrongAnswers)), ("wrongSamples", .texts(tally.wrongSamples)),
         ]
-        json.object { json in
-            for (name, value) in fields {
-                json.key(name)
-                json.number(value)
-            }
-        }
+        members += counts.map { ($0, .integer($1)) }
+        let seconds: [(String, JSON)] = [
+            ("user", .rounded(tally.userSeconds, digits: 6)),
+            ("system", .rounded(tally.systemSeconds, digits: 6)),
+        ]
+        return members + [("cpuSeconds", .members(seconds))]
     }
 
     /// [percent, µs], denser towards 100: what a percentile curve needs.
-    private func writePercentiles(_ json: inout JSONText) {
-        json.array { json in
-            guard latency.totalCount > 0 else { return }
-            for step in latency.percentiles(ticksPerHalfDistance: 5) {
-                json.array { json in
-                    json.number(step.percentileLevelIteratedTo, digits: 6)
-                    json.number(Double(min(step.value, latency.max)) / 1000)
-                }
-            }
-        }
+    private var percentileCurve: JSON {
+        guard latency.totalCount > 0 else { return .array([]) }
+        return .array(
+            latency.percentiles(ticksPerHalfDistance: 5).map { step in
+                .array([
+                    .rounded(step.percentileLevelIteratedTo, digits: 6),
+                    .rounded(Double(min(step.value, latency.max)) / 1000),
+                ])
+            })
     }
+}
 
-    /// Every option, by its name on the command line.
-    private func writeConfig(_ json: inout JSONText) {
-        json.object { json in
-            for (name, value) in options.fields {
-                json.key(name)
-                switch value {
-                case .text(let text): json.string(text)
-                case .integer(let number): json.integer(number)
-                case .number(let number): json.number(number, digits: 6)
-                case .flag(let flag): json.boolean(flag)
-                case .list(let texts): json.array { json in for text in texts { json.string(text) } }
-                case .none: json.null()
-                }
-            }
-        }
+extension LatencyFigures {
+    fileprivate var json: JSON {
+        let fields = [
+            ("min", min), ("mean", mean), ("p50", p50), ("p90", p90), ("p99", p99), ("p99.9", p999),
+            ("max", max),
+        ]
+        return .members(fields.map { ($0, .rounded($1)) })
+    }
+}
+
+extension JSON {
+    /// A number with exactly `digits` behind the point. What is no number is null.
+    static func rounded(_ value: Double, digits: Int = 3) -> JSON {
+        value.isFinite ? .numeral(fixed(value, digits: digits)) : .null
     }
 }

@@ -2,6 +2,7 @@ import Backup
 import Glibc
 import Reactor
 import Service
+import Wire
 
 /// `coronet cluster backup`: downloads a snapshot of each shard, one after the other.
 ///
@@ -32,7 +33,7 @@ package final class ClusterBackup {
 
     package func write(to path: String) throws {
         // A wrong address or password is reported at once, and leaves no directory.
-        _ = try client.state(of: known[0])
+        client.expect(try client.state(of: known[0]).view, seed: known[0])
         // The files hold all the data.
         umask(0o077)
         let directory = try BackupDirectory(creating: path)

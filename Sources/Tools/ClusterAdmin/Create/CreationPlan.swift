@@ -1,3 +1,5 @@
+import Wire
+
 /// The roles and slots of a new cluster. Pure: the same nodes in the same order give the same plan.
 struct CreationPlan {
     struct Group {

@@ -1,5 +1,6 @@
 import Configuration
 import Service
+import Wire
 
 /// `coronet keys`: what a node or a cluster holds, by prefix.
 package struct KeyReport {

@@ -32,6 +32,7 @@ struct KeySampler {
         }
         guard info.isClustered else { return [node] }
         let view = try client.view(from: node)
+        client.expect(view, seed: node)
         return view.members.filter { $0.primaryID == nil && $0.slotCount > 0 }
             .map { $0.id == view.myself.id ? node : $0.address }.sorted()
     }

@@ -1,5 +1,6 @@
 import Reactor
 import Service
+import Wire
 
 /// Follows the slots of a node that has ended until another node owns them. Pure.
 struct FailoverWatch {

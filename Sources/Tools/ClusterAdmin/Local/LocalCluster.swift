@@ -2,6 +2,7 @@ import Configuration
 import Glibc
 import Reactor
 import Service
+import Wire
 
 /// `coronet cluster local`: runs a cluster of child processes on loopback until it is told to stop.
 ///

@@ -2,6 +2,7 @@ import Configuration
 import Glibc
 import Reactor
 import Service
+import Wire
 
 /// The files of a local cluster: `layout`, and a subdirectory per node, named after its port.
 ///

@@ -1,3 +1,5 @@
+import Wire
+
 /// The shape of a local cluster. It is stored with the cluster's files, so a restart needs only `--dir`.
 struct LocalLayout: Equatable {
     static let nodesMax = 100

@@ -8,17 +8,20 @@ package final class AdminClient {
     private let user: String?
     private let password: String?
     private let tls: TLSSource?
+    private let timeoutSeconds: Int
     private let pause: () throws -> Void
     private var connections: [NodeAddress: NodeConnection] = [:]
+    private var expected = (cluster: KnownCluster(seeds: []), addresses: Set<NodeAddress>())
 
     /// - Parameter pause: Runs between two polls of `wait`, and throws to abandon it.
     package init(
-        user: String? = nil, password: String?, tls: TLSSource? = nil,
+        user: String? = nil, password: String?, tls: TLSSource? = nil, timeoutSeconds: Int = 5,
         pause: @escaping () throws -> Void = { usleep(100_000) }
     ) {
         self.user = user
         self.password = password
         self.tls = tls
+        self.timeoutSeconds = timeoutSeconds
         self.pause = pause
     }
 
@@ -70,7 +73,13 @@ package final class AdminClient {
         }
     }
 
-    func disconnect() {
+    /// From now on, a new connection to one of `addresses` fails unless one of these nodes answers there.
+    package func expect(_ nodeIDs: some Sequence<String>, at addresses: some Sequence<NodeAddress>) {
+        expected.cluster.adopt(nodeIDs)
+        expected.addresses = Set(addresses)
+    }
+
+    package func disconnect() {
         for connection in connections.values { connection.allowOrderlyClose() }
         connections.removeAll()
     }
@@ -111,11 +120,16 @@ package final class AdminClient {
     }
 
     private func connect(to node: NodeAddress) throws -> NodeConnection {
-        let connection = try NodeConnection(to: node, tls: tls?.context)
+        let connection = try NodeConnection(to: node, tls: tls?.context, timeoutSeconds: timeoutSeconds)
         if let password,
             case .error(let text) = try connection.request(["AUTH", user ?? "default", password])
         {
             throw AdminError("authentication failed: \(String(decoding: text, as: UTF8.self))")
+        }
+        if expected.cluster.isKnown, expected.addresses.contains(node),
+            expected.cluster.isStranger(greeting: try connection.request(KnownCluster.question(version: .v2)))
+        {
+            throw AdminError(KnownCluster.refusal)
         }
         return connection
     }

@@ -6,7 +6,6 @@ import Wire
 /// A blocking RESP connection with a time limit on every request. It uses no ring, so a cluster can be managed
 /// from a machine without io_uring. After an error it must not be used again.
 final class NodeConnection {
-    static let timeoutSeconds = 5
     /// CLUSTER NODES of 1,000 nodes with scattered slots is below 1 MB.
     private static let replyBytesMax = 16 << 20
 
@@ -14,18 +13,19 @@ final class NodeConnection {
     let ip: String
     private let descriptor: Int32
     private var session: BlockingSession?
-    private var limitSeconds = NodeConnection.timeoutSeconds
+    private var limitSeconds: Int
 
     /// Tries each address of the host in turn, IPv4 first.
-    init(to address: NodeAddress, tls: TLSContext? = nil) throws {
-        let connected = try Self.connect(to: address)
+    init(to address: NodeAddress, tls: TLSContext? = nil, timeoutSeconds: Int) throws {
+        let connected = try Self.connect(to: address, seconds: timeoutSeconds)
+        limitSeconds = timeoutSeconds
         descriptor = connected.descriptor
         ip = connected.ip
         guard let tls else { return }
         do {
             session = try BlockingSession(tls, host: address.host, descriptor: descriptor)
         } catch {
-            throw Self.failure(error)
+            throw Self.failure(error, timeoutSeconds)
         }
     }
 
@@ -116,7 +116,9 @@ final class NodeConnection {
     }
 
     // Safe: the resolver's list is read only until it is freed, and each call gets a buffer with its true size.
-    private static func connect(to address: NodeAddress) throws -> (descriptor: Int32, ip: String) {
+    private static func connect(to address: NodeAddress, seconds: Int) throws -> (
+        descriptor: Int32, ip: String
+    ) {
         var hints = unsafe addrinfo()
         unsafe hints.ai_socktype = Int32(SOCK_STREAM.rawValue)
         var list: UnsafeMutablePointer<addrinfo>?
@@ -133,7 +135,7 @@ final class NodeConnection {
                 unsafe next = entry.ai_next
                 guard unsafe entry.ai_family == family else { continue }
                 var name = [CChar](repeating: 0, count: 64)
-                let descriptor = timedSocket(family: family)
+                let descriptor = timedSocket(family: family, seconds: seconds)
                 if descriptor >= 0, unsafe Glibc.connect(descriptor, entry.ai_addr, entry.ai_addrlen) == 0,
                     unsafe getnameinfo(entry.ai_addr, entry.ai_addrlen, &name, 64, nil, 0, NI_NUMERICHOST)
                         == 0
@@ -145,14 +147,14 @@ final class NodeConnection {
                 if descriptor >= 0 { close(descriptor) }
             }
         }
-        throw AdminError("cannot connect: \(failure(firstError ?? EAFNOSUPPORT))")
+        throw AdminError("cannot connect: \(failure(firstError ?? EAFNOSUPPORT, seconds))")
     }
 
     /// A socket, or -1 and errno. On Linux the send time-out also limits connect(2).
-    private static func timedSocket(family: Int32) -> Int32 {
+    private static func timedSocket(family: Int32, seconds: Int) -> Int32 {
         let descriptor = socket(family, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         guard descriptor >= 0 else { return descriptor }
-        setTimeouts(of: descriptor, seconds: timeoutSeconds)
+        setTimeouts(of: descriptor, seconds: seconds)
         SocketOptions.prepareOutgoing(descriptor)
         return descriptor
     }
@@ -165,7 +167,7 @@ final class NodeConnection {
         }
     }
 
-    private static func failure(_ failure: BlockingSession.Failure, _ seconds: Int = timeoutSeconds)
+    private static func failure(_ failure: BlockingSession.Failure, _ seconds: Int)
         -> AdminError
     {
         switch failure {
@@ -174,7 +176,7 @@ final class NodeConnection {
         }
     }
 
-    private static func failure(_ code: Int32, _ seconds: Int = timeoutSeconds) -> AdminError {
+    private static func failure(_ code: Int32, _ seconds: Int) -> AdminError {
         AdminError(
             code == EAGAIN || code == EINPROGRESS ? "no answer within \(seconds) s" : errorName(code))
     }

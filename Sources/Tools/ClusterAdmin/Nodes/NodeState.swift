@@ -1,4 +1,5 @@
 import Service
+import Wire
 
 /// What one node reports about itself and its cluster.
 struct NodeState {
@@ -48,6 +49,11 @@ extension AdminClient {
     func view(from node: NodeAddress) throws -> ClusterView {
         let text = try run(["CLUSTER", "NODES"], on: node)
         do { return try ClusterView(parsing: text) } catch { throw AdminError("\(node): \(error)") }
+    }
+
+    /// Later connections to the members and the seed must reach this cluster.
+    func expect(_ view: ClusterView, seed: NodeAddress) {
+        expect(view.members.map(\.id), at: view.members.map(\.address) + [seed])
     }
 
     /// Throws unless `node` is the main port of a node in cluster mode.

@@ -1,4 +1,5 @@
 import Etcd
+import Wire
 
 /// Reads a cluster's topology again and again, from each node in turn, so that it outlives its seed nodes.
 package final class TopologyReader {
@@ -14,6 +15,7 @@ package final class TopologyReader {
     private let seeds: [NodeAddress]
     private let client: AdminClient
     private var latest: ClusterTopology?
+    private var cluster: KnownCluster
     private var turn = 0
     private var isUnprotected: [String: Bool] = [:]
     /// The nodes to ask again.
@@ -22,10 +24,14 @@ package final class TopologyReader {
     package init(seeds: [NodeAddress], client: AdminClient) {
         self.seeds = seeds
         self.client = client
+        cluster = KnownCluster(seeds: seeds)
     }
 
     /// Makes the nodes of `topology` the ones to ask.
-    package func follow(_ topology: ClusterTopology) { latest = topology }
+    package func follow(_ topology: ClusterTopology) {
+        latest = topology
+        cluster.adopt(topology.nodes.map(\.id))
+    }
 
     /// Asks nodes until one reports a topology that is not older than `known`. Throws if none answers.
     package func read(notOlderThan known: ClusterTopology?) throws -> Reading {
@@ -38,15 +44,18 @@ package final class TopologyReader {
                 let (topology, reporter) = try read(from: address, known: known)
                 refusedLogins[address.description] = nil
                 outdated.insert(reporter)
-                if let latest, !topology.sharesNode(with: latest), !seeds.contains(address) {
-                    throw AdminError("\(address) now belongs to another cluster")
+                guard cluster.accepts(topology.nodes.map(\.id), from: address) else {
+                    throw AdminError("\(address): \(KnownCluster.refusal)")
                 }
-                guard let known, topology.isOlder(than: known, reporter: reporter) else {
+                guard let known, topology.sharesNode(with: known),
+                    topology.isOlder(than: known, reporter: reporter)
+                else {
                     latest = topology
                     return Reading(topology: topology, isOlder: false)
                 }
                 if topology.epoch >= best?.epoch ?? 0 { best = topology }
             } catch {
+                if error is NodeIsLoading { cluster.noteLoadingNode() }
                 if ["authentication failed", "password is required"].contains(where: {
                     "\(error)".contains($0)
                 }) {
@@ -62,7 +71,12 @@ package final class TopologyReader {
     /// Whether every live node has `protected-mode no`. A node that does not tell counts as protected; one that has just
     /// gone down keeps its last answer, like any other that is down.
     package func isProtectedModeOff(in topology: ClusterTopology) -> Bool {
-        defer { client.disconnect() }
+        client.expect(
+            topology.nodes.map(\.id), at: topology.nodes.map { NodeAddress(host: $0.host, port: $0.port) })
+        defer {
+            client.disconnect()
+            client.expect([], at: [])
+        }
         return topology.nodes.filter { !$0.failed }.allSatisfy { node in
             let (known, address) = (isUnprotected[node.id], NodeAddress(host: node.host, port: node.port))
             if outdated.remove(node.id) == nil, let known { return known }

@@ -1,5 +1,6 @@
 import Etcd
 import Service
+import Wire
 
 /// `coronet cluster publish`: copies the topology to etcd whenever it changes.
 package struct TopologyPublisher {

@@ -1,4 +1,5 @@
 import Reactor
+import Wire
 
 /// `coronet region promote`: makes a passive region the active one.
 package struct RegionPromotion {

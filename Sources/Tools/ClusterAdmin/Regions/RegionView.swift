@@ -1,3 +1,5 @@
+import Wire
+
 /// One region as its nodes report it in INFO.
 package struct RegionView {
     struct Node {
@@ -46,6 +48,7 @@ package struct RegionView {
             ?? (nodes[0].info["redis_mode"] == "cluster" ? "yes" : "") == "yes"
         {
             let view = try client.view(from: seed)
+            client.expect(view, seed: seed)
             for member in view.members where member.id != view.myself.id {
                 do { nodes.append(try read(member.address)) } catch {
                     missing.append((member.address, "\(error)", !member.slots.isEmpty))

@@ -1,5 +1,6 @@
 import Glibc
 import Reactor
+import Wire
 
 /// The operator's shell command that restarts a node, with placeholders for it.
 package struct RestartCommand {

@@ -1,5 +1,6 @@
 import Glibc
 import Reactor
+import Wire
 
 /// `coronet cluster restart`: restarts one node at a time, and only while the cluster is healthy and that node serves no slot.
 ///

@@ -1,4 +1,5 @@
 import Service
+import Wire
 
 extension ClusterStatus {
     /// Reads what the members should have in common, for `warnings`.

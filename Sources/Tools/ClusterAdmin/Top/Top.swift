@@ -1,6 +1,7 @@
 import Glibc
 import Reactor
 import Service
+import Wire
 
 /// `coronet top`: a live view of a cluster, or of one node with its replicas. It uses only RESP commands.
 package enum Top {

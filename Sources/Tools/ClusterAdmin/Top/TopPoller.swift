@@ -1,6 +1,7 @@
 import Glibc
 import Reactor
 import Synchronization
+import Wire
 
 /// Samples every node on a thread of its own, so that one that hangs delays no other. Shared by those threads.
 final class TopPoller: Sendable {
@@ -12,6 +13,9 @@ final class TopPoller: Sendable {
         /// From CLUSTER NODES; empty outside cluster mode.
         var members: [ClusterView.Member] = []
         var membersDue = Instant.past
+        var cluster = KnownCluster(seeds: [])
+        /// Addresses at which another cluster has answered. They are asked for their members each time.
+        var strangers: Set<NodeAddress> = []
     }
 
     private let state = Mutex(State())
@@ -31,6 +35,7 @@ final class TopPoller: Sendable {
         }
         // Numeric, as its peers list it.
         self.seed = NodeAddress(host: try client.ip(of: seed), port: seed.port)
+        state.withLock { [seed = self.seed] in $0.cluster = KnownCluster(seeds: [seed]) }
         guard first.isClustered else {
             try watch([self.seed] + first.replicationPeers)
             return
@@ -47,17 +52,27 @@ final class TopPoller: Sendable {
             if members[index].address.host.isEmpty { members[index].address.host = node.host }
         }
         let addresses = Set(members.map(\.address).filter { !$0.host.isEmpty && $0.port != 0 })
-        state.withLock { state in
+        let isTaken = try state.withLock { state in
             // A node that was reset or removed knows only itself.
             guard
                 members.count > 1 || state.members.count <= 1 || state.threads.count <= 1
                     || state.readings.allSatisfy({ $0.key == node || $0.value.now == nil })
-            else { return state.membersDue = .past }
+            else {
+                state.membersDue = .past
+                return false
+            }
+            guard state.cluster.accepts(members.map(\.id), from: node) else {
+                state.strangers.insert(node)
+                state.membersDue = .past
+                throw AdminError("\(node): \(KnownCluster.refusal)")
+            }
+            state.strangers.remove(node)
             state.members = members
             state.threads = state.threads.filter { addresses.contains($0.key) }
             state.readings = state.readings.filter { addresses.contains($0.key) }
+            return true
         }
-        try watch(Array(addresses))
+        if isTaken { try watch(Array(addresses)) }
     }
 
     private func watch(_ nodes: [NodeAddress]) throws {
@@ -77,6 +92,9 @@ final class TopPoller: Sendable {
         while state.withLock({ $0.threads[node] == thread }) {
             do {
                 let sample = try TopSample(of: node, client: client)
+                if state.withLock({ $0.strangers.contains(node) }), sample.isClustered {
+                    try readMembers(from: node, client)
+                }
                 state.withLock { $0.readings[node]?.add(sample) }
                 if !sample.isClustered {
                     if node == seed { try watch(sample.replicationPeers) }

@@ -143,8 +143,7 @@ final class Cache {
         guard primaries.isCluster else { return false }
         guard case .bulk(let text)? = try run([[Array("CLUSTER".utf8), Array("NODES".utf8)]], on: node).first
         else { return try unreadable("CLUSTER NODES", on: node) }
-        // An importing slot is listed as [slot-<-source].
-        return text.contains(UInt8(ascii: "<"))
+        return try ClusterNodes(parsing: text).myself.isImporting
     }
 
     private func removeKeys(matching pattern: [UInt8], on node: NodeAddress, _ meanwhile: () throws -> Void)
@@ -225,6 +224,9 @@ final class Cache {
         do { current = try Primaries.cluster(seenBy: node, client) } catch {
             return try setAside(node, "\(error)")
         }
+        guard !current.nodeIDs.isDisjoint(with: primaries.nodeIDs) else {
+            return try setAside(node, "\(node): \(KnownCluster.refusal)")
+        }
         guard current != primaries else { return }
         if let gone = primaries.addresses.subtracting(current.addresses).first {
             throw FollowError("\(gone) is no longer a primary")
@@ -234,6 +236,7 @@ final class Cache {
     }
 
     private func index() {
+        client.expect(primaries.nodeIDs, at: primaries.addresses)
         owners = Array(repeating: 0, count: Slot.count)
         written = [:]
         for (index, primary) in primaries.all.enumerated() {
@@ -247,10 +250,9 @@ final class Cache {
     /// False if the command must be routed again.
     private func isDone(_ reply: Reply, of command: Command, on node: NodeAddress) throws -> Bool {
         guard isMoving(reply) else { return true }
-        guard let words = Self.error(reply)?.split(separator: " "), words.count == 3, words[0] == "ASK" else {
-            return false
-        }
-        let target = try NodeAddress(parsing: (words[2].first == ":" ? node.host : "") + words[2])
+        guard let error = Self.error(reply), error.hasPrefix("ASK "),
+            let target = NodeAddress(redirection: error, by: node.host)
+        else { return false }
         return try !send([[Array("ASKING".utf8)], command], to: target).contains(where: isMoving)
     }
 

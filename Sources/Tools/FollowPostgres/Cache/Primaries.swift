@@ -11,11 +11,25 @@ struct Primaries: Equatable {
     /// Outside a cluster there is normally one. If several of the given nodes act as primaries, all get every command.
     var all: [Primary]
     var isCluster: Bool
+    /// Those of a cluster's primaries and replicas.
+    var nodeIDs: Set<String> = []
+
+    static func == (left: Self, right: Self) -> Bool {
+        (left.all, left.isCluster) == (right.all, right.isCluster)
+    }
 
     var addresses: Set<NodeAddress> { Set(all.map(\.address)) }
 
     /// Asks the nodes. A cluster is read from the first one that answers; a standalone replica leads to its primary.
     static func find(among seeds: [NodeAddress], _ client: AdminClient) throws -> Primaries {
+        var known = KnownCluster(seeds: seeds)
+        return try find(among: seeds, client, in: &known)
+    }
+
+    /// Passes over nodes that do not belong to the `known` cluster.
+    static func find(among seeds: [NodeAddress], _ client: AdminClient, in known: inout KnownCluster) throws
+        -> Primaries
+    {
         var (queue, asked) = (seeds[...], Set<NodeAddress>())
         var found: [String: NodeAddress] = [:]
         var failure: (any Error)?
@@ -23,6 +37,7 @@ struct Primaries: Equatable {
             guard asked.insert(node).inserted else { continue }
             do {
                 let info = try fields(of: node, client)
+                if info["loading"] == "1" { known.noteLoadingNode() }
                 guard info["proxy_epoch"] == nil else {
                     throw FollowError(
                         "\(node) is a proxy, which hides failovers; give --cache a node of the cluster")
@@ -30,7 +45,12 @@ struct Primaries: Equatable {
                 if info["cluster_enabled"] == "1" {
                     guard try client.settings(["cluster-enabled"], of: node)?["cluster-enabled"] == "no"
                     else {
-                        return try cluster(seenBy: node, client)
+                        let cluster = try cluster(seenBy: node, client)
+                        guard known.accepts(cluster.nodeIDs, from: node) else {
+                            throw FollowError("\(node): \(KnownCluster.refusal)")
+                        }
+                        client.disconnect()
+                        return cluster
                     }
                     // A standalone node with core ports. SCAN on one of those would miss the other cores' keys.
                     guard
@@ -39,6 +59,10 @@ struct Primaries: Equatable {
                         throw FollowError("\(node) is a core port; give --cache the node's main port")
                     }
                 }
+                guard known.accepts(["standalone"], from: node) else {
+                    throw FollowError("\(node): it is no longer in cluster mode")
+                }
+                known.adopt([])
                 if info["role"] == "master" {
                     let id = info["run_id"] ?? node.description
                     found[id] = found[id] ?? node
@@ -58,22 +82,15 @@ struct Primaries: Equatable {
         if case .error(let text) = reply {
             throw FollowError("\(node): \(String(decoding: text, as: UTF8.self))")
         }
-        guard case .array(let ranges) = reply else { throw FollowError("\(node): cannot read CLUSTER SLOTS") }
-        var slots: [NodeAddress: [ClosedRange<Int>]] = [:]
-        for range in ranges {
-            guard case .array(let items) = range, items.count >= 3, case .integer(let first) = items[0],
-                case .integer(let last) = items[1], 0 <= first, first <= last, last < Slot.count,
-                case .array(let owner) = items[2], owner.count >= 2, case .integer(let port) = owner[1]
-            else { throw FollowError("\(node): cannot read CLUSTER SLOTS") }
-            var host = node.host
-            if case .bulk(let name) = owner[0], !name.isEmpty { host = String(decoding: name, as: UTF8.self) }
-            slots[try NodeAddress(parsing: "\(host):\(port)"), default: []].append(Int(first)...Int(last))
+        guard let listing = ClusterSlots(reply, asked: node.host) else {
+            throw FollowError("\(node): cannot read CLUSTER SLOTS")
         }
-        guard slots.values.joined().reduce(0, { $0 + $1.count }) == Slot.count else {
-            throw FollowError("\(node): some hash slots have no primary")
+        guard listing.isComplete else { throw FollowError("\(node): some hash slots have no primary") }
+        let all = Dictionary(grouping: listing.ranges, by: \.primary).map {
+            Primary(address: $0.key, slots: $0.value.map(\.slots))
         }
-        let all = slots.map { Primary(address: $0.key, slots: $0.value) }
-        return Primaries(all: all.sorted { $0.address < $1.address }, isCluster: true)
+        return Primaries(
+            all: all.sorted { $0.address < $1.address }, isCluster: true, nodeIDs: listing.nodeIDs)
     }
 
     private static func fields(of node: NodeAddress, _ client: AdminClient) throws -> [String: String] {

@@ -2,6 +2,7 @@ import ClusterAdmin
 import Logging
 import Reactor
 import Synchronization
+import Wire
 
 /// What the follower's thread, the main thread and the metrics port share.
 final class FollowContext: Sendable {
@@ -9,6 +10,7 @@ final class FollowContext: Sendable {
         var status = FollowStatus(currentAsOf: SystemClock.monotonic)
         /// The primaries of a standalone cache that the session writes to.
         var watched: Set<NodeAddress>?
+        var primaries: Primaries?
         var gaps: [Gap] = []
         var servers: (PostgresServer, [PostgresServer])?
         /// Why the session must end.
@@ -42,7 +44,7 @@ final class FollowContext: Sendable {
 
     func beginStreaming(to primaries: Primaries) {
         state.withLock {
-            $0.status.isStreaming = true
+            ($0.status.isStreaming, $0.primaries) = (true, primaries)
             $0.watched = primaries.isCluster ? nil : primaries.addresses
         }
     }
@@ -69,6 +71,9 @@ final class FollowContext: Sendable {
     }
 
     func watchGaps(_ client: AdminClient) {
+        if let primaries = state.withLock({ $0.primaries }) {
+            client.expect(primaries.nodeIDs, at: primaries.addresses)
+        }
         guard
             let gap = state.withLock({ $0.gaps }).first(where: {
                 $0.hasClosed(client, database: options.database)

@@ -4,6 +4,7 @@ import Logging
 import Monitoring
 import Reactor
 import Service
+import Wire
 
 /// The main thread of `coronet follow-postgres`, and the loop of its follower thread.
 package enum FollowProgram {
@@ -59,6 +60,7 @@ package enum FollowProgram {
     /// Runs one session after the other. Returns only if the database is not set up at the start, with the reason.
     private static func follow(_ context: FollowContext) -> String {
         var (seeds, hasPassedChecks) = (context.options.cache, false)
+        var cluster = KnownCluster(seeds: seeds)
         var (pauseMillis, lastError): (UInt32, String) = (0, "")
         while true {
             do {
@@ -86,9 +88,12 @@ package enum FollowProgram {
                         context.options.slot)
                     context.keepSlot()
                 }
-                let session = try Session(context, database, setup, seeds: seeds)
+                let session = try Session(context, database, setup, seeds: seeds, cluster: &cluster)
                 // The given nodes may all have left a cluster by the next session.
-                defer { seeds = context.options.cache + session.primaries.addresses.sorted() }
+                defer {
+                    seeds = context.options.cache + session.primaries.addresses.sorted()
+                    cluster.adopt(session.primaries.nodeIDs)
+                }
                 try session.run()
             } catch {
                 if error is SetupError, !hasPassedChecks { return "\(error)" }

@@ -3,6 +3,7 @@ import Glibc
 import Logging
 import Reactor
 import Synchronization
+import Wire
 
 /// Follows the database from the slot's confirmed position until the first error. Lives on the follower's thread.
 final class Session {
@@ -37,11 +38,14 @@ final class Session {
     private var log: Logger { context.log }
 
     /// - Parameter seeds: where to look for the cache.
-    init(_ context: FollowContext, _ database: Database, _ setup: Setup, seeds: [NodeAddress]) throws {
+    init(
+        _ context: FollowContext, _ database: Database, _ setup: Setup, seeds: [NodeAddress],
+        cluster: inout KnownCluster
+    ) throws {
         (self.context, self.database, self.setup) = (context, database, setup)
         let (options, client) = (context.options, context.makeClient())
         context.beginSession(with: database.connection)
-        let primaries = try Primaries.find(among: seeds, client)
+        let primaries = try Primaries.find(among: seeds, client, in: &cluster)
         standbys = try options.standbys.map { try PostgresConnection($0, patienceSeconds: 5) }
         stream = try PostgresConnection(options.postgres, isReplication: true)
         if context.mustSkipConversion { unconvertedUntil = try database.progress().end }

@@ -53,7 +53,9 @@ final class MetricsSite {
             }
         case "/status.json": return withSnapshot { status($0, for: request) }
         case "/topology.json":
-            return withSnapshot { HTTPResponse(contentType: "application/json", body: $0.topology.encoded) }
+            return withSnapshot {
+                HTTPResponse(contentType: "application/json", body: $0.topology.encodedForBrowser)
+            }
         default: return HTTPResponse(status: 404, body: "not found; try /, /metrics, /healthz or /readyz\n")
         }
     }
@@ -74,7 +76,8 @@ final class MetricsSite {
     private func status(_ snapshot: Snapshot, for request: HTTPRequest) -> HTTPResponse {
         let isDirect = request.isAddressedDirectly(hostname: snapshot.members.first { $0.isMyself }?.hostname)
         let access = isDirect ? source.keyAccess(for: request) : .refused
-        var response = HTTPResponse(contentType: "application/json", body: snapshot.status(access).encoded)
+        var response = HTTPResponse(
+            contentType: "application/json", body: snapshot.status(access).encodedForBrowser)
         // The page of one node shows the figures of all. No other site's script may read them.
         if let origin = request.origin, snapshot.members.contains(where: { $0.serves(origin: origin) }) {
             response.headers["Access-Control-Allow-Origin"] = origin

@@ -1,3 +1,4 @@
+import Configuration
 import Service
 import Wire
 
@@ -88,5 +89,17 @@ extension Snapshot {
                 }
             } ?? shown.map { (32...126).contains($0) ? String(Unicode.Scalar($0)) : escaped([$0]) }
         return scalars.joined() + (shown.count < key.count ? "…" : "")
+    }
+}
+
+extension JSON {
+    fileprivate static func ranges(_ ranges: [ClosedRange<Int>]) -> JSON {
+        .array(ranges.map { .array([.integer($0.lowerBound), .integer($0.upperBound)]) })
+    }
+
+    /// Without `<`, so that a browser cannot take a key's name for HTML.
+    var encodedForBrowser: String {
+        let bytes = encoded.utf8.split(separator: UInt8(ascii: "<"), omittingEmptySubsequences: false)
+        return String(decoding: Array(bytes.joined(separator: "\\u003c".utf8)), as: UTF8.self)
     }
 }

@@ -23,7 +23,7 @@ final class Backend: Connection {
     }
 
     struct Key: Hashable {
-        let endpoint: Endpoint
+        let endpoint: NodeAddress
         let version: RESPVersion
         let purpose: Purpose
         let clientID: Int?
@@ -54,7 +54,10 @@ final class Backend: Connection {
     /// Unanswered requests. None is written before the handshake has succeeded.
     var requests = RequestQueue()
     var requestBytes = 0
-    var handshakeReplies = 1
+    var handshakeReplies = 2
+    /// The reply to the first HELLO, while the handshake lasts.
+    var greeting: Reply?
+    var isIdentified = false
     /// How many leading replies of the first request have come, and the first error among them.
     var skippedReplies = 0
     var skippedError: String?
@@ -71,6 +74,7 @@ final class Backend: Connection {
         super.init()
         let hello = ["HELLO", key.version == .v2 ? "2" : "3"].map { Array($0.utf8) }
         output.append(words: hello + (credentials.map { [Array("AUTH".utf8), $0.user, $0.password] } ?? []))
+        output.append(texts: KnownCluster.question(version: key.version))
         if key.purpose == .replicaReads {
             output.append(texts: ["READONLY"])
             handshakeReplies += 1
@@ -85,7 +89,7 @@ final class Backend: Connection {
         if key.purpose == .tracking { handshakeReplies += 1 }
     }
 
-    var endpoint: Endpoint { key.endpoint }
+    var endpoint: NodeAddress { key.endpoint }
     var servesTracking: Bool { key.purpose == .tracking || key.purpose == .invalidations }
     /// `HELLO SHARED` tells a node that a proxy sends clients' commands here: a reply above its limits does not close the
     /// connection, and a script without keys may not take the node's keys for the whole keyspace. Redis refuses it.

@@ -25,7 +25,7 @@ extension Router {
 
     private func dispatch(_ request: Request, toSuccessorOf node: ClusterTopology.Member) {
         if let primary = map.successor(of: node),
-            let endpoint = Endpoint(host: primary.host, port: primary.port)
+            let endpoint = NodeAddress(numeric: primary.host, port: primary.port)
         {
             send(request, to: map.index(of: endpoint))
         } else if node.slots.isEmpty {
@@ -216,14 +216,22 @@ extension Router {
     private func continueHandshake(of backend: Backend, _ reply: RawSpan, error: String?) {
         if backend.awaitsSharedReply {
             backend.isCoronet = error == nil
+        } else if backend.greeting != nil, !backend.isIdentified {
+            backend.isIdentified = true
+            if let answer = try? Reply(reply), map.cluster.isStranger(greeting: answer) {
+                context.wantsRefresh.store(true, ordering: .relaxed)
+                return close(backend, because: KnownCluster.refusal)
+            }
         } else if let error {
             return close(
                 backend, because: error,
                 isFinal: ["NOAUTH", "WRONGPASS", "DENIED", "NOPERM"].contains { error.hasPrefix($0) })
         }
+        if backend.greeting == nil { backend.greeting = (try? Reply(reply)) ?? .null }
         backend.handshakeReplies -= 1
         guard backend.isReady else { return }
-        if backend.servesTracking { finishTrackingHandshake(of: backend, lastReply: reply) }
+        if backend.servesTracking { finishTrackingHandshake(of: backend) }
+        backend.greeting = nil
         withdrawDroppedWrites(from: backend)
         for request in backend.requests.all { backend.write(request) }
         schedule(backend)

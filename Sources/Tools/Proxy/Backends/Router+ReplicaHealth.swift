@@ -1,5 +1,6 @@
 import Reactor
 import Synchronization
+import Wire
 
 /// What one thread remembers of a replica that has failed it.
 struct ReplicaHealth {
@@ -32,7 +33,7 @@ extension Router {
     }
 
     /// Sends further reads to the shard's other replicas, or to its primary.
-    func avoidReplica(at endpoint: Endpoint) {
+    func avoidReplica(at endpoint: NodeAddress) {
         var health = replicaHealth[endpoint] ?? ReplicaHealth()
         guard !health.isAvoided else { return }
         health.isAvoided = true

@@ -12,11 +12,12 @@ extension Router {
     /// - Parameter error: The node's own, never one that a script may have made.
     func retry(_ request: Request, after error: String, from backend: Backend) -> Bool {
         guard request.client?.isClosed != true else { return false }
-        let words = error.trimmingPrefix(Self.abortPrefix).split(separator: " ")
+        let cause = error.trimmingPrefix(Self.abortPrefix)
+        let words = cause.split(separator: " ")
         switch words.first ?? "" {
         case "MOVED", "ASK":
             context.redirects.add(1, ordering: .relaxed)
-            if words.count == 3, let target = Self.endpoint(words[2], defaultHost: backend.endpoint.host),
+            if let target = NodeAddress(redirection: cause, by: backend.endpoint.host),
                 let member = map.member(at: target)
             {
                 redirect(request, to: member, isAsking: words[0] == "ASK")
@@ -43,13 +44,6 @@ extension Router {
         default: return false
         }
         return true
-    }
-
-    private static func endpoint(_ text: Substring, defaultHost: String) -> Endpoint? {
-        guard let colon = text.lastIndex(of: ":"), let port = UInt16(text[colon...].dropFirst()) else {
-            return nil
-        }
-        return Endpoint(host: colon == text.startIndex ? defaultHost : String(text[..<colon]), port: port)
     }
 
     private func redirect(_ request: Request, to endpoint: Int, isAsking: Bool) {

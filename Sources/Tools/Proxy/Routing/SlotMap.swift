@@ -2,18 +2,12 @@ import Reactor
 import Etcd
 import Wire
 
-struct Endpoint: Hashable, CustomStringConvertible {
-    /// Numeric, so connecting never waits for a resolver.
-    let host: String
-    let port: UInt16
-
-    init?(host: String, port: UInt16) {
+extension NodeAddress {
+    /// The proxy takes only numeric hosts, so that connecting never waits for a resolver.
+    init?(numeric host: String, port: UInt16) {
         guard RemoteAddress.isNumeric(host), port != 0 else { return nil }
-        self.host = host
-        self.port = port
+        self.init(host: host, port: port)
     }
-
-    var description: String { "\(host):\(port)" }
 }
 
 /// A topology prepared for routing. Each thread has a copy, which it corrects when a node answers MOVED.
@@ -21,20 +15,22 @@ struct SlotMap: Sendable {
     let topology: ClusterTopology
     /// Includes live primaries without slots, which may be importing keys.
     let primaries: [ClusterTopology.Member]
+    private(set) var cluster = KnownCluster(seeds: [])
     var refusedLogins: [String: String] = [:]
 
-    private(set) var endpoints: [Endpoint] = []
-    private(set) var nodeIDs: [Endpoint: String] = [:]
+    private(set) var endpoints: [NodeAddress] = []
+    private(set) var nodeIDs: [NodeAddress: String] = [:]
     /// For each endpoint, the endpoints of its live replicas that are not avoided.
     private(set) var replicas: [[Int]] = []
     private var publishedReplicas: [[Int]] = []
-    private var indices: [Endpoint: Int] = [:]
+    private var indices: [NodeAddress: Int] = [:]
     private var owners = [Int32](repeating: -1, count: Slot.count)
     private var publishedOwners: [Int32] = []
 
     init(_ topology: ClusterTopology = ClusterTopology(epoch: 0, nodes: [])) {
         self.topology = topology
         primaries = topology.nodes.filter { !$0.slots.isEmpty || $0.primary == nil && !$0.failed }
+        cluster.adopt(topology.nodes.map(\.id))
         for node in primaries {
             let followers = topology.nodes.filter { $0.primary == node.id && !$0.failed }.compactMap {
                 add($0, port: $0.port)
@@ -66,24 +62,24 @@ struct SlotMap: Sendable {
     mutating func forgetMoves() { owners = publishedOwners }
 
     /// Leaves these out of `replicas`, and no others.
-    mutating func avoidReplicas(_ avoided: Set<Endpoint>) {
+    mutating func avoidReplicas(_ avoided: Set<NodeAddress>) {
         for (index, followers) in publishedReplicas.enumerated() {
             replicas[index] = followers.filter { !avoided.contains(endpoints[$0]) }
         }
     }
 
     /// The index of an endpoint that the topology lists. A redirect is followed to no other.
-    func member(at endpoint: Endpoint) -> Int? { nodeIDs[endpoint] == nil ? nil : indices[endpoint] }
+    func member(at endpoint: NodeAddress) -> Int? { nodeIDs[endpoint] == nil ? nil : indices[endpoint] }
 
     /// The index of the main port of the node that has this core port.
-    func mainPort(behind endpoint: Endpoint) -> Int? {
+    func mainPort(behind endpoint: NodeAddress) -> Int? {
         guard let id = nodeIDs[endpoint], let node = topology[id], node.port != endpoint.port else {
             return nil
         }
-        return Endpoint(host: node.host, port: node.port).flatMap(member(at:))
+        return NodeAddress(numeric: node.host, port: node.port).flatMap(member(at:))
     }
 
-    mutating func index(of endpoint: Endpoint) -> Int {
+    mutating func index(of endpoint: NodeAddress) -> Int {
         if let index = indices[endpoint] { return index }
         indices[endpoint] = endpoints.count
         endpoints.append(endpoint)
@@ -99,7 +95,7 @@ struct SlotMap: Sendable {
     }
 
     private mutating func add(_ node: ClusterTopology.Member, port: UInt16) -> Int? {
-        guard let endpoint = Endpoint(host: node.host, port: port) else { return nil }
+        guard let endpoint = NodeAddress(numeric: node.host, port: port) else { return nil }
         nodeIDs[endpoint] = node.id
         return index(of: endpoint)
     }

@@ -14,18 +14,20 @@ struct ScanSurvey {
 
     /// A node that has keys, or may have, and is not among the primaries.
     private(set) var missingNode: String?
-    private let primaries: Set<[UInt8]>
+    private let primaries: Set<String>
     private var hash = StableHash()
 
-    init(primaries: [String]) { self.primaries = Set(primaries.map { Array($0.utf8) }) }
+    init(primaries: [String]) { self.primaries = Set(primaries) }
 
     var value: UInt64 { hash.value }
 
     /// - Parameter answers: One for each of `questions`; nil if the node refused it.
     mutating func add(_ node: ClusterTopology.Member, answers: [[UInt8]?]) {
         var isImporting = false
-        if let nodes = answers[0] {
-            isImporting = add(nodes: nodes)
+        // A node whose answer cannot be read counts like one that refuses the question.
+        if let view = answers[0].flatMap({ try? ClusterNodes(parsing: $0) }) {
+            add(view)
+            isImporting = view.myself.isImporting
         } else {
             hash.add("\(node.id) \(node.epoch) \(node.slots)".utf8)
         }
@@ -37,36 +39,22 @@ struct ScanSurvey {
         }
     }
 
-    /// Reads lines of `id address flags primary ping pong epoch link slot...`. Returns whether the node imports a slot.
-    private mutating func add(nodes text: [UInt8]) -> Bool {
-        let space = UInt8(ascii: " ")
-        let members = Self.lines(text).map { $0.split(separator: space, maxSplits: 8) }.filter {
-            $0.count >= 8
+    private mutating func add(_ view: ClusterNodes) {
+        let own = view.myself
+        let slots = own.slots.sorted { $0.lowerBound < $1.lowerBound }.map {
+            "\($0.lowerBound)-\($0.upperBound)"
         }
-        var isImporting = false
-        var targets: Set<ArraySlice<UInt8>> = []
-        for words in members where words[2].starts(with: "myself".utf8) {
-            for index in [0, 3, 6] { hash.add(words[index]) }
-            let slots = words.dropFirst(8).flatMap { $0.split(separator: space) }
-            for slot in slots.sorted(by: { $0.lexicographicallyPrecedes($1) }) {
-                hash.add(slot)
-                // `[slot->-target]` or `[slot-<-source]`
-                if slot.contains(UInt8(ascii: "<")) { isImporting = true }
-                if let arrow = slot.firstIndex(of: UInt8(ascii: ">")) {
-                    targets.insert(slot[arrow...].dropFirst(2).dropLast())
-                }
-            }
+        let moves = own.moves.map { "\($0.slot) \($0.source) \($0.target)" }.sorted()
+        for word in [own.id, own.primaryID ?? "-", "\(own.configEpoch)"] + slots + moves {
+            hash.add(word.utf8)
         }
-        for words in members where !primaries.contains(Array(words[0])) {
+        for member in view.members where !primaries.contains(member.id) {
             // A target that has failed or has become a replica serves no keys.
-            let isLivePrimary = words[2].split(separator: UInt8(ascii: ",")).allSatisfy { flag in
-                !["slave", "fail", "noaddr"].contains { flag.elementsEqual($0.utf8) }
-            }
-            if words.count > 8 || isLivePrimary && targets.contains(words[0]) {
-                missingNode = String(decoding: words[0], as: UTF8.self)
-            }
+            let isTarget =
+                member.flags.isDisjoint(with: ["slave", "fail", "noaddr"])
+                && own.moves.contains { $0.source == own.id && $0.target == member.id }
+            if isTarget || !member.slots.isEmpty || !member.moves.isEmpty { missingNode = member.id }
         }
-        return isImporting
     }
 
     private static func lines(_ text: [UInt8]) -> [ArraySlice<UInt8>] {

@@ -39,12 +39,12 @@ extension Router {
         return link
     }
 
-    func finishTrackingHandshake(of backend: Backend, lastReply: RawSpan) {
+    func finishTrackingHandshake(of backend: Backend) {
         guard let client = backend.owner, let tracking = client.tracking else { return }
         if backend.key.purpose == .tracking {
             // The client may have read from this node over other connections.
             if tracking.options.mode == .broadcast, !tracking.isStarting { invalidateEverything(for: client) }
-        } else if let link = backend.partner, case .map(let greeting)? = try? Reply(lastReply),
+        } else if let link = backend.partner, case .map(let greeting)? = backend.greeting,
             case .integer(let id)? = greeting.first(where: { $0.key == .bulk(Array("id".utf8)) })?.value
         {
             link.output.append(words: tracking.command(redirect: id))
@@ -78,7 +78,7 @@ extension Router {
         guard let tracking = client.tracking else { return }
         if tracking.options.mode == .broadcast, now >= tracking.nextConnect {
             for node in map.primaries where !node.failed {
-                guard let endpoint = Endpoint(host: node.host, port: node.port) else { continue }
+                guard let endpoint = NodeAddress(numeric: node.host, port: node.port) else { continue }
                 _ = trackingBackend(at: map.index(of: endpoint), client.version, of: client)
             }
         }
