@@ -14,8 +14,6 @@ let house: [SwiftSetting] = [
 let orderedFunctions: LinkerSetting = .unsafeFlags(
     [
         "-use-ld=lld", "-Xlinker", "--no-warn-symbol-ordering",
-        // Coordination exports its specializations of Array, and the static SwiftOnoneSupport has some of the same.
-        "-Xlinker", "--allow-multiple-definition",
         "-Xlinker",
         "--symbol-ordering-file=\(Context.packageDirectory)/Sources/Tools/coronet/functions.order",
     ], .when(configuration: .release))
@@ -34,7 +32,6 @@ func serverOnly(_ name: String, package: String) -> Target.Dependency {
 }
 
 let containers = Target.Dependency.product(name: "BasicContainers", package: "swift-collections")
-let hashTrees = Target.Dependency.product(name: "HashTreeCollections", package: "swift-collections")
 let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
 
 /// Enough for some features, which then compile beside Access, Configuration and Service instead of after them.
@@ -59,8 +56,6 @@ enum Optimization {
     case speed
     /// The same for Node, without two passes that take a third of the optimiser's time there and hardly change the code.
     case eventLoop
-    /// For speed, and all of its code may be inlined into Node, as if the two were one module.
-    case inlinedIntoNode
     /// For code that runs on a core or handles much data, but not for each request.
     case size
     /// For start-up and the operator's tools.
@@ -74,7 +69,6 @@ enum Optimization {
                 "-Xllvm", "-sil-disable-pass=release-hoisting", "-Xllvm",
                 "-sil-disable-pass=late-release-hoisting",
             ]
-        case .inlinedIntoNode: ["-cross-module-optimization", "-Xllvm", "-sil-cross-module-serialize-all"]
         case .size: ["-Osize"]
         case .nothing: ["-Onone", "-assert-config", "Release"]
         }
@@ -144,7 +138,10 @@ let package = Package(
         // The C the house stands on.
         .target(
             name: "CShims", path: "CShims", exclude: ["curl", "lua", "microhttpd", "openssl", "zstd"],
-            linkerSettings: [.linkedLibrary("uring"), .linkedLibrary("numa"), .linkedLibrary("lzf")]),
+            linkerSettings: [
+                .linkedLibrary("uring"), .linkedLibrary("numa"), .linkedLibrary("lzf"),
+                .linkedLibrary("xxhash"),
+            ]),
         .systemLibrary(name: "COpenSSL", path: "CShims/openssl", providers: [.apt(["libssl-dev"])]),
         .systemLibrary(
             name: "CMicroHTTP", path: "CShims/microhttpd", providers: [.apt(["libmicrohttpd-dev"])]),
@@ -204,18 +201,16 @@ let package = Package(
         module("Features/PubSub", hooksAndBelow, for: .speed),
         module("Features/Regions", belowFeatures, for: .speed),
         module("Features/Replication", belowFeatures, for: .speed),
-        module("Features/Scripting", belowFeatures + ["CLua", hashTrees], for: .speed),
+        module("Features/Scripting", belowFeatures + ["CLua"], for: .speed),
 
         module(
             "Server/Buffers", ["Commands", "Hooks", "Keyspace", "Reactor", "Wire", containers], for: .speed),
-        module(
-            "Server/Coordination", hooksAndBelow + ["Buffers", "Cluster", "Scripting"], for: .inlinedIntoNode),
-        module("Server/Node", belowFeatures + features + ["Buffers", "Coordination"], for: .eventLoop),
+        module("Server/Node", belowFeatures + features + ["Buffers"], for: .eventLoop),
         module(
             "Server/NodeProgram", belowFeatures + ["Admin", "Monitoring", "Node", "Persistence"],
             for: .nothing),
 
-        module("Tools/Etcd", ["CCurl", "Wire"], for: .size),
+        module("Tools/Etcd", ["CCurl", "Wire"], for: .nothing),
         module(
             "Tools/Backup",
             ["COpenSSL", "Commands", "Durability", "Keyspace", "Reactor", "ReplicationProtocol", "Wire"],
@@ -226,7 +221,7 @@ let package = Package(
             for: .nothing),
         module(
             "Tools/Monitoring",
-            ["CMicroHTTP", "Configuration", "Reactor", "Service", "Wire"], for: .size),
+            ["CMicroHTTP", "Configuration", "Reactor", "Service", "Wire"], for: .nothing),
         module(
             "Tools/FollowPostgres", ["ClusterAdmin", "Monitoring", "Reactor", "Service", "Wire", logging],
             for: .size),
@@ -241,7 +236,7 @@ let package = Package(
         module(
             "Tools/Bench",
             [
-                "TLS", "Wire", "Reactor", containers,
+                "ClusterAdmin", "Configuration", "TLS", "Wire", "Reactor", containers,
                 serverOnly("Histogram", package: "hdrhistogram-swift"),
             ], for: .speed),
 
@@ -268,7 +263,7 @@ let package = Package(
             dependencies: [
                 "NodeProgram", "Doctor", "Bench", "ClusterAdmin", "Configuration", "Persistence",
                 "Service",
-                "Etcd", "FollowPostgres", "Proxy", "Monitoring", "TLS",
+                "Etcd", "FollowPostgres", "Proxy", "Monitoring", "TLS", "Wire",
                 serverOnly("ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "Logging", package: "swift-log"),
             ],
@@ -296,7 +291,7 @@ let package = Package(
         tests("Cluster"),
         tests("ClusterAdmin"), tests("ClusterProtocol", also: ["ClusterAdmin"]), tests("Commands"),
         tests("Compression"),
-        tests("Configuration"), tests("Coordination"), tests("Doctor"), tests("Durability"), tests("Etcd"),
+        tests("Configuration"), tests("Doctor"), tests("Durability"), tests("Etcd"),
         tests("FollowPostgres"),
         tests("Hooks"),
         tests("Journal"), tests("Keyspace"), tests("Links"), tests("Memcached"), tests("Memory"),

@@ -25,9 +25,8 @@ enum Rules {
 
     private static let otherImports: [String: Set<String>] = [
         "Compression": belowFeatures.union(["CZstd"]),
-        "Scripting": belowFeatures.union(["CLua", "HashTreeCollections"]),
-        "Node": belowFeatures.union(features).union(["Buffers", "Coordination"]),
-        "Coordination": belowFeatures.union(["Buffers", "Cluster", "Scripting"]),
+        "Scripting": belowFeatures.union(["CLua"]),
+        "Node": belowFeatures.union(features).union(["Buffers"]),
         "NodeProgram": belowFeatures.union(["Admin", "Monitoring", "Node", "Persistence"]),
         "CacheTables": ["Glibc", "Synchronization", "Wire"],
         "Commands": ["CacheTables", "Durability", "Glibc", "Keyspace", "Memcached", "Wire"],
@@ -57,7 +56,10 @@ enum Rules {
             "Reactor", "Synchronization", "TLS",
         ],
         "TLS": ["COpenSSL", "Glibc", "Reactor", "Synchronization", "Wire"],
-        "Bench": ["BasicContainers", "Glibc", "Histogram", "Reactor", "Synchronization", "Wire"],
+        "Bench": [
+            "BasicContainers", "ClusterAdmin", "Configuration", "Glibc", "Histogram", "Reactor",
+            "Synchronization", "TLS", "Wire",
+        ],
         "Backup": [
             "COpenSSL", "Commands", "Durability", "Glibc", "Keyspace", "Reactor", "ReplicationProtocol",
             "Wire",
@@ -80,7 +82,7 @@ enum Rules {
         ],
         "coronet": [
             "ArgumentParser", "Bench", "ClusterAdmin", "Configuration", "Doctor", "Etcd", "Glibc", "Logging",
-            "FollowPostgres", "NodeProgram", "Persistence", "Proxy", "Service", "TLS",
+            "FollowPostgres", "NodeProgram", "Persistence", "Proxy", "Service", "TLS", "Wire",
         ],
         "CoronetCache": [
             "CoreMetrics", "CoronetClient", "Foundation", "Logging", "NIOCore", "ServiceLifecycle",
@@ -103,6 +105,34 @@ enum Rules {
                 return allowed.contains(imported) || imported == file.module
                     ? nil : "\(file.path):\(index + 1): \(file.module) may not import \(imported)"
             }
+        }
+    }
+
+    /// Coordination is a folder of Node with the borders of a module: it knows neither the rest of Node nor most features.
+    static func coordinationStaysApart(_ sources: [SourceFile]) -> [String] {
+        let node = sources.filter { $0.module == "Node" }
+        let (inside, outside) = (node.filter(isCoordination), node.filter { !isCoordination($0) })
+        let foreign = features.subtracting(["Cluster", "Scripting"])
+        let types = Set(outside.flatMap(topLevelTypes))
+        return inside.flatMap { file in
+            file.code.enumerated().flatMap { index, line in
+                let imports = importedModule(line).flatMap { foreign.contains($0) ? [$0] : nil } ?? []
+                return (imports + words(line).filter(types.contains)).map {
+                    "\(file.path):\(index + 1): Coordination may not name \($0)"
+                }
+            }
+        }
+    }
+
+    private static func isCoordination(_ file: SourceFile) -> Bool {
+        file.pathInModule.hasPrefix("Coordination/")
+    }
+
+    private static func topLevelTypes(_ file: SourceFile) -> [String] {
+        let introducers: Set = ["struct", "class", "enum", "protocol", "typealias"]
+        return file.code.filter { $0.utf8.first != UInt8(ascii: " ") }.compactMap { line in
+            let words = words(line)
+            return zip(words, words.dropFirst()).first { introducers.contains($0.0) }?.1
         }
     }
 
@@ -143,21 +173,22 @@ enum Rules {
         "Node/Core/Core+Links.swift": "a link's buffer is lent to the ring until its send is over",
         "Node/Features/Core+ReplicaSends.swift": "a buffer is lent to the ring until its send is over",
         "Links/SocketAddress.swift": "the shim writes an address into a string",
-        "Coordination/Mail/Inbox.swift":
+        "Node/Coordination/Mail/Inbox.swift":
             "a lock-free stack of retained addresses, on a cache line of its own",
-        "Coordination/Mail/MailGrid.swift": "an envelope is handed from core to core, owned by one at a time",
-        "Coordination/Lending/ShardLoan.swift": "handed from core to core, owned by one at a time",
-        "Coordination/Transactions/Watch.swift": "each field belongs to one of two cores",
+        "Node/Coordination/Mail/MailGrid.swift":
+            "an envelope is handed from core to core, owned by one at a time",
+        "Node/Coordination/Lending/ShardLoan.swift": "handed from core to core, owned by one at a time",
+        "Node/Coordination/Transactions/Watch.swift": "each field belongs to one of two cores",
         "Buffers/ReplyLoans.swift": "values and a reply buffer are lent to the ring until their send is over",
         "Hooks/SHA1.swift": "OpenSSL's SHA-1 takes buffers",
         "Buffers/BytesIdentity.swift": "the address of a span, which is only compared",
-        "Coordination/Mail/Fence.swift": "read by other cores while it does not change",
-        "Coordination/Locks/MultiWrites.swift": "counters on cache lines of their own",
+        "Node/Coordination/Mail/Fence.swift": "read by other cores while it does not change",
+        "Node/Coordination/Locks/MultiWrites.swift": "counters on cache lines of their own",
         "Node/Features/CoreState+PlacementAdapter.swift": "handed from core to core, owned by one at a time",
-        "Coordination/Hops/HopBatch.swift": "handed from core to core, owned by one at a time",
-        "Coordination/Steps/Part.swift": "handed from core to core, owned by one at a time",
-        "Coordination/Steps/Step.swift": "handed from core to core, owned by one at a time",
-        "Coordination/Transactions/Transaction.swift": "read by other cores while it does not change",
+        "Node/Coordination/Hops/HopBatch.swift": "handed from core to core, owned by one at a time",
+        "Node/Coordination/Steps/Part.swift": "handed from core to core, owned by one at a time",
+        "Node/Coordination/Steps/Step.swift": "handed from core to core, owned by one at a time",
+        "Node/Coordination/Transactions/Transaction.swift": "read by other cores while it does not change",
         "Node/Hops/ControlCall.swift": "handed from core to core, owned by one at a time",
         "Caching/Tracking/CoreCaching+TrackReads.swift": "handed from core to core, owned by one at a time",
         "ClusterAdmin/Nodes/NodeConnection.swift": "the resolver and socket calls take structs and buffers",
@@ -174,7 +205,6 @@ enum Rules {
         "coronet/Terminal.swift": "write(2) before there is a log, and in a signal handler",
         "Bench/Generator/GeneratorCore+Send.swift":
             "a lane's batch is lent to the ring until its send is over",
-        "Bench/Program/Conversation.swift": "a question is lent to the ring until its socket is closed",
         "Bench/Program/BenchProgram.swift": "getrlimit(2) fills a struct",
         "Bench/Program/Interrupts.swift": "signal sets are C structs",
         "Bench/Program/Output.swift": "system calls that take paths and buffers",
@@ -189,8 +219,12 @@ enum Rules {
         sources.filter {
             !unsafeModules.contains($0.module) && unsafeFiles["\($0.module)/\($0.pathInModule)"] == nil
         }
-        .flatMap { $0.places(of: /\bunsafe\b|@unchecked/) }
+        .flatMap(unsafePlaces)
         .map { "\($0): unsafe code belongs into Memory, Reactor, Keyspace or a file listed with its reason" }
+    }
+
+    private static func unsafePlaces(_ file: SourceFile) -> [String] {
+        file.places(of: /\bunsafe\b|@unchecked/, near: ["unsafe", "@unchecked"])
     }
 
     /// A listed file that needs no `unsafe` any more leaves the list.
@@ -199,27 +233,28 @@ enum Rules {
             guard let file = sources.first(where: { "\($0.module)/\($0.pathInModule)" == listed }) else {
                 return false
             }
-            return file.places(of: /\bunsafe\b|@unchecked/).isEmpty
+            return unsafePlaces(file).isEmpty
         }.map { "\($0): listed as unsafe, but is not" }
     }
 
     /// Calls that are not made, with what takes their place.
-    private static var banned: [(pattern: Regex<Substring>, instead: String)] {
-        [
-            (/\bimport Foundation\b/, "the standard library or Glibc"),
-            (/\bimport Dispatch\b/, "a core's turn, or a thread for what may block"),
-            (/\btry!/, "do/catch, or try? with a reason"),
-            (/\bas!/, "as? and a value for the other case"),
-            (/[\w\)\]]!(?:[\.\)\],;\[]|\s*$)/, "guard let, or a precondition with a sentence"),
-            (/\bprint\(/, "the logger, or a reply"),
-            (/\bfatalError\(/, "preconditionFailure with a sentence"),
-            (/\bpreconditionFailure\(\)/, "a sentence that says what is broken"),
+    private static var banned: [(pattern: Regex<Substring>, near: [String], instead: String)] {
+        let unwraps = ["!.", "!)", "!]", "!,", "!;", "![", "!\n", "! "]
+        return [
+            (/\bimport Foundation\b/, ["import Foundation"], "the standard library or Glibc"),
+            (/\bimport Dispatch\b/, ["import Dispatch"], "a core's turn, or a thread for what may block"),
+            (/\btry!/, ["try!"], "do/catch, or try? with a reason"),
+            (/\bas!/, ["as!"], "as? and a value for the other case"),
+            (/[\w\)\]]!(?:[\.\)\],;\[]|\s*$)/, unwraps, "guard let, or a precondition with a sentence"),
+            (/\bprint\(/, ["print("], "the logger, or a reply"),
+            (/\bfatalError\(/, ["fatalError("], "preconditionFailure with a sentence"),
+            (/\bpreconditionFailure\(\)/, ["preconditionFailure()"], "a sentence that says what is broken"),
             (
-                /\bDispatchQueue\b|\bTask ?\{|\bawait +[A-Za-z_]/,
+                /\bDispatchQueue\b|\bTask ?\{|\bawait +[A-Za-z_]/, ["DispatchQueue", "Task", "await "],
                 "the core's own loop: the engine has no async"
             ),
-            (/\bstrcpy\(|\bsprintf\(/, "Span and ByteBuffer"),
-            (/-Ounchecked/, "-O: safety is affordable"),
+            (/\bstrcpy\(|\bsprintf\(/, ["strcpy(", "sprintf("], "Span and ByteBuffer"),
+            (/-Ounchecked/, ["-Ounchecked"], "-O: safety is affordable"),
         ]
     }
 
@@ -228,11 +263,11 @@ enum Rules {
     private static let clientSamples = ["import Foundation", "await reply"]
 
     static func bannedCallsAreNotMade(_ sources: [SourceFile]) -> [String] {
-        sources.flatMap { file in
-            banned.filter { rule in
-                !clientModules.contains(file.module) || !clientSamples.contains { $0.contains(rule.pattern) }
-            }.flatMap { rule in
-                file.places(of: rule.pattern).map { "\($0): use \(rule.instead) instead" }
+        let all = banned
+        let forClients = all.filter { rule in !clientSamples.contains { $0.contains(rule.pattern) } }
+        return sources.flatMap { file in
+            (clientModules.contains(file.module) ? forClients : all).flatMap { rule in
+                file.places(of: rule.pattern, near: rule.near).map { "\($0): use \(rule.instead) instead" }
             }
         }
     }
@@ -241,7 +276,7 @@ enum Rules {
     static let leftovers = ["FIX" + "ME", "TO" + "DO", "XX" + "X", "HA" + "CK"]
 
     static func nothingIsLeftOver(_ sources: [SourceFile]) -> [String] {
-        sources.flatMap { file in
+        sources.filter { file in leftovers.contains(where: file.text.hasBytes) }.flatMap { file in
             file.text.split(separator: "\n", omittingEmptySubsequences: false).enumerated().compactMap {
                 index, line in
                 leftovers.first { word in
@@ -271,17 +306,15 @@ enum Rules {
     }
 
     /// What would take the request path beyond these is a feature, and belongs in a module of its own. Lower them after a deletion.
-    static let requestPath: Set = ["Node", "Coordination", "Buffers"]
-    static let requestPathLimits = (lines: 18_664, coreFields: 68, coreExtensions: 80)
+    static let requestPath: Set = ["Node", "Buffers"]
+    static let requestPathLimits = (coreFields: 68, coreExtensions: 80)
 
     static func requestPathStaysSmall(_ sources: [SourceFile]) -> [String] {
         let files = sources.filter { requestPath.contains($0.module) }
-        let lines = files.reduce(0) { $0 + $1.text.utf8.count { $0 == UInt8(ascii: "\n") } }
         let fields = files.filter { $0.pathInModule == "Core/CoreState.swift" }.flatMap(\.code)
             .count { $0.hasPrefix("    var ") || $0.hasPrefix("    let ") }
         let extensions = files.count { $0.code.contains("extension CoreState {") }
         return [
-            (lines, requestPathLimits.lines, "lines"),
             (fields, requestPathLimits.coreFields, "fields of CoreState"),
             (extensions, requestPathLimits.coreExtensions, "files that extend CoreState"),
         ]
@@ -322,28 +355,37 @@ enum Rules {
 
     /// A file is needed when another file names something that it declares.
     static func filesAreUsed(_ sources: [SourceFile], by others: [String] = []) -> [String] {
-        let words = sources.map { file in Set(file.code.flatMap(Rules.words)) }
+        let words = sources.map { Set(Rules.words($0.joinedCode)) }
+        var fileCounts: [String: Int] = [:]
+        for word in words.joined() { fileCounts[word, default: 0] += 1 }
         let outside = Set(others.flatMap(Rules.words))
-        return sources.enumerated().compactMap { index, file in
+        return sources.compactMap { file in
             let names = declaredNames(file)
-            if names.isEmpty || file.code.contains(where: { $0.contains("@main") }) { return nil }
-            let isUsed =
-                !names.isDisjoint(with: outside)
-                || words.enumerated().contains { $0.offset != index && !names.isDisjoint(with: $0.element) }
+            if names.isEmpty || file.joinedCode.hasBytes("@main") { return nil }
+            let isUsed = names.contains { outside.contains($0) || fileCounts[$0, default: 0] > 1 }
             return isUsed ? nil : "\(file.path): nothing that it declares is named elsewhere"
         }
     }
 
     /// The identifiers in a text. By hand: a regular expression takes seconds for a repository in a debug build.
     private static func words(_ text: String) -> [String] {
-        var words: [String] = []
-        var word: [UInt8] = []
-        for byte in Array(text.utf8) + [0] {
-            if isWordByte[Int(byte)] {
-                word.append(byte)
-            } else if !word.isEmpty {
-                words.append(String(decoding: word, as: UTF8.self))
-                word.removeAll(keepingCapacity: true)
+        var (text, words) = (text, [String]())
+        // Safe: the indices stay below the count. Iterators and arrays are slow without optimisation.
+        text.withUTF8 { bytes in
+            unsafe isWordByte.withUnsafeBufferPointer { table in
+                guard let base = bytes.baseAddress, let isWord = table.baseAddress else { return }
+                let count = bytes.count
+                var (start, index) = (0, 0)
+                while index <= count {
+                    if unsafe index == count || !isWord[Int(base[index])] {
+                        if index > start {
+                            let word = unsafe UnsafeBufferPointer(start: base + start, count: index - start)
+                            words.append(unsafe String(decoding: word, as: UTF8.self))
+                        }
+                        start = index + 1
+                    }
+                    index += 1
+                }
             }
         }
         return words

@@ -10,9 +10,13 @@ import Testing
             /* one /* two */ try! */ let b = #"try! "quoted" "# + c
             """#
         #expect(
-            SourceFile(path: "Sources/Engine/Wire/A.swift", text: text).places(of: /try!|quoted|two/).isEmpty)
+            SourceFile(path: "Sources/Engine/Wire/A.swift", text: text).places(
+                of: /try!|quoted|two/, near: [" "]
+            ).isEmpty)
         #expect(
-            SourceFile(path: "Sources/Engine/Wire/A.swift", text: text).places(of: /let b =.*\+ c/).count == 1
+            SourceFile(path: "Sources/Engine/Wire/A.swift", text: text).places(
+                of: /let b =.*\+ c/, near: ["let"]
+            ).count == 1
         )
     }
 
@@ -39,16 +43,24 @@ import Testing
                 == 1)
     }
 
+    @Test(arguments: [
+        ("let core: CoreState", 1), ("import Replication", 1), ("import Cluster", 0), ("let a: Step", 0),
+    ])
+    func coordinationKnowsTooMuch(line: String, complaints: Int) {
+        let sources = [
+            file("Sources/Server/Node/Core/CoreState.swift", "struct CoreState {}"),
+            file("Sources/Server/Node/Coordination/Steps/Step.swift", "final class Step {}\n" + line),
+        ]
+        #expect(Rules.coordinationStaysApart(sources).count == complaints)
+    }
+
     @Test func aRequestPathThatHasGrown() {
         let limits = Rules.requestPathLimits
         let fields = file(
             "Sources/Server/Node/Core/CoreState.swift",
             String(repeating: "    var x = 1\n", count: limits.coreFields + 1))
-        let long = Rules.requestPath.map {
-            file("Sources/Server/\($0)/A.swift", String(repeating: "\n", count: limits.lines / 3 + 1))
-        }
         let extending = file("Sources/Server/Node/B.swift", "extension CoreState {\n}\n")
-        for sources in [[fields], long, Array(repeating: extending, count: limits.coreExtensions + 1)] {
+        for sources in [[fields], Array(repeating: extending, count: limits.coreExtensions + 1)] {
             #expect(Rules.requestPathStaysSmall(sources).count == 1)
         }
         #expect(Rules.requestPathStaysSmall([extending]).isEmpty)

@@ -7,11 +7,14 @@ struct SourceFile {
     let text: String
     /// The text with comments and string contents blanked out, line by line: what the compiler acts on.
     let code: [String]
+    /// The same as one text, in which a line break ends each line.
+    let joinedCode: String
 
     init(path: String, text: String) {
         self.path = path
         self.text = text
         code = CodeStripper.lines(text)
+        joinedCode = code.joined(separator: "\n") + "\n"
     }
 
     /// The folder under Sources.
@@ -22,13 +25,22 @@ struct SourceFile {
     var pathInModule: String { path.split(separator: "/").dropFirst(3).joined(separator: "/") }
 
     /// Where a pattern occurs in code: `Sources/Engine/Wire/Slot.swift:12`.
-    func places(of pattern: Regex<Substring>) -> [String] {
+    /// - Parameter near: every match, with its line's end, contains one of these. A regular expression is too slow for all lines.
+    func places(of pattern: Regex<Substring>, near: [String]) -> [String] {
+        let near = near.filter(joinedCode.hasBytes)
+        guard !near.isEmpty else { return [] }
         // A simple word ends before a full stop; a Unicode word need not.
         let pattern = pattern.wordBoundaryKind(.simple)
         return code.enumerated().compactMap { index, line in
-            line.contains(pattern) ? "\(path):\(index + 1)" : nil
+            near.contains(where: (line + "\n").hasBytes) && line.contains(pattern)
+                ? "\(path):\(index + 1)" : nil
         }
     }
+}
+
+extension String {
+    /// Compares bytes, which is much faster than comparing characters.
+    func hasBytes(_ part: String) -> Bool { unsafe withCString { unsafe strstr($0, part) != nil } }
 }
 
 /// The repository as the rules see it.
@@ -128,8 +140,9 @@ enum CodeStripper {
             }
             index += step
         }
-        return String(decoding: out, as: UTF8.self).split(separator: "\n", omittingEmptySubsequences: false)
-            .map(String.init)
+        return out.split(separator: 10, omittingEmptySubsequences: false).map {
+            String(decoding: $0, as: UTF8.self)
+        }
     }
 
     /// Whether a string literal starts here: its number of `#`, and whether it has three quotes.

@@ -12,6 +12,8 @@ package final class SharedAdministration: Sendable {
     /// configuration file does not hold up the AOF or a snapshot.
     package let fileThread = DiskThread()
     package let metrics = ReportExchange()
+    /// A transaction that changes the node has its turn. One runs at a time.
+    package let isChanging = Atomic(false)
 
     /// Nil without `aclfile`, which only the start can set.
     let aclPath: String?

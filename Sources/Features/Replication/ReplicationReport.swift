@@ -13,7 +13,7 @@ package struct ReplicationReport: Sendable {
     var now: Int64 = 0
     /// Nil in the empty report of the other cores.
     var settings: ReplicationSettings?
-    package internal(set) var primary: ServerAddress?
+    package internal(set) var primary: NodeAddress?
     package internal(set) var linkState = LinkState.connect
     var heardAt: Int64 = 0
     var downSince: Int64?
@@ -161,7 +161,7 @@ extension InfoLines {
     private static func list(_ bytes: [Int]) -> String { bytes.map { "\($0)" }.joined(separator: "/") }
 
     private mutating func writeLink(
-        to primary: ServerAddress, _ status: ReplicationReport, _ settings: ReplicationSettings
+        to primary: NodeAddress, _ status: ReplicationReport, _ settings: ReplicationSettings
     ) {
         let (isUp, silence) = (status.linkState == .connected, (status.now - status.heardAt) / 1000)
         field("master_host", primary.host)

@@ -6,6 +6,7 @@ import Logging
 import Reactor
 import ReplicationProtocol
 import Synchronization
+import Wire
 
 /// What one core keeps for replication. Lives on that core.
 ///
@@ -80,7 +81,7 @@ package struct ReplicationState: ~Copyable {
         self.logger = logger
         guard !settings.primaryHost.isEmpty else { return }
         (isInUse, isReplica) = (true, true)
-        coordinator.target = ServerAddress(host: settings.primaryHost, port: settings.primaryPort)
+        coordinator.target = NodeAddress(host: settings.primaryHost, port: settings.primaryPort)
     }
 
     var settings: ReplicationSettings { tuning.replication }

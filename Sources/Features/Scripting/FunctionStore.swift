@@ -1,9 +1,9 @@
-import HashTreeCollections
+import Access
 import Synchronization
 
 /// Libraries whose function names do not collide.
 ///
-/// Cores and transactions keep the set as it was. Its tables are persistent, so a change copies only the paths that it touches.
+/// Cores and transactions keep the set as it was. A change copies only the parts of its tables that it touches.
 package struct FunctionSet: Sendable {
     /// What FUNCTION LOAD, DELETE, FLUSH or RESTORE does.
     package enum Change: Sendable {
@@ -16,9 +16,9 @@ package struct FunctionSet: Sendable {
     static var bytesMax: Int { 256 << 20 }
 
     /// By name, each with the number of libraries that were added before it.
-    private var loaded: TreeDictionary<String, (library: Library, order: Int)> = [:]
+    private var loaded = PartitionedDictionary<String, (library: Library, order: Int)>()
     /// By the name in lower case.
-    private var functions: TreeDictionary<[UInt8], Script> = [:]
+    private var functions = PartitionedDictionary<[UInt8], Script>()
     private var additions = 0
     package private(set) var bytes = 0
 
@@ -40,7 +40,7 @@ package struct FunctionSet: Sendable {
         var changed = self
         switch change {
         case .replaceAll(let new):
-            (changed.loaded, changed.functions, changed.bytes) = ([:], [:], 0)
+            (changed.loaded, changed.functions, changed.bytes) = (.init(), .init(), 0)
             return try changed.applying(.add(new, replacing: false))
         case .delete(let name):
             guard changed.remove(name) else { throw ScriptError("ERR Library not found") }
@@ -62,14 +62,14 @@ package struct FunctionSet: Sendable {
         where functions.updateValue(function, forKey: Self.folded(function.name)) != nil {
             throw ScriptError("ERR Function \(String(decoding: function.name, as: UTF8.self)) already exists")
         }
-        loaded[library.name] = (library, additions)
+        loaded.updateValue((library, additions), forKey: library.name)
         additions += 1
         bytes += library.source.text.count
     }
 
     private mutating func remove(_ name: String) -> Bool {
         guard let library = loaded.removeValue(forKey: name)?.library else { return false }
-        for function in library.functions { functions[Self.folded(function.name)] = nil }
+        for function in library.functions { functions.removeValue(forKey: Self.folded(function.name)) }
         bytes -= library.source.text.count
         return true
     }

@@ -5,7 +5,7 @@ package struct UserTable: Sendable, Equatable {
     /// Grows with every change, so that a core can tell which of two tables is newer.
     package private(set) var version: UInt64 = 0
     package private(set) var defaultUser: User
-    private var others = UsersByName()
+    private var others = PartitionedDictionary<[UInt8], User>()
     private var lastID: UInt64 = 0
 
     /// Only the default user, who needs no password and may do everything.
@@ -30,7 +30,7 @@ package struct UserTable: Sendable, Equatable {
 
     /// Sorted by name.
     package var all: [User] {
-        (others.all + [defaultUser]).sorted { $0.nameBytes.lexicographicallyPrecedes($1.nameBytes) }
+        (others.values + [defaultUser]).sorted { $0.nameBytes.lexicographicallyPrecedes($1.nameBytes) }
     }
 
     /// Who a client is before it logs in; nil if it must log in.
@@ -83,7 +83,7 @@ package struct UserTable: Sendable, Equatable {
     /// Returns whether the user existed. The default user stays.
     package mutating func remove(_ name: [UInt8]) -> Bool {
         version += 1
-        return others.remove(name)
+        return others.removeValue(forKey: name) != nil
     }
 
     /// The effect of `requirepass`. An empty password means that none is needed.
@@ -102,7 +102,9 @@ package struct UserTable: Sendable, Equatable {
 
     /// Takes the users of `loaded`. Those that were here before keep their IDs, and so their connections.
     package mutating func replaceAll(with loaded: UserTable) {
-        for user in others.all where loaded[user.nameBytes] == nil { _ = others.remove(user.nameBytes) }
+        for user in others.values where loaded[user.nameBytes] == nil {
+            others.removeValue(forKey: user.nameBytes)
+        }
         for user in loaded.all { store(user.definition, as: user.nameBytes) }
     }
 
@@ -110,36 +112,6 @@ package struct UserTable: Sendable, Equatable {
         version += 1
         if self[name] == nil { lastID += 1 }
         let user = User(id: self[name]?.id ?? lastID, name: name, definition)
-        if user.isDefault { defaultUser = user } else { others.insert(user) }
+        if user.isDefault { defaultUser = user } else { others.updateValue(user, forKey: user.nameBytes) }
     }
-}
-
-/// A dictionary in 256 parts. The cores share the table that is being changed, so a change copies its part instead of all users.
-private struct UsersByName: Sendable {
-    private static let partCount = 256
-
-    /// Empty until there is a user.
-    private var parts: [[[UInt8]: User]] = []
-    private(set) var count = 0
-
-    var all: [User] { parts.flatMap(\.values) }
-
-    subscript(name: [UInt8]) -> User? { parts.isEmpty ? nil : parts[Self.part(of: name)][name] }
-
-    mutating func insert(_ user: User) {
-        if parts.isEmpty { parts = Array(repeating: [:], count: Self.partCount) }
-        if parts[Self.part(of: user.nameBytes)].updateValue(user, forKey: user.nameBytes) == nil {
-            count += 1
-        }
-    }
-
-    /// Returns whether the user existed.
-    mutating func remove(_ name: [UInt8]) -> Bool {
-        guard self[name] != nil else { return false }
-        parts[Self.part(of: name)][name] = nil
-        count -= 1
-        return true
-    }
-
-    private static func part(of name: [UInt8]) -> Int { name.hashValue & (partCount - 1) }
 }

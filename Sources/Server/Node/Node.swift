@@ -6,6 +6,7 @@
 //   Clients/      HELLO, CLIENT and pauses
 //   Limits/       output limits and `maxmemory-clients`
 //   Dispatch/     from a parsed request to the code that answers it: admission, permissions, routing
+//   Coordination/ the types with which cores work together: mail, hops, steps, locks
 //   Hops/         both ends of a hop and of a control call, and reads that are gathered from several shards
 //   Steps/        beginning a step, following its `Stage`, and running its rounds on this shard
 //   Exclusive/    the step in which one core runs scripts on all shards

@@ -2,7 +2,6 @@ import Hooks
 import Reactor
 import Testing
 
-@testable import Coordination
 @testable import Node
 
 @Suite struct PostOfficeTests {

@@ -19,11 +19,21 @@ package struct PauseState {
     /// The node stops: behind its last snapshot there are no writes, whatever clients say.
     package var isForGood = false { didSet { update() } }
 
+    /// A transaction changes the node, and all other clients wait. If the data was frozen before, it stays so until the whole change
+    /// is in force: a key that expired between CLIENT UNPAUSE and REPLICAOF would cost a full sync.
+    package var isForTransaction = false {
+        didSet {
+            outlastsTransaction = isForTransaction && isTimed
+            update()
+        }
+    }
+    private var outlastsTransaction = false
+
     /// Stored, like `isTimed`, since requests read it.
     package private(set) var isActive = false
 
     private mutating func update() {
-        isTimed = isRequested || isForFailover
+        isTimed = isRequested || isForFailover || outlastsTransaction
         isActive = isTimed || isCongested || isForGood
     }
 
@@ -50,6 +60,7 @@ package struct PauseState {
 
     /// Milliseconds until it ends, or until it is looked at again.
     package func remaining(at now: UnixMillis) -> UInt64 {
-        isCongested || isForGood || isForFailover ? 1 : UInt64(max(0, until.rawValue - now.rawValue))
+        isCongested || isForGood || isForFailover || isForTransaction
+            ? 1 : UInt64(max(0, until.rawValue - now.rawValue))
     }
 }

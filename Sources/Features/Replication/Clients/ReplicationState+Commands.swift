@@ -44,7 +44,7 @@ package enum ReplicationCommandOutcome {
 
 /// A command that changes the node's role.
 package enum CoordinatorCommand: Sendable {
-    case replicaOf(ServerAddress?, isInTransaction: Bool)
+    case replicaOf(NodeAddress?, isInTransaction: Bool)
     case failover(FailoverRequest)
 }
 
@@ -96,9 +96,9 @@ extension ReplicationState {
         }
         guard let port = UInt16(arguments[2].text) else { throw ReplicationError("ERR Invalid master port") }
         let host = arguments[1].text
-        guard ServerAddress.isHost(host) else { throw ReplicationError("ERR Invalid master host") }
+        guard NodeAddress.isHost(host) else { throw ReplicationError("ERR Invalid master host") }
         return .submit(
-            .replicaOf(ServerAddress(host: host, port: port), isInTransaction: client.isInTransaction))
+            .replicaOf(NodeAddress(host: host, port: port), isInTransaction: client.isInTransaction))
     }
 
     package mutating func submit(_ command: CoordinatorCommand, for reply: PendingReply) {
@@ -165,7 +165,7 @@ extension ReplicationState {
     ) {
         let request = SyncRequest(
             asker: Asker(core: id, reply: reply), clientID: client.number,
-            address: ServerAddress(host: client.options.host ?? peerHost, port: client.options.port),
+            address: NodeAddress(host: client.options.host ?? peerHost, port: client.options.port),
             options: client.options, position: command.position)
         send(.sync(request, isFailover: command.isFailover), to: .first)
     }

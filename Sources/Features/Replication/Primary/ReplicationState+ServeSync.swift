@@ -4,12 +4,13 @@ import Hooks
 import Journal
 import Links
 import ReplicationProtocol
+import Wire
 
 /// PSYNC or SYNC, on its way to the coordinator.
 package struct SyncRequest: Sendable {
     let asker: Asker
     let clientID: UInt64
-    let address: ServerAddress
+    let address: NodeAddress
     let options: ReplicaOptions
     /// What the replica holds; nil for SYNC.
     let position: (id: String, offset: Int64)?

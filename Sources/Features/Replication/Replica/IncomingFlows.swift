@@ -2,6 +2,7 @@ import Hooks
 import Links
 import ReplicationProtocol
 import Synchronization
+import Wire
 
 /// A replica's link to its primary, as far as all cores see it. Shared.
 final class FlowLink: Sendable {
@@ -14,7 +15,7 @@ final class FlowLink: Sendable {
     }
 
     let offer: FlowOffer
-    let address: ServerAddress
+    let address: NodeAddress
     /// By flow number. Flow n belongs to core n modulo the core count.
     let gauges: [Gauge]
     /// Grows while a frame arrives in pieces, which may take longer than `repl-timeout`.
@@ -24,7 +25,7 @@ final class FlowLink: Sendable {
     /// held up by this: all earlier frames of its connection can be applied.
     static let heldBytesMax = 1 << 20
 
-    init(_ offer: FlowOffer, address: ServerAddress, coreCount: Int) {
+    init(_ offer: FlowOffer, address: NodeAddress, coreCount: Int) {
         (self.offer, self.address) = (offer, address)
         gauges = (0..<offer.flowCount(replicaCores: coreCount)).map { _ in Gauge() }
     }

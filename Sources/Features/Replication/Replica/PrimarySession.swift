@@ -13,7 +13,7 @@ final class PrimarySession {
         case streaming
     }
 
-    let address: ServerAddress
+    let address: NodeAddress
     let link: Link
     var stage = Stage.handshake
     var handshake: Handshake
@@ -36,7 +36,7 @@ final class PrimarySession {
     static let inputBytesMax = 2 << 20
     static let inputBytesMaxWhileLoading = 64 << 20
 
-    init(address: ServerAddress, link: Link, handshake: Handshake, now: Int64) {
+    init(address: NodeAddress, link: Link, handshake: Handshake, now: Int64) {
         (self.address, self.link, self.handshake, heardAt) = (address, link, handshake, now)
     }
 
@@ -63,7 +63,7 @@ extension ReplicationState {
     // MARK: Connecting
 
     /// The primary, if an attempt to connect to it is due.
-    private var primaryToConnect: ServerAddress? {
+    private var primaryToConnect: NodeAddress? {
         isReplica && coordinator.session == nil && clock >= coordinator.retryAt ? coordinator.target : nil
     }
 
@@ -117,7 +117,7 @@ extension ReplicationState {
         }
     }
 
-    private func connect(to address: ServerAddress, check: PrimaryCheck, _ links: inout Links) {
+    private func connect(to address: NodeAddress, check: PrimaryCheck, _ links: inout Links) {
         var introduction = Handshake.Introduction()
         (introduction.user, introduction.password) = (settings.user, settings.password)
         (introduction.announcedHost, introduction.announcedPort) = (

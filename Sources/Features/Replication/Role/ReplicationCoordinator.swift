@@ -1,13 +1,14 @@
 import Keyspace
 import ReplicationProtocol
 import Service
+import Wire
 
 /// The node's role and history. Lives on the first core.
 final class ReplicationCoordinator {
     /// The primary to follow; nil to be one. The role follows a few turns later.
-    var target: ServerAddress?
+    var target: NodeAddress?
     /// The primary that was followed, until a promotion is complete.
-    var formerTarget: ServerAddress?
+    var formerTarget: NodeAddress?
     var roleWaiters: [RoleWaiter] = []
     /// An all-shard step of the coordinator is under way: nothing else begins, and no stream is applied.
     var isBusy = false

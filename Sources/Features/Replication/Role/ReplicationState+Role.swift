@@ -5,6 +5,7 @@ import Keyspace
 import Links
 import Reactor
 import ReplicationProtocol
+import Wire
 
 /// How far a node has followed its primary, for elections.
 package struct ReplicationProgress {
@@ -23,6 +24,9 @@ extension ReplicationState {
             millisSinceContact: coordinator.lastContact.map { instant.millis - $0 })
     }
 
+    /// No change of role is under way or due.
+    package var hasWantedRole: Bool { !coordinator.isBusy && isReplica == (coordinator.target != nil) }
+
     /// For the cluster: applies what has been received, then takes writes and requests `.promoted(change:)`.
     package mutating func becomePrimary(change: Int, _ links: inout Links) {
         setPrimary(nil, &links)
@@ -30,7 +34,7 @@ extension ReplicationState {
     }
 
     /// Names the primary to follow; nil to be one.
-    package mutating func setPrimary(_ address: ServerAddress?, _ links: inout Links) {
+    package mutating func setPrimary(_ address: NodeAddress?, _ links: inout Links) {
         isInUse = true
         request(.runAgain)
         guard address != coordinator.target else { return }

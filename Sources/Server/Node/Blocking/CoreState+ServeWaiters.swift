@@ -1,6 +1,5 @@
 import ClusterProtocol
 import Commands
-import Coordination
 import Hooks
 import Keyspace
 import Links

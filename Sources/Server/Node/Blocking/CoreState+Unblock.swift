@@ -1,6 +1,5 @@
 import BasicContainers
 import Commands
-import Coordination
 import Hooks
 import Wire
 

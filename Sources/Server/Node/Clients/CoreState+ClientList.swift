@@ -1,7 +1,6 @@
 import Access
 import Admin
 import Commands
-import Coordination
 import Hooks
 
 // Connections as other clients see them: CLIENT INFO, LIST and KILL.

@@ -27,8 +27,12 @@ extension CoreState {
     /// HELLO
     mutating func hello(_ index: ConnectionIndex, _ call: borrowing Call) {
         let command = HelloCommand(call.arguments)
+        var nodeID: String?
         for option in command.options {
             switch option {
+            case .nodeID:
+                refreshRoutes()
+                nodeID = cluster.isOn ? cluster.routes.nodeID : ""
             case .login(let name, let password):
                 guard logIn(index, name: name, password: password) else { return }
             case .label(let label): setLabel(label, of: index)
@@ -46,7 +50,7 @@ extension CoreState {
             client: connections[index].id, isCluster: hasCluster, isReplica: replication.isReplica,
             zone: admin.currentSettings().parsed.cluster.zone,
             stampedePrefixes: connections[index].flags.contains(.takesMissReports)
-                ? tuning.caching.stampedePrefixes : [],
+                ? tuning.caching.stampedePrefixes : [], nodeID: nodeID,
             reply: &connections[index].reply)
     }
 }

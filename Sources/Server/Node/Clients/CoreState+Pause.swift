@@ -59,11 +59,81 @@ extension CoreState {
 
     /// Those whose commands may run now go on, who came first before the others; they are looked at again, and may be paused
     /// again.
-    private mutating func letPausedGo() {
+    mutating func letPausedGo() {
         var paused: [(since: Int64, socket: SocketID)] = []
         for index in connections.indices where connections[index].flags.contains(.paused) {
             paused.append((connections[index].lastActiveAt, connections[index].socket))
         }
         for one in paused.sorted(by: { $0.since < $1.since }) { unblock(one.socket) }
+    }
+
+    mutating func runPauseFeature() {
+        if pause.isRequested, now >= pause.until { endPause() }
+        if pause.isForTransaction { advanceNodeChange() }
+    }
+
+    // MARK: A transaction that changes the node: see `NodeChange`
+
+    /// Makes a client wait for the end of the change; nil if it need not. During a long script it gets BUSY, or may end the script.
+    @inline(never)
+    mutating func waitForNodeChange(_ index: ConnectionIndex, _ command: CommandID?) -> Progress? {
+        guard let command, connections[index].flags.isDisjoint(with: [.executing, .replicationLink]),
+            !isChangingNode(index), !conditions.contains(.busyScript)
+        else { return nil }
+        connections[index].flags.insert(.paused)
+        connections[index].lastCommand = StatIndex(command)
+        block(index)
+        return .stopBefore
+    }
+
+    func isChangingNode(_ index: ConnectionIndex) -> Bool {
+        control.change.running.map { $0.transaction === connections[index].transaction } ?? false
+    }
+
+    /// Before the transaction's EXEC, which is dispatched again when all other clients wait.
+    mutating func beginNodeChange(_ index: ConnectionIndex, _ transaction: Transaction) -> Progress {
+        guard !node.admin.isChanging.exchange(true, ordering: .acquiring) else { return postpone(index) }
+        block(index)
+        let client = connections[index].socket
+        stepAfterPendingWrites {
+            $0.control.change.rulesBefore = NodeChange.EntryRules($0.tuning)
+            $0.pause.isForTransaction = true
+        } step: { _ in
+        } finish: {
+            ($0.control.change.running, $0.control.change.fileWait) = ((client, transaction), nil)
+            $0.unblock(client)
+        }
+        return .stopBefore
+    }
+
+    /// The end is found by looking, so that no way out of a transaction can leave the node paused.
+    private mutating func advanceNodeChange() {
+        if let (client, transaction) = control.change.running, !isUnderWay(transaction, of: client) {
+            control.change.running = nil
+            tell(.first) { $0.control.change.awaitsRole = true }
+        }
+        // The role may have to wait for a load, which refuses data commands anyway.
+        guard control.change.awaitsRole,
+            replication.hasWantedRole || conditions.contains(.loading) || isStopping
+        else { return }
+        control.change.awaitsRole = false
+        collect({ $0.endNodeChange() }) { state, _ in
+            state.node.admin.isChanging.store(false, ordering: .releasing)
+        }
+    }
+
+    private func isUnderWay(_ transaction: Transaction, of client: SocketID) -> Bool {
+        guard isCurrent(client), isChangingNode(client.index) else { return false }
+        if let wait = control.change.fileWait, wait.executed == transaction.executed, instant >= wait.deadline
+        {
+            return false
+        }
+        return connections[client.index].hold != nil || connections[client.index].flags.contains(.resuming)
+    }
+
+    private mutating func endNodeChange() {
+        pause.isForTransaction = false
+        if let before = control.change.rulesBefore.take() { applyUsers(after: before.users) }
+        pauseChanged()
     }
 }

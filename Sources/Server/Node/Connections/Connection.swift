@@ -2,7 +2,6 @@ import Access
 import Admin
 import Buffers
 import Commands
-import Coordination
 import Hooks
 import Keyspace
 import MemoryBudget

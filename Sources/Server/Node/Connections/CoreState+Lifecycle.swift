@@ -24,7 +24,7 @@ extension Core where Ring: ~Copyable {
         if ListenerIndex.isTLS(Int(event.count)) {
             state.connections[event.socket.index].flags.insert(.tls)
         }
-        if state.node.connections > state.tuning.maxClients { makeRoom() }
+        if state.node.connections > state.entryRules.maxClients { makeRoom() }
         if state.letIn(event.socket.index, through: origin) { ring.startReceiving(event.socket) }
     }
 
@@ -61,7 +61,7 @@ extension CoreState {
             // Who has gone already (a health check that ends with a reset) comes from nowhere: no warning for that.
             if !SocketAddress.hasPeer(descriptor) { admin.excuseRejection() }
             turnAway(index, with: Refusal.protectedMode)
-        } else if node.connections <= tuning.maxClients {
+        } else if node.connections <= entryRules.maxClients {
             statistics.counters.connectionsAccepted += 1
         } else if listener == .memcached {
             turnAway(index)
@@ -104,7 +104,7 @@ extension CoreState {
     /// Makes it an ordinary client if the node is no longer full.
     private mutating func takesFreePlace(_ index: ConnectionIndex) -> Bool {
         let isCounted = connections[index].flags.contains(.counted)
-        guard node.connections + (isCounted ? 0 : 1) <= tuning.maxClients else { return false }
+        guard node.connections + (isCounted ? 0 : 1) <= entryRules.maxClients else { return false }
         follow(.holds(displaced: nil), index)
         leaveReserve(index)
         return true

@@ -2,7 +2,6 @@ import Buffers
 import CacheTables
 import Caching
 import Commands
-import Coordination
 import Hooks
 import MemoryBudget
 import Reactor

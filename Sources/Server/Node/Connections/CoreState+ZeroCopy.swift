@@ -1,5 +1,4 @@
 import Buffers
-import Coordination
 import Hooks
 import Keyspace
 import Reactor

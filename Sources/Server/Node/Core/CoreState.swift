@@ -6,7 +6,6 @@ import Caching
 import Cluster
 import Commands
 import Compression
-import Coordination
 import Hooks
 import KeyGroups
 import Keyspace

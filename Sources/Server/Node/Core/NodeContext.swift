@@ -5,7 +5,6 @@ import Cluster
 import Commands
 import Compression
 import Configuration
-import Coordination
 import Durability
 import Glibc
 import Hooks

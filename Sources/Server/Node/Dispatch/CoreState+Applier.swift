@@ -1,6 +1,5 @@
 import Buffers
 import Commands
-import Coordination
 import Hooks
 import Keyspace
 import Reactor

@@ -1,6 +1,5 @@
 import Buffers
 import Commands
-import Coordination
 import Hooks
 import Service
 import Wire
@@ -14,7 +13,7 @@ extension CoreState {
     /// The same, but for slots and client limits.
     @inline(__always) var admitsFreely: Bool {
         conditions.isEmpty && !tuning.hasStrictOrder && !pause.isActive && !snapshots.isWalking
-            && monitors.isEmpty
+            && monitors.isEmpty && !pause.isForTransaction
     }
 
     /// The short form of `execute` for a command with one key on a core that `isPlain`. Nil for any other request.
@@ -40,6 +39,9 @@ extension CoreState {
     mutating func execute(_ request: PendingRequest, _ arguments: Arguments) -> Progress {
         let index = request.connection
         if request.command == nil, let progress = executeRenamed(request, arguments) { return progress }
+        if pause.isForTransaction, let progress = waitForNodeChange(index, request.command) {
+            return progress
+        }
         if request.command == .command, isPrimaryLink(index), TagRequest.isRecord(arguments) {
             var record = request
             record.command = .tagApply

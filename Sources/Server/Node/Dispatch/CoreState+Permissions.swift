@@ -2,7 +2,6 @@ import Access
 import BasicContainers
 import Commands
 import Configuration
-import Coordination
 import Hooks
 import Links
 import PubSub
@@ -27,22 +26,30 @@ extension CoreState {
     }
 
     /// Protected mode is on, and the default user has no password.
-    var admitsLoopbackOnly: Bool { tuning.isProtected && tuning.access.users.defaultUser.needsNoPassword }
+    var admitsLoopbackOnly: Bool { entryRules.isProtected && entryRules.users.defaultUser.needsNoPassword }
+
+    /// A transaction's changes to these count only once it has ended.
+    var entryRules: NodeChange.EntryRules { control.change.rulesBefore ?? NodeChange.EntryRules(tuning) }
+
+    private func users(for index: ConnectionIndex) -> UserTable {
+        isChangingNode(index) ? tuning.access.users : entryRules.users
+    }
 
     // MARK: Logging in
 
     /// For a new or reset connection: the default user, logged in if that needs no password.
     mutating func logOut(_ index: ConnectionIndex) {
-        assign(tuning.access.users.defaultUser, to: index)
+        let users = users(for: index)
+        assign(users.defaultUser, to: index)
         connections[index].flags.remove(.authenticated)
-        if tuning.access.users.anonymousUser != nil { connections[index].flags.insert(.authenticated) }
+        if users.anonymousUser != nil { connections[index].flags.insert(.authenticated) }
     }
 
     /// AUTH, and HELLO's option. Returns false if the login failed; that has been answered and logged.
     mutating func logIn(_ index: ConnectionIndex, name: [UInt8], password: [UInt8]) -> Bool {
-        let guest =
-            connections[index].flags.contains(.memcached) ? tuning.access.users.guest(named: name) : nil
-        guard let user = guest ?? tuning.access.users.authenticate(name: name, password: password) else {
+        let users = users(for: index)
+        let guest = connections[index].flags.contains(.memcached) ? users.guest(named: name) : nil
+        guard let user = guest ?? users.authenticate(name: name, password: password) else {
             recordDenial(
                 .failedLogin, user: String(decoding: name, as: UTF8.self), context: logContext(index),
                 client: clientDescription(index))
@@ -160,7 +167,7 @@ extension CoreState {
 
     /// Gives a connection its user's current permissions. Closes it if the user is gone or may not keep a subscription.
     mutating func refreshUser(_ index: ConnectionIndex, awaitsReply: Bool) {
-        let users = tuning.access.users
+        let users = users(for: index)
         guard let user = users.current(connections[index].user ?? users.defaultUser) else {
             return closeForAccess(index, afterReply: awaitsReply)
         }

@@ -2,7 +2,6 @@ import Caching
 import Cluster
 import ClusterProtocol
 import Commands
-import Coordination
 import Hooks
 import Keyspace
 import Service

@@ -1,5 +1,4 @@
 import CacheTables
-import Coordination
 import Reactor
 
 /// What a step of SCAN has found on the shards that it has come to the end of.

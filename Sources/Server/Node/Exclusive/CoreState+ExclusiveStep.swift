@@ -1,6 +1,5 @@
 import CacheTables
 import Commands
-import Coordination
 import Hooks
 import Reactor
 import Scripting

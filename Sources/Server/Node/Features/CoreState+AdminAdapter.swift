@@ -1,7 +1,6 @@
 import Admin
 import CShims
 import Commands
-import Coordination
 import Glibc
 import Hooks
 import Logging
@@ -27,6 +26,9 @@ extension CoreState {
 
     mutating func beginFileCommand(_ index: ConnectionIndex, _ command: FileCommand) -> Progress {
         let (pending, logger) = (deferReply(index), logger)
+        if isChangingNode(index), let executed = connections[index].transaction?.executed {
+            control.change.fileWait = (executed + 1, instant.advanced(byMillis: NodeChange.fileWaitMillisMax))
+        }
         admin.begin(command, for: pending, logger: logger)
         performAdminActions()
         return .stopAfter

@@ -2,7 +2,6 @@ import Access
 import CacheTables
 import Caching
 import Commands
-import Coordination
 import Hooks
 import Keyspace
 import PubSub

@@ -226,7 +226,7 @@ extension CoreState {
             replication.refusesSync = refuses
             if !refuses { withReplication { replication, _ in replication.settleHistory() } }
         case .follow(let host, let port):
-            withReplication { $0.setPrimary(ServerAddress(host: host, port: port), &$1) }
+            withReplication { $0.setPrimary(NodeAddress(host: host, port: port), &$1) }
         case .becomePrimary(let change): withReplication { $0.becomePrimary(change: change, &$1) }
         case .pauseWrites(let millis):
             withReplication { replication, _ in replication.pauseWritesForCluster(millis: millis) }

@@ -1,7 +1,6 @@
 import Cluster
 import ClusterProtocol
 import Commands
-import Coordination
 import Hooks
 import Journal
 import Migration

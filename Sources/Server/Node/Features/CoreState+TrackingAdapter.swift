@@ -1,7 +1,6 @@
 import CacheTables
 import Caching
 import Commands
-import Coordination
 import Hooks
 import Keyspace
 import Links

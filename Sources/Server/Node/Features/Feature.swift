@@ -87,7 +87,7 @@ extension CoreState {
         case .regions: isRegionsInUse
         case .migration: isMigrationInUse
         case .snapshots: isSnapshotsInUse
-        case .pause: pause.isActive
+        case .pause: pause.isActive || pause.isForTransaction
         case .blocking: blocking.isInUse
         case .replication: isReplicationInUse
         case .caching: isCachingInUse
@@ -105,7 +105,7 @@ extension CoreState {
         case .regions: runRegionsFeature()
         case .migration: runMigrationFeature()
         case .snapshots: runSnapshotsFeature()
-        case .pause: if pause.isRequested, now >= pause.until { endPause() }
+        case .pause: runPauseFeature()
         case .blocking: lookAfterWaiters()
         case .replication: runReplicationFeature()
         case .caching: runCachingFeature()
@@ -123,7 +123,7 @@ extension CoreState {
         case .regions: regionsFeatureDeadline()
         case .migration: migrationFeatureDeadline()
         case .snapshots: snapshotsFeatureDeadline()
-        case .pause: pause.isActive ? instant.advanced(byMillis: pause.remaining(at: now)) : nil
+        case .pause: isInUse(.pause) ? instant.advanced(byMillis: pause.remaining(at: now)) : nil
         case .blocking: waitersDeadline
         case .replication: replicationFeatureDeadline()
         case .caching: cachingFeatureDeadline()

@@ -1,6 +1,5 @@
 import Buffers
 import Commands
-import Coordination
 import Hooks
 import MemoryBudget
 import Reactor
@@ -57,6 +56,7 @@ struct ControlState {
     var roundCount: UInt64 = 0
     var clients: [UInt64: Client] = [:]
     var clientCount: UInt64 = 0
+    var change = NodeChange()
 }
 
 // Asking cores: one by `tell`, all by `collect`, or all at one point of the order of writes by `beginStepOnAllShards`. The other

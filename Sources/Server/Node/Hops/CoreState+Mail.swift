@@ -1,7 +1,6 @@
 import BasicContainers
 import Buffers
 import Commands
-import Coordination
 import Hooks
 import Keyspace
 import Reactor

@@ -1,7 +1,6 @@
 import Buffers
 import CacheTables
 import Commands
-import Coordination
 import Hooks
 import MemoryBudget
 import Reactor

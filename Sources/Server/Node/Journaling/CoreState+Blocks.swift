@@ -1,5 +1,4 @@
 import Commands
-import Coordination
 import Keyspace
 import Wire
 

@@ -42,9 +42,9 @@ extension CoreState {
         if flags.contains(.subscribed) { bytes += pubsub.subscriptions.memoryBytes(of: index) }
         if flags.contains(.awaitsKeys) { bytes += blocking.waiters[socket]?.byteCount ?? 0 }
         if flags.contains(.tracking) {
-            // Every shard has an entry for each prefix.
+            // Every shard has an entry for each prefix, with a log and its tables of listeners.
             for prefix in caching.trackers[socket]?.options.prefixes ?? [] {
-                bytes += prefix.count + 48 + 128 * coreCount
+                bytes += prefix.count + 48 + 512 * coreCount
             }
         }
         return bytes

@@ -1,5 +1,4 @@
 import Commands
-import Coordination
 import Hooks
 import Scripting
 import Wire
@@ -56,6 +55,7 @@ extension CoreState {
 
     private mutating func followBusyScripts() {
         if mustYieldToScript { conditions.insert(.busyScript) } else { conditions.remove(.busyScript) }
+        if pause.isForTransaction { letPausedGo() }
     }
 
     /// With one core, commands such as CONFIG SET count on nothing else being under way, so they wait for any

@@ -1,7 +1,6 @@
 import Buffers
 import ClusterProtocol
 import Commands
-import Coordination
 import Hooks
 import MemoryBudget
 import Scripting

@@ -1,7 +1,6 @@
 import Access
 import CacheTables
 import Commands
-import Coordination
 import Hooks
 import Keyspace
 import Logging

@@ -1,6 +1,5 @@
 import Admin
 import Commands
-import Coordination
 import Hooks
 import Reactor
 import Service

@@ -1,6 +1,5 @@
 import Buffers
 import Commands
-import Coordination
 import Hooks
 import Keyspace
 import Reactor
@@ -23,11 +22,12 @@ extension CoreState {
         guard mayGoNow else { return stopUntilAnswered(index) }
         if cluster.isOn, let progress = checkSlot(index, of: transaction) { return progress }
         if !isPrimaryLink(index), let progress = admit(index, transaction) { return progress }
+        if transaction.changesNode, !isChangingNode(index) { return beginNodeChange(index, transaction) }
         if conditions.contains(.synchronous), transaction.mayWrite, let progress = holdReplyForReplicas(index)
         {
             return progress
         }
-        if transaction.runsScripts, !staysHere, !isPrimaryLink(index) {
+        if transaction.runsScripts, !staysHere, !isPrimaryLink(index), !transaction.changesNode {
             return execInPlace(index, transaction)
         }
         return cores.map { execDivided(index, transaction, on: $0) }

@@ -1,0 +1,44 @@
+import CacheTables
+import Keyspace
+import Reactor
+
+/// One core's part in blocking commands. docs/blocking.md describes the whole.
+///
+///     client's core                          core of each key
+///     attempt: an ordinary command ───────▶  replies, or says what it would wait for (`Wait`)
+///     parks a `Waiter` ───────────────────▶  queues it, and tries it once: a write may have come in between
+///                                            after each write: claims the oldest waiter and runs its command
+///     replies, unblocks ◀──────────────────  the reply
+///
+/// Bound: one waiter for each connection.
+struct BlockingState {
+    // MARK: As the client's core
+
+    var attempts: [SocketID: Waiter.Attempt] = [:]
+    var waiters: [SocketID: Waiter] = [:]
+    /// Why waits end whose waiters another core had claimed at that moment.
+    var endings: [SocketID: Waiter.Ending] = [:]
+    /// Those with a time-out, the latest first.
+    var timed: [Waiter] = []
+    /// The role and the routes that the waiters were last checked against.
+    var wasReplica = false
+    var routesVersion: UInt64 = 0
+
+    // MARK: As the keys' core
+
+    /// The waiters in the queues of `Shard.awaited`, by their numbers.
+    var queued = FlatMap<UInt64, Waiter>()
+    /// Written keys whose waiters could not be served yet: a lock, a pause or a slot migration is in the way.
+    var deferred: Set<KeyHash> = []
+    /// When all waiters are tried again, for keys that expired or were evicted or loaded.
+    var nextSweep = Instant(nanoseconds: 0)
+
+    init() {}
+
+    var isInUse: Bool { !waiters.isEmpty || !queued.isEmpty }
+
+    /// Brings the next sweep forward, but keeps sweeps 20 ms apart.
+    mutating func sweep(inMillis millis: UInt64, from now: Instant) {
+        nextSweep = min(nextSweep, now.advanced(byMillis: min(max(millis, 20), 1000)))
+    }
+}

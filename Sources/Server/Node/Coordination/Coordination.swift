@@ -1,0 +1,16 @@
+// Coordination: the three ways in which a core gets work done on another. docs/architecture.md follows a request through each.
+//
+//   A hop carries requests to the one owner of their keys, and brings back the replies (`HopBatch`).
+//   A step locks keys on several shards in one order, runs rounds at one time, and releases them (`Step`, `Stage`).
+//   A control call runs a closure on other cores, beside the data path (`Message.control`).
+//
+// It names no type of the rest of Node, which delivers the messages, runs the commands and writes the replies; the tidy test checks
+// that. It is a folder and not a module so that the optimiser sees both sides of a hop.
+//
+//   Mail/          messages between cores, and the fence that gives them one order
+//   Hops/          batches of requests
+//   Steps/         a step, its work, its parts and its stage
+//   Locks/         who may touch a shard's keys, and how a read without locks notices a write
+//   Transactions/  what MULTI has queued and WATCH watches
+//   Lending/       shards that move to one core while it runs scripts
+//   Blocking/      clients that wait for keys on other cores

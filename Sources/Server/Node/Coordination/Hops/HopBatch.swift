@@ -1,0 +1,225 @@
+import BasicContainers
+import Buffers
+import Commands
+import Hooks
+import Keyspace
+import Reactor
+import Scripting
+import Wire
+
+/// A turn's requests from one core to another, and later their replies: one message each way.
+///
+/// Owned by one core at a time: the origin fills it and posts it, the owner of the keys executes it and posts it
+/// back, the origin takes the replies out and puts it into its pool. Request bytes are copied (some 100 bytes
+/// each), so that no receive buffer is pinned while another core is busy. A large request brings the buffer that it was collected in.
+final class HopBatch: @unchecked Sendable {
+    /// Requests after which another batch is begun; all leave at the end of the turn.
+    static let requestsMax = 256
+    /// So it is after so many bytes.
+    static let bytesWorthAnother = 16 << 20
+    /// More than this its offsets cannot tell.
+    static let bytesMax = Int(UInt32.max)
+    /// A request of so many bytes is worth a batch of its own, to save the copy.
+    static let adoptedBytesMin = 32 << 10
+
+    let origin: CoreID
+    var body = Body()
+    /// Its requests belong to transactions that hold their keys, and for which it is this time until they end.
+    var timeOfHolders: UnixMillis?
+
+    init(origin: CoreID) {
+        self.origin = origin
+    }
+
+    /// What a request needs beside its arguments.
+    enum Attachment {
+        /// So many commands follow it, and its client watches these keys.
+        case exec(count: Int, watched: WatchList)
+        case script(ScriptRequest)
+        /// `isBehind`: earlier requests of the client may still be waiting for locks.
+        case watch(Watch, isBehind: Bool)
+    }
+
+    /// The batch's contents, reached once per batch so that the work inside pays no class access.
+    struct Body: ~Copyable {
+        var bytes = ByteBuffer()
+        var ranges = UniqueArray<ArgumentRange>()
+        var requests: [HopRequest] = []
+        /// All replies back to back, in the order of the requests.
+        var replies = ReplyWriter(version: .v2)
+        /// The end of each reply in `replies`.
+        var replyEnds = UniqueArray<Int>()
+        /// By request, as far as any has a limit: what its reply counts against.
+        var charges: [ReplyCharge?] = []
+        var loans = BatchLoans()
+        var attachments: [Attachment] = []
+        /// In place of their replies: what blocking requests wait for, by request.
+        var waits: [(request: Int, wait: Wait)] = []
+        /// Its one request lies in a connection's buffer, which becomes `bytes` before the batch is posted.
+        var isAdopting = false
+
+        init() {}
+    }
+}
+
+extension HopBatch.Body {
+    var isEmpty: Bool { requests.isEmpty }
+
+    /// Memory that it takes, about.
+    var capacity: Int {
+        bytes.capacity + replies.buffer.capacity + ranges.capacity * MemoryLayout<ArgumentRange>.stride
+            + requests.capacity * MemoryLayout<HopRequest>.stride
+    }
+
+    /// Copies a request into the batch.
+    mutating func append(_ call: borrowing Call, from asker: Asker, version: RESPVersion) {
+        let base = bytes.count
+        let firstRange = ranges.count
+        // As it came, frame and all: one copy, and the ranges hold as they are.
+        bytes.append(call.arguments.bytes)
+        for index in 0..<call.arguments.count { ranges.append(call.arguments.ranges[index]) }
+        finish(call, base, firstRange, call.hash, asker, version)
+    }
+
+    /// Adds the only request, without its bytes.
+    mutating func append(adopting call: borrowing Call, from asker: Asker, version: RESPVersion) {
+        for index in 0..<call.arguments.count { ranges.append(call.arguments.ranges[index]) }
+        finish(call, 0, 0, call.hash, asker, version)
+        (requests[0].length, isAdopting) = (UInt32(call.arguments.bytes.byteCount), true)
+    }
+
+    /// Adds an EXEC, and copies its commands behind it.
+    mutating func append(
+        exec: HopRequest, _ queued: Range<Int>, of other: borrowing HopBatch.Body, _ watched: WatchList
+    ) {
+        requests.append(exec)
+        attach(.exec(count: queued.count, watched: watched))
+        for index in queued {
+            var request = other.requests[index]
+            request.isQueued = true
+            append(request, of: other)
+        }
+    }
+
+    /// To the request that was added last.
+    mutating func attach(_ attachment: HopBatch.Attachment) {
+        requests[requests.count - 1].attachment = UInt8(attachments.count)
+        attachments.append(attachment)
+    }
+
+    /// Copies a request of another batch.
+    mutating func append(_ request: HopRequest, of other: borrowing HopBatch.Body) {
+        var copy = request
+        copy.base = UInt32(bytes.count)
+        copy.firstRange = UInt32(ranges.count)
+        bytes.append(other.bytes.bytes.extracting(request.bytes))
+        for index in request.ranges { ranges.append(other.ranges[index]) }
+        requests.append(copy)
+    }
+
+    /// Copies a request with some of its keys only: the name, and each key with the arguments that belong to it.
+    ///
+    /// - Parameter step: arguments from one key to the next.
+    mutating func append(
+        _ call: borrowing Call, keyIndices: ArraySlice<Int>, step: Int, hash: KeyHash, from asker: Asker,
+        version: RESPVersion
+    ) {
+        let base = bytes.count
+        let firstRange = ranges.count
+        if 4 * keyIndices.count * step >= call.arguments.count, call.arguments.bytes.byteCount <= 4096 {
+            // One copy of the whole request is faster than many of a quarter or more of it.
+            bytes.append(call.arguments.bytes)
+            ranges.append(call.arguments.ranges[0])
+            for index in keyIndices {
+                for offset in 0..<step { ranges.append(call.arguments.ranges[index + offset]) }
+            }
+        } else {
+            append(call.arguments[0], base: base)
+            for index in keyIndices {
+                for offset in 0..<step { append(call.arguments[index + offset], base: base) }
+            }
+        }
+        finish(call, base, firstRange, hash, asker, version)
+    }
+
+    /// Copies a request with another first argument.
+    mutating func append(
+        _ call: borrowing Call, replacingFirst replacement: RawSpan, from asker: Asker, version: RESPVersion
+    ) {
+        let base = bytes.count
+        let firstRange = ranges.count
+        for index in 0..<call.arguments.count {
+            append(index == 1 ? replacement : call.arguments[index], base: base)
+        }
+        finish(call, base, firstRange, call.hash, asker, version)
+    }
+
+    private mutating func append(_ argument: RawSpan, base: Int) {
+        ranges.append(
+            ArgumentRange(
+                offset: UInt32(truncatingIfNeeded: bytes.count - base),
+                length: UInt32(truncatingIfNeeded: argument.byteCount)))
+        bytes.append(argument)
+    }
+
+    private mutating func finish(
+        _ call: borrowing Call, _ base: Int, _ firstRange: Int, _ hash: KeyHash, _ asker: Asker,
+        _ version: RESPVersion
+    ) {
+        requests.append(
+            HopRequest(
+                base: UInt32(base), length: UInt32(bytes.count - base), firstRange: UInt32(firstRange),
+                rangeCount: UInt32(ranges.count - firstRange), asker: asker, hash: hash,
+                command: call.command,
+                database: call.database, version: version, flags: call.flags))
+    }
+
+    /// The arguments of one of its requests.
+    @_lifetime(borrow self)
+    borrowing func arguments(of request: HopRequest) -> Arguments {
+        Arguments(
+            bytes: bytes.bytes.extracting(request.bytes), ranges: ranges.span.extracting(request.ranges))
+    }
+
+    /// The reply to request `index`.
+    @_lifetime(borrow self)
+    borrowing func reply(_ index: Int) -> RawSpan {
+        let start = index == 0 ? 0 : replyEnds[index - 1]
+        return replies.buffer.bytes.extracting(start..<replyEnds[index])
+    }
+
+    /// Copies the reply to request `index`.
+    borrowing func writeReply(_ index: Int, to writer: inout ReplyWriter) { writer.raw(reply(index)) }
+
+    /// Copies all replies.
+    borrowing func writeReplies(to writer: inout ReplyWriter) { writer.raw(replies.buffer.bytes) }
+
+    /// Makes it ready to be filled again; memory is kept up to a bound.
+    mutating func reset() {
+        loans.reset()
+        isAdopting = false
+        if !attachments.isEmpty { attachments.removeAll(keepingCapacity: true) }
+        if !waits.isEmpty { waits.removeAll(keepingCapacity: true) }
+        if !charges.isEmpty { charges.removeAll(keepingCapacity: charges.capacity <= 1 << 12) }
+        bytes.removeAll(keepingCapacity: bytes.capacity <= 1 << 18)
+        ranges.removeAll(keepingCapacity: ranges.capacity <= 1 << 14)
+        requests.removeAll(keepingCapacity: requests.capacity <= 1 << 12)
+        replies.buffer.removeAll(keepingCapacity: replies.buffer.capacity <= 1 << 18)
+        replyEnds.removeAll(keepingCapacity: replyEnds.capacity <= 1 << 12)
+    }
+}
+
+extension HopBatch.Body {
+    /// The replies to the last `count` requests count against an account.
+    mutating func charge(last count: Int = 1, to account: OutputAccount?) {
+        guard let account else { return }
+        let previous = charges.isEmpty ? nil : charges[charges.count - 1]
+        let next = previous?.account === account ? previous : ReplyCharge(account)
+        charges.append(contentsOf: repeatElement(nil, count: requests.count - count - charges.count))
+        charges.append(contentsOf: repeatElement(next, count: count))
+    }
+
+    /// What the reply to request `index` counts against.
+    @inline(__always)
+    func charge(at index: Int) -> ReplyCharge? { index < charges.count ? charges[index] : nil }
+}

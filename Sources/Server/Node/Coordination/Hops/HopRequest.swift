@@ -1,0 +1,114 @@
+import Commands
+import Keyspace
+import Reactor
+import Wire
+
+/// One request on its way to the core that owns its key.
+struct HopRequest: Sendable {
+    /// Where its bytes start in the batch.
+    var base: UInt32
+    var length: UInt32
+    /// Its arguments among the batch's ranges.
+    var firstRange: UInt32
+    var rangeCount: UInt32
+    /// Who asked, on the origin core.
+    var asker: Asker
+    var hash: KeyHash
+    var command: CommandID
+    var database: DatabaseIndex
+    var version: RESPVersion
+    var flags: CallFlags
+    /// A redirect names the port of the transport that the cluster bus does not use.
+    var usesOtherPort = false
+    /// Set by the owner on a part of a read that may show half of a multi-shard write. It has no reply.
+    var isTorn = false
+    /// A command of the transaction whose EXEC stands before it. Its reply is a part of that one's.
+    var isQueued = false
+    /// A tracked read: the owner enters its keys into the tracking table.
+    var isTracked = false
+    /// Of EXEC, WATCH and scripts: its place among the batch's `attachments`.
+    var attachment: UInt8?
+    /// Of EXEC and scripts, whose profiles do not say it.
+    var writes = false
+
+    /// Where it lies in the batch's `bytes` and `ranges`.
+    var bytes: Range<Int> { Int(base)..<Int(base) + Int(length) }
+    var ranges: Range<Int> { Int(firstRange)..<Int(firstRange) + Int(rangeCount) }
+
+    /// A request without arguments: its attachment says all.
+    init(_ command: CommandID, of asker: Asker, version: RESPVersion) {
+        self.init(
+            base: 0, length: 0, firstRange: 0, rangeCount: 0, asker: asker, hash: .none, command: command,
+            database: DatabaseIndex(rawValue: 0), version: version, flags: [])
+    }
+
+    init(
+        base: UInt32, length: UInt32, firstRange: UInt32, rangeCount: UInt32, asker: Asker, hash: KeyHash,
+        command: CommandID,
+        database: DatabaseIndex, version: RESPVersion, flags: CallFlags
+    ) {
+        (self.base, self.length, self.firstRange, self.rangeCount) = (base, length, firstRange, rangeCount)
+        (self.asker, self.hash, self.command) = (asker, hash, command)
+        (self.database, self.version, self.flags) = (database, version, flags)
+    }
+}
+
+/// Where a reply goes on the core that asked.
+enum Asker: Sendable {
+    /// The place `ticket` in the reply order of a connection.
+    case connection(SocketID, ticket: UInt32)
+    /// Part `part` of a gathered command (MGET, DBSIZE, ...) of the origin core, which began at that time of `MultiWrites`.
+    /// All parts read at the origin's time, of which `millis` has the low bits.
+    case gathering(id: UInt32, millis: Int32, began: UInt64, part: UInt16)
+    /// The same for a step of SCAN on shard `shard`: the cursor in the reply is the shard's own. `goesOn`: the step has begun on
+    /// the shard before. `isInSlowLog`: and took so long there that the slow log has it.
+    case scanning(SocketID, ticket: UInt32, shard: UInt16, goesOn: Bool, isInSlowLog: Bool)
+    /// The same for RANDOMKEY, which asks shard after shard for a key until one has one; so many have none.
+    case drawing(SocketID, ticket: UInt32, next: UInt16, empty: UInt16, isInSlowLog: Bool)
+    /// The repeat of a read that waits under `stampede-prefix`.
+    case waitingRead(SocketID, number: UInt32)
+    /// An empty place for a WATCH, which has no reply of its own.
+    case watching(SocketID, ticket: UInt32)
+    /// The client wants no reply, or it travels elsewhere.
+    case nobody
+}
+
+extension Asker {
+    /// Whether the request is a call of its own; of those that are one part of a call, the first stands for all.
+    @inline(__always)
+    var isWholeCall: Bool {
+        switch self {
+        case .gathering(_, _, _, let part): part == 0
+        case .scanning(_, _, _, let goesOn, _): !goesOn
+        case .drawing(_, _, _, let empty, _): empty == 0
+        case .waitingRead: false
+        default: true
+        }
+    }
+
+    /// The time at which a core whose clock says `now` runs the request.
+    @inline(__always)
+    func time(at now: UnixMillis) -> UnixMillis {
+        guard case .gathering(_, let millis, _, _) = self else { return now }
+        return UnixMillis(rawValue: now.rawValue &+ Int64(millis &- Int32(truncatingIfNeeded: now.rawValue)))
+    }
+
+    /// The slow log has the call, because of an earlier shard. A gathering knows that by itself.
+    var isInSlowLog: Bool {
+        get {
+            switch self {
+            case .scanning(_, _, _, _, let isInSlowLog), .drawing(_, _, _, _, let isInSlowLog): isInSlowLog
+            default: false
+            }
+        }
+        set {
+            switch self {
+            case .scanning(let socket, let ticket, let shard, let goesOn, _):
+                self = .scanning(socket, ticket: ticket, shard: shard, goesOn: goesOn, isInSlowLog: newValue)
+            case .drawing(let socket, let ticket, let next, let empty, _):
+                self = .drawing(socket, ticket: ticket, next: next, empty: empty, isInSlowLog: newValue)
+            default: return
+            }
+        }
+    }
+}

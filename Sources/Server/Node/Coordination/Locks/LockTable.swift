@@ -1,0 +1,329 @@
+import Hooks
+
+/// Decides in which order the steps and the ordinary requests of one core may touch the keys of its
+/// shard. A pure machine: it is told what arrives and what has finished, and answers what may run now.
+///
+/// **Why this gives one order.** Multi-shard calls are announced behind fences, which all cores open in
+/// one order (`PostOffice`). So if two calls meet at two shards, they stand in both queues in the same
+/// order: whoever is first at one shard is first at the other, and nobody can wait in a circle.
+///
+/// **Why nobody sees half a call.** A call holds a key from its arrival at the shard until its writes are done
+/// there; it writes only when it has arrived everywhere. A reader that finds a key locked waits behind the call.
+/// So a reader that saw one new value can only find the other keys new, or locked and then new.
+///
+/// A key's queue, oldest first; the head holds the key if it is a call:
+///
+///     a ─▶ [call 7, GET, call 9]        b ─▶ [call 7]        c ─▶ [call 9, SET]
+///
+/// A request with several keys (`DEL a b`, both of this shard) that finds one of them held stands in all their queues
+/// until it leads them, and then passes at once.
+///
+/// A call that takes the whole shard (FLUSHALL, SWAPDB) closes the gate: it starts when all queues have run dry,
+/// and everything that came after it waits behind the gate, in order of arrival. A request that looks at the whole shard (a step
+/// of SCAN) does the same, and passes at once.
+///
+/// Bound: each waiting request blocks its connection or belongs to a batch of another core's turn, so the queues
+/// hold at most what the connections of the node may have outstanding.
+struct LockTable<Call, Request> {
+    typealias Key = LockKey
+
+    /// What may run now, in this order.
+    enum Grant {
+        /// The call has arrived: it holds all its keys here.
+        case call(Call)
+        /// An ordinary request that waited.
+        case request(Request)
+    }
+
+    /// Where a call stands, until it has finished; or a request that waits for several keys.
+    struct Place {
+        let index: Int
+
+        init(index: Int) { self.index = index }
+    }
+
+    /// What a place stands for. Reused, with the memory of its keys.
+    struct Entry {
+        var who: Grant?
+        /// Its keys on this shard; each once, from when it stands in their queues.
+        var keys: [Key] = []
+        var isWholeShard = false
+        /// Keys whose queue it does not lead yet.
+        var keysAwaited = 0
+
+        init() {}
+
+        var isCall: Bool { if case .call = who { true } else { false } }
+    }
+
+    enum Waiter {
+        case place(Int)
+        case request(Request)
+    }
+
+    /// Those behind the head of a key's queue.
+    struct Line {
+        var waiters: [Waiter] = []
+        /// The first so many have left.
+        var passed = 0
+
+        init() {}
+
+        /// The next one; it leaves.
+        mutating func next() -> Waiter? {
+            guard passed < waiters.count else { return nil }
+            defer { passed += 1 }
+            if passed > 64, passed > waiters.count / 2 {
+                waiters.removeFirst(passed)
+                passed = 0
+            }
+            return waiters[passed]
+        }
+    }
+
+    enum Gated {
+        case place(Int)
+        case request(Request, Key)
+    }
+
+    /// An idle table keeps so many entries and lines, and an entry room for so many keys.
+    static var entriesKept: Int { 1024 }
+    static var keysKept: Int { 64 }
+
+    var held = HeldKeys()
+    var entries: [Entry] = []
+    var freeEntries: [Int] = []
+    var lines: [Line] = []
+    var freeLines: [Int32] = []
+    var gate: [Gated] = []
+    var wholeShardHolder: Int?
+    /// No call is here: requests need not ask.
+    var isIdle = true
+
+    init() {}
+
+    var isGateClosed: Bool { wholeShardHolder != nil || !gate.isEmpty }
+
+    /// A call has been announced. Returns its place, and whether it holds its keys at once.
+    /// - Parameter keys: its keys on this shard; nil for the whole shard.
+    mutating func announce(_ call: Call, keys: [Key]?) -> (place: Place, holds: Bool) {
+        let index = makeEntry(.call(call), keys)
+        var holds = false
+        if isGateClosed || keys == nil && held.count > 0 {
+            gate.append(.place(index))
+        } else if keys == nil {
+            wholeShardHolder = index
+            holds = true
+        } else {
+            holds = enqueue(index)
+        }
+        isIdle = held.count == 0 && !isGateClosed
+        return (Place(index: index), holds)
+    }
+
+    /// The keys of a call that has not finished; nil for the whole shard.
+    func keys(of place: Place) -> [Key]? {
+        entries[place.index].isWholeShard ? nil : entries[place.index].keys
+    }
+
+    /// Whether one call holds all keys.
+    var isWholeShardHeld: Bool { wholeShardHolder != nil }
+
+    /// Whether anybody waits for a call that holds or wants the whole shard.
+    var hasWaitingAtGate: Bool { !gate.isEmpty }
+
+    /// The call that holds a key, or the whole shard.
+    func holder(of key: Key?) -> Call? {
+        guard
+            let index = wholeShardHolder
+                ?? key.flatMap({ held.index(of: $0.hash) }).map({ Int(held[$0].head) }),
+            case .call(let call) = entries[index].who
+        else { return nil }
+        return call
+    }
+
+    /// Whether a request for `key` must wait.
+    func isLocked(_ key: Key) -> Bool { isGateClosed || held.index(of: key.hash) != nil }
+
+    /// Whether a call holds the whole shard or waits for it.
+    var isWholeShardLocked: Bool { isGateClosed }
+
+    /// Whether a request for these keys must wait; nil for one that looks at the whole shard.
+    func areLocked(_ keys: [Key]?) -> Bool { keys?.contains(where: isLocked) ?? !isIdle }
+
+    /// Puts a request behind the calls that hold one of its keys; a later `finish` returns it.
+    mutating func wait(_ request: Request, for keys: [Key]?) {
+        precondition(areLocked(keys), "a request waits for keys that nobody holds")
+        guard let keys else { return gate.append(.place(makeEntry(.request(request), nil))) }
+        if keys.count > 1 {
+            let index = makeEntry(.request(request), keys)
+            if isGateClosed { gate.append(.place(index)) } else { _ = enqueue(index) }
+        } else if isGateClosed {
+            gate.append(.request(request, keys[0]))
+        } else if let slot = held.index(of: keys[0].hash) {
+            append(.request(request), behind: slot)
+        }
+    }
+
+    /// The call that holds the whole shard keeps only these keys. Returns what may run now, in order.
+    mutating func narrow(_ place: Place, to keys: [Key]) -> [Grant] {
+        precondition(
+            wholeShardHolder == place.index && !keys.isEmpty, "a call keeps keys of a shard that it holds")
+        wholeShardHolder = nil
+        entries[place.index].isWholeShard = false
+        entries[place.index].keys.append(contentsOf: keys)
+        _ = enqueue(place.index)
+        var grants: [Grant] = []
+        openGate(&grants)
+        return grants
+    }
+
+    /// The call's work on this shard is done. Returns what may run now, in order.
+    mutating func finish(_ place: Place) -> [Grant] {
+        var grants: [Grant] = []
+        if entries[place.index].isWholeShard {
+            precondition(wholeShardHolder == place.index, "a call finished that does not hold the shard")
+            wholeShardHolder = nil
+            freeEntry(place.index)
+        } else {
+            precondition(entries[place.index].keysAwaited == 0, "a call finished before it held all its keys")
+            free(place.index, &grants)
+        }
+        if !gate.isEmpty { openGate(&grants) }
+        isIdle = held.count == 0 && !isGateClosed
+        // A call without keys has an entry too.
+        if isIdle, entries.count > Self.entriesKept, freeEntries.count == entries.count {
+            (entries, freeEntries) = ([], [])
+        }
+        if isIdle, lines.count > Self.entriesKept { (lines, freeLines) = ([], []) }
+        return grants
+    }
+
+    mutating func makeEntry(_ who: Grant, _ keys: [Key]?) -> Int {
+        let index = freeEntries.popLast() ?? entries.count
+        if index == entries.count { entries.append(Entry()) }
+        entries[index].who = who
+        entries[index].isWholeShard = keys == nil
+        if let keys { entries[index].keys.append(contentsOf: keys) }
+        return index
+    }
+
+    mutating func freeEntry(_ index: Int) {
+        entries[index].who = nil
+        entries[index].keys.removeAll(keepingCapacity: entries[index].keys.capacity <= Self.keysKept)
+        freeEntries.append(index)
+    }
+
+    mutating func append(_ waiter: Waiter, behind slot: Int) {
+        if held[slot].line < 0 {
+            held[slot].line = freeLines.popLast() ?? Int32(lines.count)
+            if held[slot].line == lines.count { lines.append(Line()) }
+        }
+        lines[Int(held[slot].line)].waiters.append(waiter)
+    }
+
+    /// Stands in the queues of all its keys, and drops those that it has twice. Returns whether it leads them.
+    mutating func enqueue(_ index: Int) -> Bool {
+        var keys: [Key] = []
+        swap(&keys, &entries[index].keys)
+        var count = 0
+        for position in keys.indices {
+            let key = keys[position]
+            if let slot = held.insert(key.hash, head: Int32(index)) {
+                guard !isLast(index, behind: slot) else { continue }
+                append(.place(index), behind: slot)
+                entries[index].keysAwaited += 1
+            }
+            if count < position { keys[count] = key }
+            count += 1
+        }
+        if count < keys.count { keys.removeLast(keys.count - count) }
+        swap(&keys, &entries[index].keys)
+        return entries[index].keysAwaited == 0
+    }
+
+    func isLast(_ index: Int, behind slot: Int) -> Bool {
+        if held[slot].head == index { return true }
+        guard held[slot].line >= 0 else { return false }
+        let line = lines[Int(held[slot].line)]
+        guard line.passed < line.waiters.count, case .place(index) = line.waiters.last else { return false }
+        return true
+    }
+
+    /// A place leaves the queues that it leads, and so do requests that have only waited for that.
+    mutating func free(_ first: Int, _ grants: inout [Grant]) {
+        var more: [Int] = []
+        var next = Optional(first)
+        while let index = next.take() ?? more.popLast() {
+            for position in entries[index].keys.indices {
+                leave(entries[index].keys[position], &grants, &more)
+            }
+            freeEntry(index)
+        }
+    }
+
+    /// The head of the key's queue leaves it; the requests behind it run, up to the next place, which leads the queue now.
+    /// - Parameter freed: takes the place of a request that had to wait for several keys and has run.
+    mutating func leave(_ key: Key, _ grants: inout [Grant], _ freed: inout [Int]) {
+        guard let slot = held.index(of: key.hash) else { preconditionFailure("a held key has a queue") }
+        let line = held[slot].line
+        guard line >= 0 else { return held.remove(at: slot) }
+        while let waiter = lines[Int(line)].next() {
+            switch waiter {
+            case .request(let request): grants.append(.request(request))
+            case .place(let next):
+                held[slot].head = Int32(next)
+                entries[next].keysAwaited -= 1
+                guard entries[next].keysAwaited == 0 else { return }
+                grant(next, &grants)
+                if !entries[next].isCall { freed.append(next) }
+                return
+            }
+        }
+        lines[Int(line)].waiters.removeAll(
+            keepingCapacity: lines[Int(line)].waiters.capacity <= Self.keysKept)
+        lines[Int(line)].passed = 0
+        freeLines.append(line)
+        held.remove(at: slot)
+    }
+
+    func grant(_ index: Int, _ grants: inout [Grant]) {
+        guard let who = entries[index].who else {
+            preconditionFailure("a place in a queue stands for somebody")
+        }
+        grants.append(who)
+    }
+
+    /// Lets in what waits at the gate, in order of arrival, up to the next call that wants the whole shard.
+    mutating func openGate(_ grants: inout [Grant]) {
+        guard wholeShardHolder == nil else { return }
+        var passed = 0
+        while passed < gate.count, wholeShardHolder == nil {
+            switch gate[passed] {
+            case .request(let request, let key):
+                if let slot = held.index(of: key.hash) {
+                    append(.request(request), behind: slot)
+                } else {
+                    grants.append(.request(request))
+                }
+            case .place(let index) where entries[index].isWholeShard:
+                guard held.count == 0 else {
+                    gate.removeFirst(passed)
+                    return
+                }
+                grant(index, &grants)
+                if entries[index].isCall { wholeShardHolder = index } else { freeEntry(index) }
+            case .place(let index):
+                guard enqueue(index) else { break }
+                grant(index, &grants)
+                if !entries[index].isCall { free(index, &grants) }
+            }
+            passed += 1
+        }
+        gate.removeFirst(passed)
+    }
+}
+
+extension LockTable: KeyLocks {
+    func isLocked(hash: UInt64) -> Bool { !isIdle && isLocked(Key(hash: hash)) }
+}

@@ -1,0 +1,59 @@
+import Hooks
+import Synchronization
+
+/// Makes the envelopes of one turn arrive everywhere at one logical time (see `PostOffice`). Shared by their sender and recipients.
+/// Unchecked because of `recipients`, which does not change while others may read it.
+final class Fence: @unchecked Sendable {
+    /// Written by the sender before the fence is complete, and read by others only afterwards.
+    var recipients: [CoreID] = []
+    /// Twice its time, plus one if it is complete. Until then the time is the earliest that it may get.
+    private let state = Atomic<UInt64>(0)
+    private let hasRaisedClocks = Atomic<Bool>(false)
+
+    init() {}
+
+    /// Prepares it for another turn. Nobody else may hold it.
+    func reset() {
+        recipients.removeAll(keepingCapacity: true)
+        state.store(0, ordering: .relaxed)
+        hasRaisedClocks.store(false, ordering: .relaxed)
+    }
+
+    /// Nil until it is complete.
+    var time: UInt64? {
+        let value = state.load(ordering: .sequentiallyConsistent)
+        return value & 1 == 1 ? value >> 1 : nil
+    }
+
+    /// All its envelopes are posted: fixes its time and returns it. On the sender.
+    func complete(notBefore earliest: UInt64) -> UInt64 {
+        var value = state.load(ordering: .relaxed)
+        while true {
+            let time = max(earliest, value >> 1)
+            let (isDone, found) = state.compareExchange(
+                expected: value, desired: time << 1 | 1, ordering: .sequentiallyConsistent)
+            if isDone { return time }
+            value = found
+        }
+    }
+
+    /// Its time if it is complete. Otherwise returns nil, and it will get a time after `limit`. On a recipient.
+    func time(orPostponePast limit: UInt64) -> UInt64? {
+        var value = state.load(ordering: .sequentiallyConsistent)
+        while value & 1 == 0 {
+            guard value >> 1 <= limit else { return nil }
+            let (isDone, found) = state.compareExchange(
+                expected: value, desired: (limit + 1) << 1, ordering: .sequentiallyConsistent)
+            if isDone { return nil }
+            value = found
+        }
+        return value >> 1
+    }
+
+    /// Brings the clocks of all recipients to its time. The sender does this; a recipient that is faster does it too, rather than wait.
+    func raiseClocks(_ raise: (CoreID) -> Void) {
+        guard !hasRaisedClocks.load(ordering: .acquiring) else { return }
+        for core in recipients { raise(core) }
+        hasRaisedClocks.store(true, ordering: .releasing)
+    }
+}

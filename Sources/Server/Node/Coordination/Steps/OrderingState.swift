@@ -1,0 +1,102 @@
+import Commands
+import Hooks
+import Keyspace
+import Wire
+
+typealias Locks = LockTable<Step, HopBatch>
+
+/// What a core keeps for the steps it has begun or takes part in.
+struct OrderingState: ~Copyable {
+    /// Above this many elements a list that is lent out is not kept.
+    private static let elementsKept = 4096
+    private static let recentMax = 64
+    private static let recentBytesMax = 2048
+
+    /// Who may touch this shard's keys, and in which order.
+    var locks = Locks()
+    /// When the keys of earlier steps became free.
+    var releases = ReleaseTimes()
+    /// Since when steps hold keys here. For them nothing expires that had not then.
+    private(set) var heldSince: [UnixMillis] = []
+    /// The step of a DEBUG RELOAD, which keeps all shards until the file is loaded. On the first core.
+    var reloadStep: Step?
+
+    /// The writes that have been dispatched and not launched yet.
+    var writes = OpenSplitBatch()
+    /// The same for commands whose data flows between keys. At most one of the two is open.
+    var pairs = OpenPairBatch()
+
+    /// The latest small steps that this core began, in a ring. It keeps them until the other cores have let go, so that it is the
+    /// one to free them: the allocator is much faster when a thread frees its own memory.
+    private var recent: [Step?] = []
+    private var nextRecent = 0
+
+    // The rest is memory that every step needs for a moment. What is lent out is missing here meanwhile, so steps may nest.
+    var split = KeySplit()
+    var merge = ReplyMerge()
+    private var keys: [Locks.Key] = []
+    private var ranges: [ArgumentRange] = []
+    private var writer = ReplyWriter(version: .v2)
+
+    init() {}
+
+    mutating func stopExpiry(for part: Part, at time: UnixMillis) {
+        (part.looked, part.stopsExpiry) = (time, true)
+        heldSince.append(time)
+    }
+
+    mutating func resumeExpiry(after part: Part) {
+        guard exchange(&part.stopsExpiry, with: false) else { return }
+        guard let index = heldSince.firstIndex(of: part.looked) else {
+            preconditionFailure("a part that stops expiry is not listed on its core")
+        }
+        heldSince.remove(at: index)
+    }
+
+    /// Keeps a step that has just begun, if it is small, in place of the oldest.
+    mutating func keepRecent(_ step: Step) {
+        guard step.isDoneInFirstRound, step.request.bytes.count <= Self.recentBytesMax else { return }
+        if recent.isEmpty { recent = Array(repeating: nil, count: Self.recentMax) }
+        recent[nextRecent] = step
+        nextRecent = (nextRecent + 1) % Self.recentMax
+    }
+
+    /// An empty list.
+    mutating func borrowKeys() -> [Locks.Key] {
+        var list: [Locks.Key] = []
+        swap(&list, &keys)
+        return list
+    }
+
+    mutating func giveBack(_ list: inout [Locks.Key]) {
+        list.removeAll(keepingCapacity: list.capacity <= Self.elementsKept)
+        swap(&list, &keys)
+    }
+
+    /// The arguments of one part of a step.
+    mutating func borrowRanges(of part: Part, in request: RequestCopy, keyStride: Int)
+        -> [ArgumentRange]
+    {
+        var list: [ArgumentRange] = []
+        swap(&list, &ranges)
+        request.listRanges(ofKeys: part.keyIndices, step: keyStride, in: &list)
+        return list
+    }
+
+    mutating func giveBack(_ list: inout [ArgumentRange]) {
+        list.removeAll(keepingCapacity: list.capacity <= Self.elementsKept)
+        swap(&list, &ranges)
+    }
+
+    /// An empty writer.
+    mutating func borrowWriter(version: RESPVersion) -> ReplyWriter {
+        var lent = ReplyWriter(version: version)
+        swap(&lent.buffer, &writer.buffer)
+        return lent
+    }
+
+    mutating func giveBack(_ lent: inout ReplyWriter) {
+        lent.buffer.removeAll(keepingCapacity: lent.buffer.capacity <= ReplyMerge.bytesKept)
+        swap(&lent.buffer, &writer.buffer)
+    }
+}

@@ -1,0 +1,80 @@
+import Buffers
+import Commands
+import Hooks
+import Keyspace
+import Synchronization
+import Wire
+
+/// A `PairBatch` with the places of its replies. It travels in a step, and belongs to one core at a time.
+final class PairWork {
+    var batch = PairBatch()
+    /// How many sides hold their keys. Both change it.
+    let readySides = Atomic<Int>(0)
+    /// By member.
+    var askers: [(client: ClientID, ticket: UInt32)] = []
+    /// One for each series of members with the same account.
+    fileprivate var charges: [ReplyCharge] = []
+
+    /// The replies are about to be counted by their connections.
+    func releaseCharges() {
+        while let charge = charges.popLast() { charge.release() }
+    }
+
+    /// The core of each side.
+    var cores: [CoreID] {
+        let (first, second) = batch.cores
+        return second < 0 ? [CoreID(first)] : [CoreID(first), CoreID(second)]
+    }
+}
+
+/// The batch that a core is collecting, and those that it keeps for reuse. Lives on that core.
+struct OpenPairBatch: ~Copyable {
+    /// So many are kept; and small ones, up to the second number.
+    private static var pooledMax: (any: Int, small: Int) { (4, 256) }
+
+    private(set) var isEmpty = true
+    private var next = PairWork()
+    private var pool: [PairWork] = []
+
+    init() {}
+
+    /// Adds a command, or returns false: see `PairBatch.append`. `noteAsker` follows.
+    mutating func append(
+        _ call: borrowing Call, version: RESPVersion, on shard: borrowing Shard, coreCount: Int,
+        stripeWidth: Int?
+    ) -> Bool {
+        next.batch.append(call, version: version, on: shard) {
+            Slot.of(key: $0).owner(amongCores: coreCount, stripeWidth: stripeWidth)
+        }
+    }
+
+    /// The reply to the latest command counts against an account.
+    mutating func chargeLast(to account: OutputAccount) {
+        if next.charges.last?.account !== account { next.charges.append(ReplyCharge(account)) }
+        next.batch.limitLast(by: next.charges[next.charges.count - 1])
+    }
+
+    mutating func noteAsker(_ client: ClientID, ticket: UInt32) {
+        next.askers.append((client, ticket))
+        isEmpty = false
+    }
+
+    /// Ends the batch; nil if there is none.
+    mutating func take() -> PairWork? {
+        guard !isEmpty else { return nil }
+        isEmpty = true
+        return exchange(&next, with: pool.popLast() ?? PairWork())
+    }
+
+    /// A batch has been answered.
+    mutating func recycle(_ call: PairWork) {
+        let isSmall = call.batch.capacity <= 2048
+        guard pool.count < (isSmall ? Self.pooledMax.small : Self.pooledMax.any) else { return }
+        call.batch.reset()
+        call.readySides.store(0, ordering: .relaxed)
+        call.askers.removeAll(keepingCapacity: true)
+        pool.append(call)
+    }
+}
+
+extension ReplyCharge: ReplyLimiter {}

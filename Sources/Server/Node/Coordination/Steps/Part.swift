@@ -1,0 +1,79 @@
+import Buffers
+import Commands
+import Hooks
+import Journal
+import Keyspace
+
+/// One shard's share of a step. Its core touches it during a round, and the origin between rounds.
+final class Part: @unchecked Sendable {
+    enum State {
+        case waiting
+        case holding
+        case released
+    }
+
+    let core: CoreID
+    /// Positions of its keys among the request's arguments; nil for the whole shard.
+    let keyIndices: [Int]?
+    /// Where the step stands among those that want its keys. Only this part's core touches these two.
+    var place: Locks.Place?
+    var state = State.waiting
+    /// Those commands of a transaction that are executed here, and their replies.
+    let commands: HopBatch?
+    /// When it got its keys, by its own clock.
+    var looked = UnixMillis(rawValue: 0)
+    /// `looked` is in `OrderingState.heldSince`.
+    var stopsExpiry = false
+    /// Of a DEL: the deadlines of the keys that it has removed, each with the member of the batch that named it.
+    private(set) var deadlines: [(member: Int, time: UnixMillis)] = []
+    private(set) var earliestDeadline = UnixMillis(rawValue: .max)
+    /// What a planned command has read, by the index of a key.
+    var images: [(index: Int, image: KeyImage)] = []
+    /// What it has to write.
+    var writes: [KeyWrite] = []
+    /// This shard's reply.
+    var reply: [UInt8] = []
+    /// Of a batch that is not reversible: one for each member.
+    var results: [SplitBatch.Result] = []
+    /// What it counts against.
+    private(set) var charge: ReplyCharge?
+    /// Processor cycles that this core spent on it.
+    var cycles: UInt64 = 0
+    /// How many of `writes` have stored something; nil before they have been tried.
+    var stores: Int?
+    /// Of an MSET: what its keys held before, until that is settled.
+    var replaced: [Replaced] = []
+    /// Bytes that came here from another shard, which removes them in the next round.
+    var bytesMoved = 0
+    /// Who receives this core's writes, as of the moment when it got its keys; empty if they go into no block.
+    var audience = Journal.Audience()
+    /// It has changed its shard and left it to the origin to record the whole command, once.
+    var needsVerbatimRecord = false
+    /// Of a `PairBatch`: its keys and hash fields that active expiry has removed, and that the journal has not got yet.
+    var expired: [(database: DatabaseIndex, key: [UInt8], field: [UInt8]?)] = []
+    /// Its `PairBatch` does not come back: it has released its keys without being told.
+    var isLast = false
+
+    init(core: CoreID, keyIndices: [Int]? = nil, commands: HopBatch? = nil) {
+        self.core = core
+        self.keyIndices = keyIndices
+        self.commands = commands
+    }
+
+    func takeDeadlines(_ noted: inout [UnixMillis]?, of member: Int) {
+        guard noted?.isEmpty == false else { return }
+        for time in noted ?? [] {
+            deadlines.append((member, time))
+            earliestDeadline = min(earliestDeadline, time)
+        }
+        noted?.removeAll(keepingCapacity: true)
+    }
+
+    /// The part's replies count against an account.
+    func charge(to account: OutputAccount?) {
+        guard let account else { return }
+        guard let commands else { return charge = ReplyCharge(account) }
+        let count = commands.body.requests.count
+        commands.body.charge(last: count, to: account)
+    }
+}

@@ -1,0 +1,123 @@
+/// What the parts of a step are told to do. All of them do one round before any does the next.
+enum Round: CaseIterable {
+    /// Take the keys. Then do what needs neither the step's time nor another shard.
+    case lock
+    /// Read at the step's time.
+    case read
+    /// Write what needs memory, and remove nothing yet: a full shard can still stop the whole step.
+    case store
+    /// Write what is left, and release the keys.
+    case apply
+    /// Take back what was stored, and release the keys.
+    case undo
+}
+
+/// How a round has gone on one shard. The step goes by the greatest.
+enum Outcome: Comparable, CaseIterable {
+    case done
+    /// The part has to be read at the step's time, which it did not know.
+    case needsTime
+    /// A write has found no memory.
+    case noRoom
+    /// A watched key has changed, or the keys have moved to another node.
+    case aborted
+    /// Nobody wants the keys any more.
+    case unwanted
+}
+
+/// How the parts of a step depend on each other.
+enum Dependence: CaseIterable {
+    /// There is one part. It is done when it has its keys, which are free again at once.
+    case alone
+    /// Each part is done when it has its keys, and keeps them until all are: DEL, MSET, a read.
+    case independent
+    /// The parts write when all have their keys: FLUSHALL, a divided transaction, a task.
+    case together
+    /// The origin decides what to write from what the parts have read: RENAME, SINTERSTORE.
+    case planned
+    /// The origin uses the keys until it lets go of them: EXEC, scripts.
+    case held
+}
+
+/// Where a step stands. A pure machine, which only the step's origin drives.
+///
+///     lock ─▶ read ─▶ deciding ─▶ store ─▶ apply ─▶ over
+///       │       ▲────────┘          └────▶ undo ──▶ over
+///       └─▶ holding ─▶ over
+///
+/// A step leaves out what its `Dependence` does not need. Most are over after `lock`.
+enum Stage: Equatable {
+    /// So many parts have not answered, and the others have reported this.
+    case running(Round, awaited: Int, Outcome)
+    case deciding
+    case holding(Outcome)
+    case over(Outcome)
+
+    enum Event: Equatable {
+        case answered(Outcome)
+        /// So many parts have something to write; nil if the keys have to be read again.
+        case decided(writers: Int?)
+        case letGo
+    }
+
+    /// What the origin has to do.
+    enum Next: Equatable {
+        case wait
+        case run(Round)
+        case decide
+        case hold
+        /// The parts have released their keys themselves.
+        case reply
+        case replyAndRelease
+        case release
+    }
+
+    /// One more answer, and all parts have their keys.
+    var awaitsLastLock: Bool { if case .running(.lock, awaited: 1, _) = self { true } else { false } }
+
+    var outcome: Outcome {
+        switch self {
+        case .running(_, _, let outcome), .holding(let outcome), .over(let outcome): outcome
+        case .deciding: .done
+        }
+    }
+
+    /// Nil, and no change, if the event cannot happen in this stage.
+    mutating func handle(_ event: Event, _ dependence: Dependence, partCount: Int) -> Next? {
+        let (stage, next): (Stage, Next)
+        func run(_ round: Round, _ outcome: Outcome = .done) -> (Stage, Next) {
+            (.running(round, awaited: partCount, outcome), .run(round))
+        }
+        switch (self, event) {
+        case (.running(let round, let awaited, let before), .answered(let outcome)) where awaited > 1:
+            (stage, next) = (.running(round, awaited: awaited - 1, max(before, outcome)), .wait)
+        case (.running(let round, _, let before), .answered(let last)):
+            let outcome = max(before, last)
+            (stage, next) =
+                switch (round, outcome, dependence) {
+                case (.apply, _, _), (.undo, _, _), (_, _, .alone): (.over(outcome), .reply)
+                case (_, .unwanted, _): (.over(outcome), .release)
+                case (_, _, .held): (.holding(outcome), .hold)
+                case (_, .noRoom, _): run(.undo, outcome)
+                case (_, .needsTime, _): run(.read)
+                case (_, .aborted, _), (_, _, .independent): (.over(outcome), .replyAndRelease)
+                case (.store, _, _), (_, _, .together): run(.apply)
+                case (_, _, .planned): (.deciding, .decide)
+                }
+        case (.deciding, .decided(let writers)):
+            (stage, next) =
+                switch writers {
+                case nil: run(.read)
+                case 0: (.over(.done), .replyAndRelease)
+                case 1: run(.apply)
+                default: run(.store)
+                }
+        case (.running(.lock, let awaited, _), .letGo) where dependence == .held:
+            (stage, next) = (.running(.lock, awaited: awaited, .unwanted), .wait)
+        case (.holding(let outcome), .letGo): (stage, next) = (.over(outcome), .release)
+        default: return nil
+        }
+        self = stage
+        return next
+    }
+}

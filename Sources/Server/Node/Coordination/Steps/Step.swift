@@ -1,0 +1,120 @@
+import Commands
+import Hooks
+import Journal
+import Keyspace
+import Reactor
+import Wire
+
+/// What the cores of a step say to each other.
+enum StepMessage {
+    case run(Round)
+    case answer(Outcome)
+    case release
+    /// Between the two sides of a `PairBatch`: the sender holds its keys; and it is the receiver's turn.
+    case ready
+    case visit
+}
+
+/// Work on several shards that everybody sees as one instant. It locks its keys on all of them in one order, runs rounds, and releases them.
+///
+/// Shared: it travels between cores inside messages. The origin changes it only while no part is at work.
+///
+///     origin                                   each shard
+///       │ ── run(lock), behind a fence ─────────▶│  queues for the keys; then does what it can alone
+///       │ ◀──────────────────────────── answer ──│
+///       │ ── further rounds, as `Stage` says ───▶│
+///       │ ◀──────────────────────────── answer ──│
+///       ▼ reply
+///       │ ── release ───────────────────────────▶│  unless the last round has released the keys
+///
+/// While the journal has a consumer, the shards keep their keys until the origin has appended the step's block.
+///
+/// **A step has one time:** the latest at which a part got its keys. From then until the release, the part's shard expires nothing that
+/// was alive. Parts that are done in the first round cannot know that time yet. A read uses the origin's, and is repeated if a shard has
+/// expired something since. A DEL reports the deadlines of its keys, and the origin does not count those that have passed. MSET needs no time.
+final class Step: @unchecked Sendable {
+    /// A client, the place of the reply among its others, and its dialect.
+    typealias Client = (socket: SocketID, ticket: UInt32, version: RESPVersion)
+
+    let work: Work
+    /// The arguments that `Part.keyIndices` point into. A copy, since the receive buffer goes back to the ring at once.
+    let request: RequestCopy
+    let flags: CallFlags
+    let parts: [Part]
+    let dependence: Dependence
+    /// It changes something, which reads without locks must notice.
+    let isWrite: Bool
+    let origin: CoreID
+    let client: Client
+    private(set) var stage: Stage
+    /// The step's time. Until `isTimed`, when it was asked for.
+    var now: UnixMillis
+    /// A command of a transaction has the transaction's time, and what a primary has sent sees no key expire.
+    var isTimed: Bool
+    /// What it has written, on its way to the journal, and who receives that. The audience is known when all parts have their keys.
+    let block = JournalBlock()
+    var audience = Journal.Audience()
+    /// The step that holds the keys already, and whose block takes the effects. Set before the first round.
+    var parent: Step?
+    /// The cores of the first parts, and the parts of the other cores: a core finds its own without touching another's.
+    private let firstCores: SIMD16<UInt16>
+    private let laterParts: [CoreID: Int]?
+
+    init(
+        _ work: Work, of request: RequestCopy = RequestCopy(), flags: CallFlags = [], parts: [Part],
+        isWrite: Bool,
+        origin: CoreID, at now: UnixMillis, answering client: Client = (.none, 0, .v2)
+    ) {
+        precondition(!parts.isEmpty, "a step has a part")
+        (self.work, self.request, self.flags, self.parts) = (work, request, flags, parts)
+        (self.isWrite, self.origin, self.now, self.client) = (isWrite, origin, now, client)
+        dependence = work.dependence(partCount: parts.count)
+        // The sides of a pair start by themselves, and only the last one answers.
+        stage =
+            if case .pairs = work { .running(.apply, awaited: 1, .done) } else {
+                .running(.lock, awaited: parts.count, .done)
+            }
+        isTimed = if case .task = work { true } else { !flags.isDisjoint(with: [.holdsKeys, .replays]) }
+        var first = SIMD16<UInt16>(repeating: .max)
+        for index in 0..<min(parts.count, first.scalarCount) { first[index] = parts[index].core.rawValue }
+        firstCores = first
+        let later = parts.indices.dropFirst(first.scalarCount)
+        laterParts = later.isEmpty ? nil : Dictionary(later.map { (parts[$0].core, $0) }) { old, _ in old }
+    }
+
+    var hasBlock: Bool { !audience.isEmpty }
+    var isDoneInFirstRound: Bool { dependence == .alone || dependence == .independent }
+    /// It will read after its first round, so nothing may expire in between.
+    var stopsExpiry: Bool {
+        !isTimed && dependence != .alone && !(dependence == .independent && isWrite)
+    }
+
+    /// On the origin.
+    func handle(_ event: Stage.Event, on core: CoreID) -> Stage.Next {
+        precondition(core == origin, "only its origin drives a step")
+        guard let next = stage.handle(event, dependence, partCount: parts.count) else {
+            preconditionFailure("a step that is \(stage) cannot handle \(event)")
+        }
+        return next
+    }
+
+    /// The commands that the origin has to record, when all parts are done.
+    var verbatimRecords: [RequestCopy] {
+        guard case .split(_, let batch) = work, stage.outcome == .done else { return [] }
+        let isWhole = parts.contains(where: \.needsVerbatimRecord)
+        guard let batch else { return isWhole ? [request] : [] }
+        return batch.members.indices.filter { index in
+            isWhole || parts.contains { $0.results[index].needsRecord }
+        }.map(batch.request)
+    }
+
+    func part(of core: CoreID) -> Part {
+        for index in 0..<firstCores.scalarCount where firstCores[index] == core.rawValue {
+            return parts[index]
+        }
+        guard let index = laterParts?[core] else {
+            preconditionFailure("a core was asked for a step that does not involve it")
+        }
+        return parts[index]
+    }
+}

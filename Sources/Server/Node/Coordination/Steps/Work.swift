@@ -1,0 +1,107 @@
+import Commands
+import Hooks
+import Keyspace
+import Scripting
+
+/// What a step does with its keys.
+enum Work {
+    /// Each shard runs the command on its own keys: MSET, DEL, FLUSHALL, a read that needs locks. The command may stand for several.
+    case split(StepCommand, SplitBatch?)
+    /// Data flows between the keys, by way of the origin: SINTERSTORE, SORT.
+    case planned(StepCommand, Planning)
+    /// Such commands with keys on two shards, which travel from one to the other: LMOVE, RENAME.
+    case pairs(PairWork)
+    /// Each shard runs those commands of a transaction that are its own (`Part.commands`).
+    case divided(Transaction)
+    /// The origin runs a transaction or scripts while the keys are held.
+    case hold(Hold)
+    /// Closures of Node: a snapshot point, MIGRATE. With `keepsKeys` the step goes on until the origin lets go.
+    case task(AnyObject, keepsKeys: Bool)
+
+    var pairs: PairWork? { if case .pairs(let pairs) = self { pairs } else { nil } }
+    var hold: Hold? { if case .hold(let hold) = self { hold } else { nil } }
+
+    var command: StepCommand? {
+        switch self {
+        case .split(let command, _), .planned(let command, _): command
+        default: nil
+        }
+    }
+
+    var transaction: Transaction? {
+        switch self {
+        case .divided(let transaction): transaction
+        case .hold(let hold): hold.transaction
+        default: nil
+        }
+    }
+
+    func dependence(partCount: Int) -> Dependence {
+        let independent = partCount == 1 ? Dependence.alone : .independent
+        switch self {
+        case .split(let command, _): if case .eachKey = command.route { return independent }
+        // Several shards must agree on a time first, except for a primary's commands, which see no key expire.
+        case .divided(let transaction): if partCount == 1 || transaction.isReplayed { return independent }
+        case .planned: return .planned
+        case .hold, .task(_, keepsKeys: true): return .held
+        case .pairs, .task: break
+        }
+        return .together
+    }
+}
+
+/// The command whose arguments are a step's `request`.
+struct StepCommand {
+    let id: CommandID
+    let route: Route
+    let database: DatabaseIndex
+    /// Arguments from one key to the next.
+    let keyStride: Int
+    /// A read by hops has run it before, and counted it.
+    var isRepeat = false
+
+    init(_ id: CommandID, _ profile: CommandProfile, in database: DatabaseIndex) {
+        (self.id, route, self.database, keyStride) = (id, profile.route, database, Int(profile.keys.step))
+    }
+
+    init(_ call: borrowing Call, _ profile: CommandProfile) {
+        self.init(call.command, profile, in: call.database)
+    }
+}
+
+/// A planned command between its rounds. Only the origin changes it, while no part is at work.
+final class Planning {
+    var plan: Plan
+    var reply: [UInt8] = []
+    /// In place of the reply.
+    var wait: Wait?
+    /// The blocked client whose command this is, and the key that has woken it.
+    var retried: (waiter: Waiter, key: KeyHash)?
+
+    init(_ plan: Plan) { self.plan = plan }
+}
+
+/// Keys that are held for a transaction or for scripts. Other cores read only `transaction`.
+///
+/// Scripts and transactions that run in one exclusive step each have their own, with the same `step`.
+final class Hold {
+    /// Nil for scripts outside MULTI.
+    let transaction: Transaction?
+    /// The shards that are held whole, if it `runsScripts`.
+    let shards: ShardSet
+    /// Nil once the keys are let go.
+    var step: Step?
+    /// The time that all commands see.
+    var time = UnixMillis(rawValue: 0)
+    /// A script that begins when the shards are held.
+    var script: (request: ScriptRequest, arguments: RequestCopy)?
+    /// A long script has given up the shards, and kept these keys.
+    var lockedKeys: Set<LockKey>?
+    var hasScriptWritten = false
+
+    init(_ shards: ShardSet, for transaction: Transaction? = nil) {
+        (self.shards, self.transaction) = (shards, transaction)
+    }
+
+    var runsScripts: Bool { transaction?.runsScripts ?? true }
+}

@@ -1,0 +1,141 @@
+import Cluster
+import Commands
+import Hooks
+import Keyspace
+import Reactor
+import Scripting
+import Wire
+
+/// What a client has queued since MULTI, and the keys it watches. Lives on the connection's core; once EXEC has been said
+/// the other cores read what is watched, and nobody changes that while they do.
+///
+/// Where each command needs one shard only, every shard gets those that are its own in one message, and executes them at once
+/// (`execDivided`). Otherwise a step holds all keys of the commands and those that are watched (`Hold`), and the connection executes the
+/// commands like any others, except that they pass their own locks.
+final class Transaction: @unchecked Sendable {
+    /// The commands, as they came.
+    let commands: HopBatch
+    /// For each of them the core that can execute it by itself. Fewer than there are commands if one needs more than that.
+    private(set) var owners: [CoreID] = []
+    /// One was refused: EXEC runs none.
+    var hasErrors = false
+    var routing = TransactionRouting()
+    /// The error that EXEC gives because its keys are not on this node. Written by the core of their slot.
+    var redirect: String?
+    /// One of them may change something.
+    private(set) var writes = false
+    /// One of them is a script, or changes functions: whether it writes is not known.
+    var runsScripts = false
+    /// If so, the shards that it holds whole.
+    var shards = ShardSet.all
+    /// The functions that those were chosen for. Its FCALLs use these, even if a library is replaced while it waits for its locks.
+    var functions: FunctionSet?
+    /// The keys of all its commands, if its scripts provably use no others.
+    var declaredKeys: [Locks.Key]?
+    /// One of them is no write, but waits for CLIENT PAUSE WRITE.
+    private(set) var pausesAsWrite = false
+    /// The node was full when EXEC began: scripts without a shebang line run, but may not add data.
+    var lacksMemory = false
+    var mayWrite: Bool { writes || runsScripts }
+    /// What decides whether the node's state refuses EXEC: its own flags, combined with those of each command.
+    var flags: CommandFlags = [.loading, .stale]
+    /// One of them may need memory.
+    var needsMemory = false
+    /// One of them concerns all keys.
+    private(set) var wantsAllKeys = false
+    /// One of them changes the node, so all other clients wait while it runs (`NodeChange`).
+    private(set) var changesNode = false
+    var watched = WatchList()
+
+    /// How many of the commands the connection has executed.
+    var executed = 0
+    /// An empty place among the client's replies, while it waits for its keys.
+    var ticket: UInt32?
+
+    /// - Parameter commands: an empty batch.
+    init(commands: HopBatch) {
+        self.commands = commands
+    }
+
+    /// How many commands there are.
+    var count: Int { commands.body.requests.count }
+
+    /// Memory that it takes, about.
+    var bytes: Int {
+        commands.body.capacity + owners.capacity * MemoryLayout<CoreID>.stride
+            + watched.bytes
+    }
+
+    /// The part of it that is in use.
+    var usedBytes: Int {
+        commands.body.bytes.count + commands.body.ranges.count * MemoryLayout<ArgumentRange>.stride + count
+            * MemoryLayout<HopRequest>.stride + watched.bytes
+    }
+
+    /// Whether each command can be executed by one core.
+    var isDivisible: Bool { owners.count == count && count > 0 }
+
+    /// Whether it is worth copying into a batch of requests, and needs nothing of this object where it is executed.
+    var fitsBatch: Bool {
+        count <= 64 && commands.body.bytes.count <= 16 << 10 && routing.check == nil
+    }
+
+    /// Its commands come from a primary.
+    var isReplayed: Bool { commands.body.requests[0].flags.contains(.replays) }
+
+    /// Adds a command.
+    /// - Parameter owner: the core that can execute it by itself; nil if there is none.
+    func queue(
+        _ call: borrowing Call, _ profile: CommandProfile, owner: CoreID?, from client: SocketID,
+        version: RESPVersion
+    ) {
+        if profile.flags.contains(.write) { writes = true }
+        if call.command == .publish || call.command == .spublish || call.command == .pfcount {
+            pausesAsWrite = true
+        }
+        if profile.flags.contains(.denyOOM) { needsMemory = true }
+        if case .everyShard = profile.route { wantsAllKeys = true }
+        if call.command.readsUndeclaredKeys(call.arguments) { wantsAllKeys = true }
+        // CONFIG may end the AOF, which must not happen in the middle of another client's write. REWRITE only waits for a file.
+        if call.command == .config, call.arguments.count < 2 || !call.arguments[1].spells("rewrite") {
+            wantsAllKeys = true
+        }
+        // From a primary, that is Valkey's CLUSTER FLUSHSLOT.
+        if call.command == .cluster, call.flags.contains(.replays) { wantsAllKeys = true }
+        if call.command == .function { (runsScripts, wantsAllKeys) = (true, true) }
+        if call.command.runsScript { runsScripts = true }
+        if case .connection = profile.route, !call.flags.contains(.replays),
+            call.command.changesNode(call.arguments)
+        {
+            changesNode = true
+        }
+        if let owner, owners.count == count {
+            if owners.isEmpty { owners.reserveCapacity(8) }
+            owners.append(owner)
+        }
+        commands.body.append(call, from: .connection(client, ticket: 0), version: version)
+    }
+
+    /// What EXEC answers when nothing was executed.
+    func writeAbort(to reply: inout ReplyWriter) {
+        if let redirect { reply.error(redirect) } else { reply.nullArray() }
+    }
+
+    /// What EXEC answers when its commands were executed by the cores of `parts`.
+    func write(_ parts: [Part], isAborted: Bool, to reply: inout ReplyWriter) {
+        guard !isAborted else { return writeAbort(to: &reply) }
+        reply.array(count)
+        if parts.count == 1 {
+            parts[0].commands?.body.writeReplies(to: &reply)
+            return
+        }
+        // In the order of the commands.
+        var next = Array(repeating: 0, count: parts.count)
+        for owner in owners {
+            guard let index = parts.firstIndex(where: { $0.core == owner }), let mine = parts[index].commands
+            else { preconditionFailure("a command of a transaction belongs to no part of it") }
+            mine.body.writeReply(next[index], to: &reply)
+            next[index] += 1
+        }
+    }
+}
