@@ -322,8 +322,10 @@ def test_a_cluster_with_moving_slots(shop, cluster):
             node.run("CLUSTER", "SETSLOT", moving, "NODE", target.id)
         cluster.settle()
         shop.run("INSERT INTO products VALUES (1, NULL)")
-        # After a reconnection the TRUNCATE would be replayed too.
-        assert {"product:1", "category:2"} <= shop.invalidated(proxy, NAMES, "UPDATE products SET category_id = 2") <= EVERYTHING
+        # The sweep of the TRUNCATE must be over and recorded, or it would take the next names too.
+        shop.settle(proxy.ask)
+        shop.await_sweeps()
+        assert shop.invalidated(proxy, NAMES, "UPDATE products SET category_id = 2") == {"product:1", "category:2"}
         assert follower.metric("sweeps_total") >= 2
 
 

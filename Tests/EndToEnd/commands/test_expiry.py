@@ -10,7 +10,7 @@ from support.waiting import wait_for
 
 KEYS = 1_000_000
 SPREAD_SECONDS = 4  # the keys' times are spread over this long
-LOAD_SECONDS = 5  # time for loading them; doubled when a busy machine needs longer
+LOAD_SECONDS = 5  # time for loading them; where that is too short, the next attempt gets twice what the load took
 RECLAIM_SECONDS = 1.0
 SLACK_SECONDS = 0.5  # between looking at the clock and at the answer, on a busy machine
 
@@ -28,15 +28,18 @@ def _load(connection, count: int, first: int, last: int):
 
 def _load_ahead(connection, spread_seconds: float):
     """A million keys, all loaded before the first of them runs out. Gives the first and the last time."""
-    for lead in (LOAD_SECONDS, 2 * LOAD_SECONDS, 4 * LOAD_SECONDS):
+    lead = LOAD_SECONDS
+    for _ in range(4):
         connection.command("FLUSHALL")
         connection.command("CONFIG", "RESETSTAT")
-        first = _now() + int(lead * 1000)
+        began = _now()
+        first = began + int(lead * 1000)
         last = first + int(spread_seconds * 1000)
         _load(connection, KEYS, first, last)
         if _now() < first:
             return first, last
-    pytest.skip("this machine is too busy to load a million keys in time")
+        lead = 2 * (_now() - began) / 1000
+    pytest.fail("loading a million keys takes twice as long each time")
 
 
 def _now() -> int:

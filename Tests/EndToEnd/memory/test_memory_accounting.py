@@ -85,7 +85,7 @@ def test_counted_growth_agrees_with_resident_growth(start, kind):
             _send(server, stack.enter_context(server.connect(timeout=60)), work(number))
         grown, counted = _settled_rss(server) - resident, _used(server) - used
         assert grown > 5 * MIB
-        assert (0.5 if kind == "prefixes" else 0.6) * grown < counted < 1.6 * grown
+        assert 0.6 * grown < counted < 1.6 * grown
     with server.connect() as client:
         client.pipeline([("SCRIPT", "FLUSH"), ("FUNCTION", "FLUSH")])
     wait_for(lambda: _used(server) - used < 2 * MIB, "the memory was not given back")

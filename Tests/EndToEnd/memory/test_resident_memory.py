@@ -57,9 +57,9 @@ def doomed():
 
 
 def assert_follows(server, before, peak, tables=0):
-    """Besides a fifth of the growth, up to 10 MB of waste and 8 MiB of free heap may stay."""
+    """Besides a fifth of the growth, up to 14 MiB of waste and free heap may stay."""
     assert peak - before > 30 * MIB
-    most = before + tables + (peak - before) // 5 + 18 * MIB
+    most = before + tables + (peak - before) // 5 + 14 * MIB
     wait_for(lambda: server.rss() <= most, f"resident memory stays above {most >> 20} MiB; it was {peak >> 20}", seconds=60)
 
 
