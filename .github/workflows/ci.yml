@@ -21,13 +21,13 @@ jobs:
       # The tests use io_uring, mounts and network namespaces.
       options: --privileged --init --ulimit memlock=-1
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: ./.github/actions/build-cache
       - run: .ci/run
       - if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: logs
           path: .build-tests/logs

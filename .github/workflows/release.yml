@@ -17,13 +17,13 @@ jobs:
       # debootstrap, buildah and runc make mounts and namespaces.
       options: --privileged --init --ulimit memlock=-1
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: tuning/release --tag "$GITHUB_REF_NAME" dist
       - run: CORONET=.build-package/release/coronet CORONET_RELEASE=dist Tests/run package
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: release
           path: dist
@@ -35,10 +35,10 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: release
           path: dist

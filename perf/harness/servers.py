@@ -17,7 +17,7 @@ from support.resp import Connection, encode  # noqa: E402
 from support.server import Server, ServerFailed, free_port, raise_file_limit  # noqa: E402
 
 RELEASE = ROOT / ".build" / "release"
-BUILDS = "swift build -c release --product coronet && swift build -c release --product floor"
+BUILDS = "tuning/build && tuning/build -c release --product floor"
 # Where each program comes from when it is not there.
 REMEDIES = {
     "coronet": BUILDS, "floor": BUILDS,

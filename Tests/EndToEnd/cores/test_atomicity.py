@@ -171,7 +171,7 @@ def unordered():
     if settings.is_redis(settings.CORONET):
         pytest.skip("redis-server has one core")
     if not os.path.exists(settings.UNORDERED):
-        pytest.skip(f"{settings.UNORDERED} does not exist: swift build --product coronet, or set CORONET_UNORDERED")
+        pytest.skip(f"{settings.UNORDERED} does not exist: tuning/build --product coronet, or set CORONET_UNORDERED")
     with Server(binary=settings.UNORDERED, cores=CORES, directives={"unsafe-unordered-multishard": "yes"}) as server:
         yield server
 

@@ -6,7 +6,7 @@ import subprocess
 
 from . import settings
 
-CHECKS = os.environ.get("CORONET_CLIENT_CHECKS") or str(settings.ROOT / ".build-debug/debug/client-checks")
+CHECKS = os.environ.get("CORONET_CLIENT_CHECKS") or str(settings.ROOT / ".build/debug/client-checks")
 
 
 class Scenario:
@@ -16,7 +16,7 @@ class Scenario:
     """
 
     def __init__(self, name, *servers, kind=None):
-        assert os.path.exists(CHECKS), "build it first: swift build --scratch-path .build-debug --product client-checks"
+        assert os.path.exists(CHECKS), "build it first: tuning/build --product client-checks"
         kind = kind or ("cluster" if "cluster-enabled" in dict(servers[0].directives) else "single")
         addresses = [getattr(server, "address", ("127.0.0.1", server)) for server in servers]
         self.process = subprocess.Popen(

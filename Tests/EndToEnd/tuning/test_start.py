@@ -1,6 +1,5 @@
 """`tuning/start`: the directory that the node runs in. Scripts stand in for the build and the node."""
 
-import os
 import shutil
 import subprocess
 
@@ -19,7 +18,7 @@ from support.settings import ROOT
     (["checkout/dump.rdb"], ["--dir", "my data"], "caller"),
 ])
 def test_working_directory(tmp_path, files, arguments, directory):
-    scripts = {"bin/swift": "", "checkout/tuning/setup": "", "checkout/.build/release/coronet": 'printf "%s\\n" "$PWD" "$@"'}
+    scripts = {"checkout/tuning/build": "", "checkout/tuning/setup": "", "checkout/.build/release/coronet": 'printf "%s\\n" "$PWD" "$@"'}
     (tmp_path / "caller").mkdir()
     for name in [*files, *scripts]:
         path = tmp_path / name
@@ -28,8 +27,7 @@ def test_working_directory(tmp_path, files, arguments, directory):
         path.chmod(0o755)
     shutil.copy(ROOT / "tuning/start", tmp_path / "checkout/tuning")
     printed = subprocess.check_output(
-        ["../checkout/tuning/start", *arguments], cwd=tmp_path / "caller", text=True, timeout=60,
-        env={**os.environ, "PATH": f"{tmp_path / 'bin'}:{os.environ['PATH']}"})
+        ["../checkout/tuning/start", *arguments], cwd=tmp_path / "caller", text=True, timeout=60)
     assert printed.splitlines() == [str(tmp_path / directory), "node", *arguments]
 
 
