@@ -212,6 +212,6 @@ import Wire
                     .array([.bulk(Array("127.0.0.1".utf8)), .integer(Int64(port))]),
                 ])
             })
-        return try #require(SlotTable(reply, asked: "127.0.0.1"))
+        return try #require(ClusterSlots(reply, asked: "127.0.0.1").map(SlotTable.init))
     }
 }

@@ -14,7 +14,22 @@ package final class SteppedNode<Ring: RingDriver & ~Copyable> {
 
     private final class Member {
         var core: Core<Ring>
-        init(_ core: consuming Core<Ring>) { self.core = core }
+
+        init(
+            _ id: CoreID, of node: NodeContext, ring: consuming Ring, shard: consuming Shard,
+            tuning: CoreTuning
+        ) {
+            core = Core(ring: ring, state: CoreState(id: id, node: node, shard: shard, tuning: tuning))
+        }
+
+        // Functions of their own: the compiler's ownership check takes long where a `Core` is used in a loop of a long function.
+        func connect(toPeers count: Int) {
+            core.state.peers = (0..<count).map { WakeHandle(rawValue: Int32($0)) }
+            core.ring.listen(on: -1, index: ListenerIndex.main.listener(address: 0))
+            core.ring.listen(on: -1, index: ListenerIndex.bus.listener(address: 0))
+        }
+
+        func start() { core.state.beginStart() }
     }
 
     private var members: [Member] = []
@@ -43,15 +58,11 @@ package final class SteppedNode<Ring: RingDriver & ~Copyable> {
         (tuning.noteworthyCycles, tuning.realtime, tuning.isProtected) = (.max, .no, false)
         for index in 0..<count {
             guard let shard = Shard(memory) else { throw .noAddressSpace }
-            let state = CoreState(id: CoreID(index), node: node, shard: shard, tuning: tuning)
-            let member = Member(Core(ring: makeRing(index), state: state))
-            member.core.state.peers = (0..<count).map { WakeHandle(rawValue: Int32($0)) }
-            for index in [ListenerIndex.main, .bus] {
-                member.core.ring.listen(on: -1, index: index.listener(address: 0))
-            }
-            members.append(member)
+            members.append(
+                Member(CoreID(index), of: node, ring: makeRing(index), shard: shard, tuning: tuning))
+            members[index].connect(toPeers: count)
         }
-        for member in members { member.core.state.beginStart() }
+        for member in members { member.start() }
     }
 
     /// One iteration of a core's event loop.
