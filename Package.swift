@@ -229,7 +229,8 @@ let package = Package(
         module(
             "Tools/Proxy",
             [
-                "Access", "CacheTables", "ClusterAdmin", "Commands", "Etcd", "Hooks", "Keyspace", "Links",
+                "Access", "CShims", "CacheTables", "ClusterAdmin", "Commands", "Etcd", "Hooks", "Keyspace",
+                "Links",
                 "Memcached", "Monitoring",
                 "Reactor", "Service", "TLS", "Wire", logging,
             ], for: .speed),

@@ -39,7 +39,7 @@ private func failure(_ body: () throws -> Void) -> String {
     @Test func malformedClusterNodes() {
         let badSlots = ["9-1", "16384", "-1", "1--2", "1-2-3", "x"].map { line(1, "myself", slots: $0) }
         for text in ["", "a b c", line(1)] + badSlots {
-            #expect(throws: AdminError.self) { try ClusterView(parsing: text) }
+            #expect(throws: ClusterView.Failure.self) { try ClusterView(parsing: text) }
         }
     }
 }

@@ -99,7 +99,7 @@ import Wire
         append(String(repeating: "x", count: 1 << 20), in: (0, 0))
         #expect(journal.memoryBytes > 1 << 20 && journal.lag(of: cursor) > 1 << 20)
         journal.close(cursor)
-        #expect(journal.memoryBytes <= 64 << 10 && journal.lagMax == nil)
+        #expect(journal.memoryBytes <= 64 << 10 && journal.slowestPosition == nil)
     }
 
     /// The model keeps every cursor's unread bytes, and the replicas' whole stream since the last restart.

@@ -92,7 +92,7 @@ struct OneCacheTests {
     @Test(arguments: cases)
     func theHitRatioIsThatOfOneCore(_ policy: EvictionPolicy, _ placement: Placement) {
         let one = run(placement, policy, cores: 1)
-        for cores in [2, 8] {
+        for cores in Self.isLong ? [2, 8] : [8] {
             let many = run(placement, policy, cores: cores)
             #expect(many.percent >= one.percent - (Self.isLong ? 1.5 : 2.5), "on \(cores) cores")
             let isByChance = policy == .allKeysRandom || policy == .volatileRandom

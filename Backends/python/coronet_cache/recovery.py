@@ -116,4 +116,7 @@ class Recovery:
                 with self._lock:
                     self._enqueue(node, command, deadline)
             return False
+        except UnicodeError:
+            # The request has failed in the same way, so the server has no lease under this key.
+            logger.warning("%s %r is dropped: its key cannot be encoded", *command[:2])
         return True

@@ -29,6 +29,25 @@ public struct RemoteAddress: Equatable, Hashable, Sendable, CustomStringConverti
     /// Connections to it carry commands, and get `SocketOptions.prepareOutgoing`. Others deliver what was sent before a close.
     package var isNode = false
     package var deadAfterSeconds: Int?
+    /// The local address of connections to it; nil leaves that to the kernel.
+    private(set) var source: (storage: sockaddr_storage, length: UInt32)?
+
+    /// An address of the other family cannot be the source, and is passed over.
+    package mutating func connect(from local: RemoteAddress) {
+        if local.family == family { source = (local.storage, local.length) }
+    }
+
+    /// The IPv4 or IPv6 address that the name stood for.
+    package var numericHost: String? {
+        var (storage, name) = (storage, [CChar](repeating: 0, count: 64))
+        let status = unsafe withUnsafePointer(to: &storage) { pointer in
+            unsafe pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {
+                unsafe getnameinfo($0, length, &name, 64, nil, 0, NI_NUMERICHOST)
+            }
+        }
+        guard status == 0 else { return nil }
+        return String(decoding: name.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
+    }
 
     var family: Int32 { Int32(storage.ss_family) }
 

@@ -58,3 +58,8 @@ package enum SubscriptionQuery: Sendable {
         }
     }
 }
+
+extension Subscriptions {
+    /// For NUMPAT on a core port.
+    package var patternCount: Int { names(.pattern, matching: nil).count }
+}

@@ -18,6 +18,7 @@ package struct ReplicationReport: Sendable {
     var heardAt: Int64 = 0
     var downSince: Int64?
     var lastError = ""
+    var syncFailure: SyncFailure?
     var unappliedBytes = 0
     /// Stream bytes by connection, of links that have one per core: from the primary, and to each replica by client ID.
     var flowBytes: [Int]?
@@ -90,6 +91,11 @@ extension ReplicationState {
         (report.roster, report.history, report.syncCounts) = (
             shared.roster, coordinator.history, coordinator.syncCounts
         )
+        if let failure = shared.syncFailure.withLock({ $0 }),
+            failure.isCurrent(at: report.now, roster: report.roster, isReceiving: report.linkState == .sync)
+        {
+            report.syncFailure = failure
+        }
         report.replicaFlowBytes = shared.flowGroups.withLock { $0 }.mapValues(\.sentBytes)
         // Sentinel ranks replicas by offset: one that has dropped its data must come last.
         report.offset = isReplica && !coordinator.hasHistory ? 0 : journal.offset
@@ -142,8 +148,10 @@ extension InfoLines {
             if let bytes = status.replicaFlowBytes[replica.id] {
                 parts.append("connection_bytes=\(Self.list(bytes))")
             }
+            if let bytes = replica.spooledBytes { parts.append("spool_bytes=\(bytes)") }
             field("slave\(number)", parts.joined(separator: ","))
         }
+        if let failure = status.syncFailure { field("last_sync_failure", Self.printable(failure.text)) }
         field("master_failover_state", status.failoverState)
         field("master_replid", status.history.id)
         field("master_replid2", status.history.previousID ?? ReplicationReport.noID)
@@ -156,6 +164,12 @@ extension InfoLines {
         field("repl_backlog_size", settings.backlogBytes)
         field("repl_backlog_first_byte_offset", status.backlog.map { $0.lowerBound + 1 } ?? 0)
         field("repl_backlog_histlen", status.backlog.map { $0.upperBound - $0.lowerBound } ?? 0)
+    }
+
+    /// For text that may quote a peer, which must not be able to add lines or subfields.
+    private static func printable(_ text: String) -> String {
+        let bytes = text.utf8.map { $0 < 32 || $0 > 126 || $0 == UInt8(ascii: "=") ? UInt8(ascii: "?") : $0 }
+        return String(decoding: bytes, as: UTF8.self)
     }
 
     private static func list(_ bytes: [Int]) -> String { bytes.map { "\($0)" }.joined(separator: "/") }
@@ -179,11 +193,7 @@ extension InfoLines {
         }
         if !isUp {
             field("master_link_down_since_seconds", status.downSince.map { (status.now - $0) / 1000 } ?? -1)
-            // It may quote the peer, which must not be able to add lines or subfields.
-            let text = status.lastError.utf8.map {
-                $0 < 32 || $0 > 126 || $0 == UInt8(ascii: "=") ? UInt8(ascii: "?") : $0
-            }
-            field("master_link_last_error", String(decoding: text, as: UTF8.self))
+            field("master_link_last_error", Self.printable(status.lastError))
         }
         field("slave_priority", settings.priority)
         field("slave_read_only", settings.isReadOnly ? 1 : 0)

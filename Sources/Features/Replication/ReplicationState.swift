@@ -111,6 +111,7 @@ package struct ReplicationState: ~Copyable {
         guard clock >= nextTick else { return }
         nextTick = clock + Self.tickMillis
         for feed in feeds { checkTimeouts(of: feed) }
+        for feed in feeds { checkCatchUp(of: feed) }
         if id == .first { lookAfterReplicas() }
     }
 
@@ -131,8 +132,8 @@ package struct ReplicationState: ~Copyable {
             due = min(due, session.deadline(at: now, offset: journal.offset))
         }
         if let incoming, incoming.isPaused || incoming.isApplying { due = min(due, now + 1) }
-        // Snapshot bytes pass between cores without a wake-up.
-        if isLoading || feeds.contains(where: { $0.snapshot != nil }) || !coordinator.snapshotFiles.isEmpty {
+        // Bytes pass through a snapshot's pipe and through spools without a wake-up.
+        if isLoading || feeds.contains(where: { $0.catchUp != nil }) || !coordinator.snapshotFiles.isEmpty {
             due = min(due, now + 1)
         }
         return Instant(nanoseconds: UInt64(due) * 1_000_000)
@@ -148,6 +149,9 @@ package final class SharedReplication: Sendable {
     let flowGroups = Mutex<[UInt64: FlowGroup]>([:])
     /// SHUTDOWN NOW: the stop does not wait for replicas.
     package let stopsAtOnce = Atomic<Bool>(false)
+    /// Does the file work of all spools, which must not wait for the AOF's.
+    package let spoolThread = DiskThread()
+    let syncFailure = Mutex<SyncFailure?>(nil)
     let bytesReceived = Atomic<Int>(0)
     let bytesSent = Atomic<Int>(0)
 

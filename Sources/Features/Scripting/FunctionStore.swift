@@ -10,6 +10,15 @@ package struct FunctionSet: Sendable {
         case add([Library], replacing: Bool)
         case delete(String)
         case replaceAll([Library])
+
+        /// The libraries that it names, if it fails when it is repeated.
+        fileprivate var subject: [String]? {
+            switch self {
+            case .add(let libraries, replacing: false): libraries.map(\.name)
+            case .delete(let name): [name]
+            case .add, .replaceAll: nil
+            }
+        }
     }
 
     /// Bytes of code that all libraries may have together.
@@ -34,6 +43,15 @@ package struct FunctionSet: Sendable {
     package func find(_ name: [UInt8]) -> Script? { functions[name] ?? functions[Self.folded(name)] }
 
     static func folded(_ name: [UInt8]) -> [UInt8] { name.map { $0 &- 65 < 26 ? $0 | 0x20 : $0 } }
+
+    /// Whether the set is as that change would leave it.
+    fileprivate func shows(_ change: Change) -> Bool {
+        switch change {
+        case .add(let new, _): new.allSatisfy { loaded[$0.name]?.library.source.text == $0.source.text }
+        case .delete(let name): loaded[name] == nil
+        case .replaceAll: false
+        }
+    }
 
     /// The set after a change.
     func applying(_ change: Change) throws(ScriptError) -> FunctionSet {
@@ -79,11 +97,35 @@ package struct FunctionSet: Sendable {
 package final class FunctionStore: Sendable {
     private let functions = Mutex(FunctionSet())
     private let changes = Atomic<UInt64>(0)
+    /// By subject: the core ports that have asked for its latest change. Forgotten beyond `subjectsMax`.
+    private let askers = Mutex<[[String]: Set<Int>]>([:])
+    private static let subjectsMax = 4096
 
     package init() {}
 
     package var version: UInt64 { changes.load(ordering: .acquiring) }
     package var current: FunctionSet { functions.withLock { $0 } }
+
+    /// A cluster client takes each core port for a primary, and sends a change to all of them. It succeeds once on each.
+    /// - Parameter corePort: the core whose port the change has come through; nil for any other way.
+    /// - Returns: false if another core port has made the change already.
+    func apply(_ change: FunctionSet.Change, through corePort: Int?) throws(ScriptError) -> Bool {
+        guard let subject = change.subject else {
+            try apply(change)
+            return true
+        }
+        if let corePort, current.shows(change),
+            askers.withLock({ $0[subject]?.insert(corePort).inserted }) == true
+        {
+            return false
+        }
+        try apply(change)
+        askers.withLock { askers in
+            if askers.count >= Self.subjectsMax { askers = [:] }
+            askers[subject] = corePort.map { [$0] }
+        }
+        return true
+    }
 
     /// Makes all of the change or none.
     package func apply(_ change: FunctionSet.Change) throws(ScriptError) {

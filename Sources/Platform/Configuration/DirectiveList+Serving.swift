@@ -27,8 +27,8 @@ extension Directive {
             "timeout", .natural, "0", .live, .honoured, .network,
             "idle seconds before a client is disconnected; 0: never"),
         .init(
-            "bind-source-addr", .text, "", .live, .accepted(Reason.replication), .network,
-            "address to connect from"),
+            "bind-source-addr", .text, "", .live, .honoured, .network,
+            "local address of the connections that the node opens; empty: the kernel chooses"),
         .init(
             "socket-mark-id", .integer(0...4_294_967_295), "0", .atStart,
             .accepted("packets are not marked"), .network, "mark that listening sockets put on packets"),

@@ -59,7 +59,7 @@ extension Directive {
 enum Reason {
     static let disk = "it does not affect Coronet's files"
     static let replication =
-        "a full sync starts at once, without a file; links are plain TCP or TLS, from any local address"
+        "a full sync starts at once, without a file; links are plain TCP or TLS"
     static let cluster = "this cluster feature is not implemented"
     static let types = "Coronet stores its values in structures of its own"
     static let noFork = "Coronet never forks"

@@ -5,6 +5,8 @@ package struct ReplicationSettings: Sendable, Equatable {
     package var primaryPort: UInt16
     package var user: String
     package var password: String
+    /// `bind-source-addr`, which holds for every link to another node.
+    package var sourceHost: String
     package var announcedHost: String
     package var announcedPort: UInt16
     package var isAnnounced: Bool
@@ -42,6 +44,7 @@ package struct ReplicationSettings: Sendable, Equatable {
         primaryPort = primary.last.flatMap { UInt16($0) } ?? 0
         user = store["masteruser"]
         password = store["masterauth"]
+        sourceHost = store["bind-source-addr"]
         announcedHost = store["replica-announce-ip"]
         let ownPort = store.flag("tls-replication") && store["tls-port"] != "0" ? "tls-port" : "port"
         announcedPort = store.integer(

@@ -241,10 +241,11 @@ package final class Journal: Sendable {
         return position < 0 ? 0 : Int(end - position)
     }
 
-    /// The lag of the slowest cursor; nil if there is none.
-    package var lagMax: Int? {
-        withStore { store in store.slowestPosition.map { Int(max(0, store.end - $0)) } }
-    }
+    /// The position of the slowest cursor; nil if there is none.
+    package var slowestPosition: Int64? { withStore { $0.slowestPosition } }
+
+    /// How much a consumer that is so far behind should read in a turn. A fixed amount would fall behind a node that writes more.
+    package static func sliceBytes(forLag lag: Int64) -> Int { Int(min(max(128 << 10, lag / 8), 8 << 20)) }
 
     package func close(_ cursor: Cursor) { withStore { $0.close(cursor, front) } }
 

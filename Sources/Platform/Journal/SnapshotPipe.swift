@@ -3,7 +3,8 @@ import Wire
 
 /// A finite byte stream with several readers: the snapshot of a full sync, between the cores and the sockets. Shared.
 ///
-/// Bound: the writer pauses while `isFull`.
+/// Bound: a walk pauses while `isFull`. The old values that writes cause still go in, until `isOverfull`; a reader moves them to its
+/// spool before that.
 package final class SnapshotPipe: Sendable {
     package enum State: UInt8, AtomicRepresentable, Sendable {
         case open
@@ -13,6 +14,15 @@ package final class SnapshotPipe: Sendable {
 
     private let bytes = Journal()
     private let status = Atomic<State>(.open)
+    /// The position of the slowest reader; negative if there is none. Readers store it, so that the cores, which ask in every slice,
+    /// take no lock.
+    private let slowest = Atomic<Int64>(-1)
+    private let slowestLock = Mutex(())
+    /// The cores whose clients' writes wait because of this pipe.
+    package let congestedCores = Atomic<Int>(0)
+
+    /// A reader spools what it has not read beyond this. It is more than `isFull`, so the walk itself is never spooled.
+    package static var spoolsAbove: Int { 12 << 20 }
 
     package init() {}
 
@@ -20,9 +30,17 @@ package final class SnapshotPipe: Sendable {
     package var count: Int { Int(bytes.end) }
     package var state: State { status.load(ordering: .acquiring) }
     package var isFull: Bool { unreadBytes > 8 << 20 }
+    package var isOverfull: Bool { unreadBytes > 16 << 20 }
     /// What the slowest reader has not read.
-    package var unreadBytes: Int { Int(bytes.lagMax ?? 0) }
-    package var hasReaders: Bool { bytes.lagMax != nil }
+    package var unreadBytes: Int {
+        let position = slowest.load(ordering: .acquiring)
+        return position < 0 ? 0 : Int(bytes.end - position)
+    }
+    package var hasReaders: Bool { slowest.load(ordering: .acquiring) >= 0 }
+
+    private func noteSlowest() {
+        slowestLock.withLock { _ in slowest.store(bytes.slowestPosition ?? -1, ordering: .releasing) }
+    }
 
     /// Returns where the bytes start.
     @discardableResult
@@ -37,6 +55,7 @@ package final class SnapshotPipe: Sendable {
         guard let cursor = bytes.openCursor(atOffset: Int64(position)) else {
             preconditionFailure("a reader is opened at bytes that are gone")
         }
+        noteSlowest()
         return cursor
     }
 
@@ -44,10 +63,15 @@ package final class SnapshotPipe: Sendable {
     package func read(_ reader: Journal.Cursor, into buffer: inout ByteBuffer, bytesMax: Int) -> State {
         let state = state
         if state == .failed { return state }
-        return bytes.read(reader, into: &buffer, bytesMax: bytesMax) == bytes.end ? state : .open
+        let (start, position) = (reader.position, bytes.read(reader, into: &buffer, bytesMax: bytesMax))
+        if position > start { noteSlowest() }
+        return position == bytes.end ? state : .open
     }
 
     package func unread(by reader: Journal.Cursor) -> Int { bytes.lag(of: reader) }
 
-    package func close(_ reader: Journal.Cursor) { bytes.close(reader) }
+    package func close(_ reader: Journal.Cursor) {
+        bytes.close(reader)
+        noteSlowest()
+    }
 }

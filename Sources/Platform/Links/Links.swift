@@ -13,6 +13,8 @@ package struct Links {
     /// Links whose host name is being looked up.
     private var resolving: [(link: Link, lookup: NameResolver.Lookup, security: (any ChannelSource)?)] = []
     private let resolver: NameResolver
+    /// `bind-source-addr`
+    private var source: (host: String, lookup: NameResolver.Lookup)?
     private let security: @Sendable () -> (any ChannelSource)?
     /// Grows whenever a link receives bytes or changes state: an owner that has seen this value has missed nothing.
     package var eventCount: UInt64 = 0
@@ -27,17 +29,20 @@ package struct Links {
         (self.resolver, self.security) = (resolver, security)
     }
 
+    /// New links come from this address; from any if it is empty.
+    package mutating func setSource(host: String) {
+        guard host != source?.host else { return }
+        source = host.isEmpty ? nil : (host, resolver.lookUp(host: host, port: 0))
+    }
+
     /// Opens a link. A failure shows as its state in a later turn.
     package mutating func open(host: String, port: UInt16, usesTLS: Bool) -> Link {
         let link = Link()
         let security = usesTLS ? security() : nil
         if usesTLS, security == nil {
             close(link, reason: "TLS is not configured")
-        } else if RemoteAddress.isNumeric(host) {
-            resolved(link, NameResolver.Outcome(host: host, port: port), security)
         } else {
-            resolving.append((link, resolver.lookUp(host: host, port: port), security))
-            isResolving = true
+            connect(link, once: resolver.lookUp(host: host, port: port), security)
         }
         return link
     }
@@ -48,23 +53,23 @@ package struct Links {
     /// Goes on with the links whose host names have been looked up.
     package mutating func finishLookups() {
         let waiting = resolving
-        resolving = []
-        for entry in waiting {
-            if let outcome = entry.lookup.outcome {
-                resolved(entry.link, outcome, entry.security)
-            } else {
-                resolving.append(entry)
-            }
-        }
-        isResolving = !resolving.isEmpty
+        (resolving, isResolving) = ([], false)
+        for entry in waiting { connect(entry.link, once: entry.lookup, entry.security) }
     }
 
-    private mutating func resolved(
-        _ link: Link, _ outcome: NameResolver.Outcome, _ security: (any ChannelSource)?
+    private mutating func connect(
+        _ link: Link, once lookup: NameResolver.Lookup, _ security: (any ChannelSource)?
     ) {
+        let local = source?.lookup.outcome
+        guard let outcome = lookup.outcome, source == nil || local != nil else {
+            resolving.append((link, lookup, security))
+            isResolving = true
+            return
+        }
         switch outcome {
         case .found(var address):
             (address.security, address.isNode) = (security, true)
+            if case .found(let local) = local { address.connect(from: local) }
             link.address = address
             queue(link)
         case .failed(let reason): close(link, reason: reason)

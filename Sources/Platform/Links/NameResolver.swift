@@ -43,8 +43,13 @@ package final class NameResolver: Sendable {
         hasBegun.store(true, ordering: .releasing)
     }
 
+    /// A numeric host has its outcome at once.
     package func lookUp(host: String, port: UInt16) -> Lookup {
         let (key, new) = ("\(host):\(port)", Lookup())
+        if RemoteAddress.isNumeric(host) {
+            new.result.withLock { $0 = Outcome(host: host, port: port) }
+            return new
+        }
         let shared: Lookup? = running.withLock { running in
             if running[key] == nil, running.count < Self.lookupsMax { running[key] = new }
             return running[key]

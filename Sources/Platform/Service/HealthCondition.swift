@@ -15,8 +15,10 @@ package enum HealthCondition: String, CaseIterable, Sendable {
     case clientsFull = "clients_full"
     case tooFewReplicas = "too_few_replicas"
     case replicaLagging = "replica_lagging"
+    case syncFailed = "sync_failed"
     case nodeLoginFails = "node_login_fails"
     case certificateExpiring = "certificate_expiring"
+    case certificateRefused = "certificate_refused"
     case restartWouldFail = "restart_would_fail"
     case unsavedSettings = "unsaved_settings"
     case unsavedUsers = "unsaved_users"
@@ -72,8 +74,11 @@ package enum HealthCondition: String, CaseIterable, Sendable {
         case .clientsFull: "raise maxclients, or find the clients that leak connections with CLIENT LIST"
         case .tooFewReplicas: "start or add replicas, or lower that setting"
         case .replicaLagging: "check the replica's load and its network"
+        case .syncFailed: "fix that cause, which the log gives in full; the replica tries again by itself"
         case .nodeLoginFails: "set masteruser and masterauth to a login that all nodes accept"
         case .certificateExpiring: "install a new one, and send SIGHUP or set tls-cert-file again"
+        case .certificateRefused:
+            "install one from a CA that all nodes trust, for both serverAuth and clientAuth, or set tls-client-cert-file"
         case .restartWouldFail: "run `coronet node FILE --check-config` on its host, and fix what it reports"
         case .unsavedSettings:
             "apply the file's values with CONFIG SET or a restart, or keep the running ones with CONFIG REWRITE; the command line overrides the file"

@@ -56,6 +56,26 @@ import Reactor
         }
     }
 
+    /// Why a peer that trusts this side's CAs would refuse its certificate; nil if it would not. Dates are left out.
+    package var refusalByPeers: String? {
+        guard let own = unsafe SSL_CTX_get0_certificate(handle), let check = unsafe X509_STORE_CTX_new()
+        else {
+            return nil
+        }
+        defer {
+            unsafe X509_STORE_CTX_free(check)
+            ERR_clear_error()
+        }
+        var chain: OpaquePointer?
+        unsafe SSL_CTX_ctrl(handle, SSL_CTRL_GET_CHAIN_CERTS, 0, &chain)
+        guard unsafe X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(handle), own, chain) == 1,
+            unsafe X509_STORE_CTX_set_default(check, role == .client ? "ssl_client" : "ssl_server") == 1
+        else { return OpenSSL.takeError() }
+        unsafe X509_STORE_CTX_set_flags(check, UInt(X509_V_FLAG_NO_CHECK_TIME))
+        guard unsafe X509_verify_cert(check) != 1 else { return nil }
+        return unsafe String(cString: X509_verify_cert_error_string(Int(X509_STORE_CTX_get_error(check))))
+    }
+
     private func require(_ result: Int32, _ subject: TLSError.Subject, _ failure: String) throws(TLSError) {
         if result != 1 { throw TLSError(subject, "\(failure): \(OpenSSL.takeError())") }
     }

@@ -19,6 +19,8 @@ package struct ReplicaRoster: Sendable {
         package var acknowledgedAt: Int64
         /// How far its AOF is on the disk; nil if it has not said.
         package var syncedOffset: Int64?
+        /// What waits on the disk for it; nil unless it is in a full sync, or catching up after one.
+        package var spooledBytes: Int?
     }
 
     package private(set) var replicas: [Replica] = []
@@ -47,6 +49,11 @@ package struct ReplicaRoster: Sendable {
         replicas[index].acknowledgedAt = now
         let slowest = replicas.reduce(Int64.max) { min($0, $1.offset ?? 0) }
         if let needed = samples.lastIndex(where: { $0.offset <= slowest }) { samples.removeFirst(needed) }
+    }
+
+    package mutating func noteCatchUp(of id: UInt64, spooledBytes: Int?) {
+        guard let index = replicas.firstIndex(where: { $0.id == id }) else { return }
+        replicas[index].spooledBytes = spooledBytes
     }
 
     /// FACK

@@ -3,6 +3,7 @@
 
 import ClusterAdmin
 import Etcd
+import Links
 import Reactor
 import Synchronization
 import TLS
@@ -24,7 +25,10 @@ package struct ProxyOptions: Sendable {
     package var cpus: [Int]?
     /// The user that reads the topology; nil for the default user.
     package var user: String?
+    /// At the start. With one, clients must log in.
     package var password: String?
+    /// Read again at SIGHUP.
+    package var passwordFile: String?
     package var readsFromReplicas = false
     package var copiesHotKeys = false
     package var splitsTransactions = false
@@ -44,6 +48,8 @@ package struct ProxyOptions: Sendable {
 final class ProxyContext: Sendable {
     let options: ProxyOptions
     let tls: ProxyTLS
+    let password: Mutex<String?>
+    let resolver = NameResolver()
     let map = Mutex(SlotMap())
     let mapVersion = Atomic(0)
     /// A request was redirected or held, so the map may be out of date.
@@ -77,6 +83,7 @@ final class ProxyContext: Sendable {
 
     init(_ options: ProxyOptions, tls: ProxyTLS = ProxyTLS()) {
         self.options = options
+        password = Mutex(options.password)
         writeVersions = options.copiesHotKeys ? WriteVersions() : nil
         self.tls = tls
     }

@@ -17,7 +17,7 @@ final class Router {
     var map = SlotMap()
     var clients: [Int: Client] = [:]
     var backends: [Backend.Key: Backend] = [:]
-    /// Shared backends by endpoint index and RESP version, which saves hashing a key per request.
+    /// Shared backends by endpoint index, purpose and RESP version, which saves hashing a key per request.
     var backendCache: [Backend?] = []
     /// At most one per client, until the next tick.
     var logins: [Credentials: Login] = [:]
@@ -90,6 +90,7 @@ final class Router {
             if now.nanoseconds(since: backend.lastProgress) > limit { close(backend, because: "timed out") }
         }
         for client in clients.values where client.tracking != nil { reviewTracking(of: client) }
+        sendSignsOfLife()
         if !replicaHealth.isEmpty { probeReplicas() }
         if !hasFileForClient { closeIdleOwnBackends() }
         limitMemory()

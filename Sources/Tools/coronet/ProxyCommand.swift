@@ -51,6 +51,9 @@ struct ProxyCommand: ParsableCommand {
         help: "That user's password. With one, clients must log in too. (default: $REDISCLI_AUTH)")
     var password: String?
 
+    @Option(help: ArgumentHelp("Read that password from a file, and again at SIGHUP.", valueName: "file"))
+    var passwordFile: String?
+
     @Flag(help: "Send reads to replicas, which may return stale data.")
     var readFromReplicas = false
 
@@ -105,9 +108,10 @@ struct ProxyCommand: ParsableCommand {
             (port == nil || port != memcachedPort, "--port and --memcached-port must differ."),
             (CPUList.parse(cpus ?? "0")?.isEmpty == false, "--cpus must be a list such as 0-3,8."),
             (
-                user == nil || password ?? ServiceManager.environment("REDISCLI_AUTH") != nil,
+                user == nil || password ?? passwordFile ?? ServiceManager.environment("REDISCLI_AUTH") != nil,
                 "--user needs a password."
             ),
+            (password == nil || passwordFile == nil, "Give either --password or --password-file."),
             (password != "", "--password must not be empty."),
             ((1...3600).contains(timeout), "--timeout must be from 1 to 3600."),
             (
@@ -130,6 +134,7 @@ struct ProxyCommand: ParsableCommand {
         options.seeds = cluster
         options.cpus = cpus.flatMap(CPUList.parse)
         options.password = password ?? ServiceManager.environment("REDISCLI_AUTH")
+        options.passwordFile = passwordFile
         options.user = user == "default" ? nil : user
         options.readsFromReplicas = readFromReplicas
         options.copiesHotKeys = hotKeys

@@ -5,6 +5,7 @@ import contextlib
 import pytest
 
 from support.another_cluster import CASES, Program, check, has_key
+from support.cluster import Cluster, eventually
 from support.ports import free_port
 from support.postgres import Postgres
 from support.proxy import Proxy
@@ -71,3 +72,34 @@ def test_hello_names_the_node_on_request(cluster, node1):
     assert greeting[greeting.index(b"node_id") + 1].decode() == member.id
     assert b"node_id" not in member.run("HELLO", 2)
     assert ask(node1, "HELLO", 2, "NODEID")[-2:] == [b"node_id", b""]
+
+
+def lose_a_primary(ours, theirs):
+    """Our second primary's address and bus port go to another cluster's node, so our first lists it without an address."""
+    kept, gone, stranger = *ours.nodes, theirs.nodes[0]
+    stranger.stop()
+    gone.kill()
+    stranger.port = gone.port
+    stranger.start()
+    eventually(lambda: "noaddr" in kept.view()[gone.id].flags, "the address is not given up")
+
+
+def test_a_region_link_stays_with_a_cluster_that_lists_a_primary_without_an_address():
+    port = free_port()
+    west = {"region": "west", "region-peer": ["east", "127.0.0.1", port], "region-prefix": "m:", "cluster-require-full-coverage": "no"}
+    with Cluster() as ours, Cluster() as theirs:
+        kept, gone = ours.start(2, west, cores=1)
+        [stranger] = theirs.start(1, west, cores=1)
+        ours.form(primaries=2)
+        theirs.form(primaries=1)
+        keys = kept.keys("m")
+        with Server(port=port, directives={"region": "east", "region-peer": ["west", *gone.address], "region-prefix": "m:"}) as east:
+            def reaches_ours():
+                key = next(keys)
+                eventually(lambda: ask(east, "SET", key, 1) and kept.run("EXISTS", key), "the link does not reach our cluster")
+
+            reaches_ours()
+            lose_a_primary(ours, theirs)
+            eventually(lambda: "127.0.0.1:0" in str(east.info("regions")), "the link does not report the lost primary")
+            reaches_ours()
+            assert stranger.run("DBSIZE") == 0

@@ -305,3 +305,18 @@ def test_rewrite_leaves_included_settings_to_their_file(name, included, changed)
         assert restarted() == restarted() == [changed, "300", "20"]
         node.run("ACL", "DELUSER", "shop")
         assert "edit that file" in node.ask("CONFIG", "REWRITE")
+
+
+@pytest.mark.parametrize("issue, directives, words", [
+    (lambda: tls.authority().issue("both", usage="serverAuth,clientAuth"), {}, ""),
+    (lambda: tls.authority().issue("server", usage="serverAuth"), {}, "as a client's"),
+    (lambda: tls.authority().issue("server", usage="serverAuth"), {"tls-auth-clients": "no"}, ""),
+    (lambda: tls.authority().issue("server", usage="serverAuth"), {"tls-replication": "no"}, ""),
+    (lambda: tls.authority().issue("client", usage="clientAuth"), {}, "as a server's"),
+    (tls.stranger, {}, "issuer"),
+])
+def test_a_certificate_that_other_nodes_will_refuse(start, issue, directives, words):
+    node = start({**tls.identity().directives, "tls-port": free_port(), "tls-replication": "yes", **directives})
+    new = issue()
+    assert ask(node, "CONFIG", "SET", "tls-cert-file", str(new.cert), "tls-key-file", str(new.key)) == b"OK"
+    reports(node, "certificate_refused", 1 if words else 0, words)

@@ -50,10 +50,11 @@ class Authority:
         usage = ["-addext", "keyUsage=keyCertSign"]
         openssl("req", "-x509", *NEW_KEY, "-subj", f"/CN={name}", *usage, "-out", self.cert, "-keyout", self.key)
 
-    def issue(self, name: str, days: int = 2, names: str = "IP:127.0.0.1,DNS:localhost") -> Identity:
-        """A certificate for servers and clients. With negative `days` it has expired."""
+    def issue(self, name: str, days: int = 2, names: str = "IP:127.0.0.1,DNS:localhost", usage: str = "") -> Identity:
+        """A certificate for servers and clients, or for one `usage`. With negative `days` it has expired."""
         cert, key, request = (self.directory / f"{name}.{suffix}" for suffix in ("crt", "key", "csr"))
-        openssl("req", *NEW_KEY, "-subj", f"/CN={name}", "-addext", f"subjectAltName={names}", "-out", request, "-keyout", key)
+        extensions = ["-addext", f"subjectAltName={names}", *(["-addext", f"extendedKeyUsage={usage}"] if usage else [])]
+        openssl("req", *NEW_KEY, "-subj", f"/CN={name}", *extensions, "-out", request, "-keyout", key)
         signer = ["-CA", self.cert, "-CAkey", self.key]
         openssl("x509", "-req", "-in", request, *signer, "-days", days, "-copy_extensions", "copy", "-out", cert)
         return Identity(cert, key, self.cert)

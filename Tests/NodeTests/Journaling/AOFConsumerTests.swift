@@ -93,7 +93,8 @@ import Wire
             harness.world.advance(byMillis: 1)
             for _ in 0..<3 { harness.turn(core: 1) }
         }
-        #expect((1000..<2000).contains(harness.node.journal.lagMax ?? 0) && peer.read().isEmpty)
+        let journal = harness.node.journal
+        #expect((1000..<2000).contains(journal.end - (journal.slowestPosition ?? 0)) && peer.read().isEmpty)
         harness.wait(millis: 500)
         #expect(harness.ask(peer) == String(repeating: "+OK\r\n", count: 200))
     }

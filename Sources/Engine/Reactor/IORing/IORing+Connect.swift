@@ -24,6 +24,7 @@ extension IORing {
                 SocketOptions.prepareOutgoing(descriptor, deadAfterSeconds: address.deadAfterSeconds)
             }
         }
+        if let source = address.source { Self.bindSource(source.storage, source.length, of: descriptor) }
         let socket = sockets.insert(descriptor)
         if let source = address.security, let secure {
             register(
@@ -43,6 +44,17 @@ extension IORing {
         unsafe entry.pointee.user_data = Self.token(
             .connect, slot: socket.slot, generation: socket.generation)
         return socket
+    }
+
+    /// As in Redis, the kernel chooses if this host does not have the address, such as one that moves between hosts.
+    private static func bindSource(_ storage: sockaddr_storage, _ length: UInt32, of descriptor: Int32) {
+        // The port is chosen with the destination known, so it need not be free for all destinations.
+        _ = coronet_set_socket_option(descriptor, Int32(IPPROTO_IP), IP_BIND_ADDRESS_NO_PORT, 1)
+        unsafe withUnsafePointer(to: storage) { pointer in
+            unsafe pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {
+                _ = unsafe Glibc.bind(descriptor, $0, length)
+            }
+        }
     }
 
     /// The completion of a connect.

@@ -2,6 +2,7 @@
 package struct ClusterSlots: Equatable, Sendable {
     package struct Range: Equatable, Sendable {
         package let slots: ClosedRange<Int>
+        /// Its port is 0 once another node has answered at its address: it is then like any primary that cannot be reached.
         package let primary: NodeAddress
         package let replicas: [NodeAddress]
     }
@@ -12,7 +13,7 @@ package struct ClusterSlots: Equatable, Sendable {
 
     package var isComplete: Bool { ranges.reduce(0) { $0 + $1.slots.count } == Slot.count }
 
-    /// Nil if the reply has another form, or the cluster does not know a primary's address.
+    /// Nil if the reply has another form, or gives "?" for a primary's host.
     /// - Parameter asked: the host that was asked, which an empty or null host stands for.
     package init?(_ reply: Reply, asked: String) {
         guard case .array(let entries) = reply else { return nil }
@@ -21,7 +22,7 @@ package struct ClusterSlots: Equatable, Sendable {
                 case .integer(let last) = parts[1], 0 <= first, first <= last, last < Slot.count,
                 let primary = read(node: parts[2], asked)
             else { return nil }
-            let replicas = parts[3...].compactMap { read(node: $0, asked) }
+            let replicas = parts[3...].compactMap { read(node: $0, asked) }.filter { $0.port != 0 }
             ranges.append(Range(slots: Int(first)...Int(last), primary: primary, replicas: replicas))
         }
         var next = 0
@@ -33,7 +34,7 @@ package struct ClusterSlots: Equatable, Sendable {
 
     private mutating func read(node: Reply, _ asked: String) -> NodeAddress? {
         guard case .array(let fields) = node, fields.count >= 2, case .integer(let number) = fields[1],
-            let port = UInt16(exactly: number), port != 0,
+            let port = UInt16(exactly: number),
             let host = fields[0] == .null ? "" : fields[0].word, host != "?"
         else { return nil }
         if fields.count > 2, let id = fields[2].word { nodeIDs.insert(id) }

@@ -32,7 +32,7 @@ package struct NodeAddress: Hashable, Comparable, Sendable, CustomStringConverti
     }
 
     /// For numeric hosts only.
-    package var isLoopback: Bool { host.hasPrefix("127.") || host == "::1" }
+    package var isLoopback: Bool { host.hasPrefix("127.") || host == "::1" || host == "localhost" }
 
     package var description: String { host.contains(":") ? "[\(host)]:\(port)" : unbracketed }
 

@@ -51,8 +51,10 @@ struct NodeHealth {
         case .clientsFull: clientShortage
         case .tooFewReplicas: replicaShortage
         case .replicaLagging: lag
+        case .syncFailed: report.features.replication["last_sync_failure"].map { (false, $0) }
         case .nodeLoginFails: loginFailure
         case .certificateExpiring: certificateEnd
+        case .certificateRefused: report.facts.tls?.refusalByNodes.map { (false, $0) }
         case .restartWouldFail: probe.brokenFile.map { (false, "it would not start again, because \($0)") }
         case .unsavedSettings: unsavedSettings
         case .unsavedUsers:

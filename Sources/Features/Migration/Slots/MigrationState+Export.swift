@@ -91,7 +91,7 @@ extension MigrationState {
         else { return }
         let changes = sender.takeChanges()
         let mayScan =
-            sender.isScanning && now.nanoseconds >= sender.scanResumesAt
+            sender.isScanning && !sender.hasManyChanges && now.nanoseconds >= sender.scanResumesAt
             && sender.large.scanned.count < LargeKeyTracker.scannedMax
         let checksReclaiming = sender.awaitsReclaiming && now.nanoseconds >= sender.nextReclaimCheck
         guard mayScan || !changes.isEmpty || checksReclaiming else { return }

@@ -18,6 +18,7 @@ final class SlotSender {
     /// The job fails when unread journal bytes and the names of changed keys exceed this.
     static let backlogBytesMax = 256 << 20
     static let silenceMillisMax: Int64 = 60_000
+    /// For each core.
     private static let changesPerRound = 1024
     private static let bytesPerName = 48
 
@@ -74,6 +75,8 @@ final class SlotSender {
             : changed.count + large.released.count + large.purposes.count + awaited.count
                 + (awaitsReclaiming ? 1 : 0)
     }
+    /// The scan gives the link to the changed keys, whose names would otherwise grow for as long as it takes.
+    var hasManyChanges: Bool { changedBytes > 8 << 20 }
     var hasRoom: Bool { unanswered < Self.unansweredMax && link.unsentBytes < Self.unsentBytesMax }
 
     /// Consumes the complete replies, and returns those to questions.
@@ -119,7 +122,8 @@ final class SlotSender {
     func readChanges(from journal: Journal) throws(ReplicationError) -> Bool {
         guard let journalCursor else { return false }
         let end = journal.end
-        let position = journal.read(journalCursor, into: &journalBytes, bytesMax: 256 << 10)
+        let slice = max(256 << 10, Journal.sliceBytes(forLag: Int64(journal.lag(of: journalCursor))))
+        let position = journal.read(journalCursor, into: &journalBytes, bytesMax: slice)
         try noteCommands(in: &journalBytes)
         large.endBatch()
         journalPosition = position
@@ -163,7 +167,7 @@ final class SlotSender {
     /// The changed keys for the next round. During the scan a few are left, so that a hot key is not sent in every round.
     func takeChanges() -> [[UInt8]] {
         guard !isScanning || changedBytes > 1 << 20 else { return [] }
-        let keys = Array(changed.suffix(Self.changesPerRound))
+        let keys = Array(changed.suffix(Self.changesPerRound * max(1, scanCursors.count)))
         changed.removeLast(keys.count)
         for key in keys {
             changedSet.remove(key)

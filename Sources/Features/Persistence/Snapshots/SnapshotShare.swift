@@ -30,6 +30,8 @@ final class SnapshotShare {
     var lastRequestAt = Instant(nanoseconds: 0)
     /// The walk pauses until then.
     var restsUntil = Instant(nanoseconds: 0)
+    /// The last slice ended for lack of time, so whatever delays the next one beyond `restsUntil` is work for clients.
+    var ranOutOfTime = false
     /// The next chunk waits for the other cores, or for a replica to read.
     var isHeldUp = false
     /// An entry spans several chunks, so this core has the output to itself.
@@ -51,6 +53,9 @@ final class SnapshotShare {
     /// under 40 µs. With 50 and 25 it was 60 µs, and the snapshot no faster.
     static let sliceMicros: Int64 = 20
     static let sliceMicrosWithRequests: Int64 = 10
+    /// A core that comes back later than this has long turns. Slices then grow with the turns, up to `sliceMicrosMax`.
+    static let lateMicros: UInt64 = 100
+    static let sliceMicrosMax: UInt64 = 2000
     /// For this long after a request the walk leaves most of the time to others: to the next requests, and on a machine without
     /// spare CPUs to the threads that write the file and to the clients.
     static let yieldMicros: UInt64 = 10_000
@@ -73,6 +78,17 @@ final class SnapshotShare {
     /// Whether the kernel still works for this share.
     var awaitsKernel: Bool { isSyncing || isAllocating || writing.contains { $0 != nil } }
 
+    /// The pause after a slice, as a multiple of it.
+    var restPerWork: UInt64 { job.pipe == nil ? Self.restPerWork : Self.restPerWorkOfSync }
+
+    /// How long the slice of a turn with requests may take. With a fixed length, the walk's share of the time would tend to zero as
+    /// clients make the turns longer.
+    func sliceMicrosWithRequests(at instant: Instant) -> Int64 {
+        let due = restsUntil.advanced(byMicros: Self.lateMicros)
+        let late = ranOutOfTime && instant > due ? instant.nanoseconds(since: due) / 1000 : 0
+        return Self.sliceMicrosWithRequests + Int64(min(late / (restPerWork + 1), Self.sliceMicrosMax))
+    }
+
     /// Whether a slice would make progress.
     func hasWork(at instant: Instant, isFileOpen: Bool) -> Bool {
         if job.isFailed.load(ordering: .relaxed) { return true }
@@ -86,7 +102,7 @@ final class SnapshotShare {
     func placeChunk(core: Int, of coreCount: Int, _ place: (SnapshotChunk) -> Void) -> SnapshotChunk? {
         guard let continues = encoder.nextChunkContinues else { return nil }
         isHeldUp =
-            continues && job.pipe?.isFull == true
+            (continues ? job.pipe?.isFull : job.pipe?.isOverfull) == true
             || !job.order.withLock { $0.begin(core: core, of: coreCount, continues: continues) }
         guard !isHeldUp, let chunk = encoder.takeChunk() else { return nil }
         place(chunk)

@@ -43,7 +43,7 @@ extension Snapshots {
     // MARK: A slice
 
     /// Walks for `SnapshotShare.sliceMicros`, and at most a few buckets beyond, and passes on the chunks that are full.
-    /// - Parameter requestCount: changes whenever the core has received requests, from clients or from other cores.
+    /// - Parameter requestCount: changes whenever the core has received requests that the walk should make room for.
     /// - Returns: the cycles that the slice took.
     package mutating func runSlice(on shard: inout Shard, requestCount: UInt64, at instant: Instant) -> UInt64
     {
@@ -78,10 +78,9 @@ extension Snapshots {
         share.requestsSeen = requestCount
         if hasRequests { share.lastRequestAt = instant }
         let began = Cycles.now()
-        let end =
-            began
-            &+ Cycles.ticks(
-                micros: hasRequests ? SnapshotShare.sliceMicrosWithRequests : SnapshotShare.sliceMicros)
+        let micros = hasRequests ? share.sliceMicrosWithRequests(at: instant) : SnapshotShare.sliceMicros
+        let end = began &+ Cycles.ticks(micros: micros)
+        (share.ranOutOfTime, share.restsUntil) = (false, instant)
         while encoder.pendingBytes < SnapshotEncoder.walkLimit {
             if !shard.continueSnapshot(atMost: job.delayMicros > 0 ? 1 : 4) {
                 share.isWalkDone = true
@@ -93,15 +92,15 @@ extension Snapshots {
                 share.restsUntil = instant.advanced(byMicros: job.delayMicros)
                 break
             }
-            if Cycles.now() >= end { break }
+            share.ranOutOfTime = Cycles.now() >= end
+            if share.ranOutOfTime { break }
         }
         if job.delayMicros == 0, instant < share.lastRequestAt.advanced(byMicros: SnapshotShare.yieldMicros) {
             // The pause counts from the beginning of the turn: its work for clients is part of it.
             let took = min(UInt64(Cycles.micros(Cycles.now() &- began)), SnapshotShare.workMicrosMax)
-            let rest = job.pipe == nil ? SnapshotShare.restPerWork : SnapshotShare.restPerWorkOfSync
             // A core that has the output to itself works in place of all.
             let cores = UInt64(share.isInsideEntry ? coreCount : 1)
-            share.restsUntil = instant.advanced(byMicros: max(1, rest / cores) * took)
+            share.restsUntil = instant.advanced(byMicros: max(1, share.restPerWork / cores) * took)
         }
         let entries = shard.snapshotEntries
         status.keysDone.add(entries - share.entriesCounted, ordering: .relaxed)
@@ -166,6 +165,7 @@ extension Snapshots {
         guard isCongested != share.isCongested else { return }
         share.isCongested = isCongested
         status.coresCongested.add(isCongested ? 1 : -1, ordering: .relaxed)
+        share.job.pipe?.congestedCores.add(isCongested ? 1 : -1, ordering: .relaxed)
     }
 
     /// Whether writes must wait. Call it before each write while `isWalking`: one batch of them may encode more than a slice passes on.

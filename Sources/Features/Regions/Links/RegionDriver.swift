@@ -30,8 +30,7 @@ final class RegionDriver {
         var coresAwaited: Int
     }
 
-    /// Journal bytes read in a turn. Further behind than `lagBytesMax`, the links skip them and sync in full.
-    private static let sliceBytes = 128 << 10
+    /// Further behind than this, the links skip the journal and sync in full.
     private static let lagBytesMax = 1 << 30
     private static let replyBytesMax = 256 << 20
     /// How long a starting node waits for peers that do not answer.
@@ -135,13 +134,13 @@ final class RegionDriver {
 
     private func readJournal(upTo end: Int64, _ actions: inout RegionActions) {
         // A passive region sends nothing, and may receive faster than it would read. A link that starts sending syncs in full.
-        if end - position > Self.sliceBytes, links.allSatisfy(\.hasNoTargets) {
+        let slice = Journal.sliceBytes(forLag: end - position)
+        if end - position > slice, links.allSatisfy(\.hasNoTargets) {
             skipJournal()
         }
         var isReadable = end - position <= Self.lagBytesMax
         if isReadable, end > position {
-            position = journal.read(
-                cursor, into: &reader.input, bytesMax: Self.sliceBytes, upTo: end)
+            position = journal.read(cursor, into: &reader.input, bytesMax: slice, upTo: end)
             isReadable = reader.feed(links)
             if position < end { actions.request(.continueNextTurn) }
         }

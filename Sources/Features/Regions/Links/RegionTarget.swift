@@ -221,7 +221,10 @@ final class RegionTarget {
         }
         export.strays = strays.suffix(Self.keysPerExport)
         strays.removeLast(export.strays.count)
-        if case .sending(let positions) = sync, large.waiting.count <= LargeKeyQueue.waitingMax {
+        // The walk gives the link to the stale keys before they are so many that it would have to begin again.
+        let hasManyStale = staleBytes > Self.staleBytesMax / 4 && !export.keys.isEmpty
+        if case .sending(let positions) = sync, large.waiting.count <= LargeKeyQueue.waitingMax, !hasManyStale
+        {
             export.scan = RegionExport.Scan(slots: unsynced, positions: positions)
         }
         guard !export.keys.isEmpty || !export.strays.isEmpty || export.scan != nil else { return nil }

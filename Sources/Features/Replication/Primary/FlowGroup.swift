@@ -24,11 +24,14 @@ package final class FlowGroup: Sendable {
     private let takenOffset = Atomic<Int64>(-1)
     private let state: Mutex<State>
 
-    init(token: String, request: SyncRequest, cursor: Journal.Cursor, journal: Journal, coreCount: Int) {
+    init(
+        token: String, request: SyncRequest, cursor: Journal.Cursor, journal: Journal, coreCount: Int,
+        isCatchingUp: Bool
+    ) {
         (self.token, self.request, self.journal) = (token, request, journal)
-        state = Mutex(
-            State(schedule: FlowSchedule(coreCount: coreCount, firstCore: request.core.index), cursor: cursor)
-        )
+        let schedule = FlowSchedule(
+            coreCount: coreCount, firstCore: request.core.index, isCatchingUp: isCatchingUp)
+        state = Mutex(State(schedule: schedule, cursor: cursor))
     }
 
     /// Bytes before `offset` that no connection has taken. Takes no lock.
@@ -61,6 +64,8 @@ package final class FlowGroup: Sendable {
     }
 
     func start(_ number: Int) { state.withLock { $0.schedule.start(number) } }
+
+    func endCatchUp() { state.withLock { $0.schedule.endCatchUp() } }
 
     func maySend(_ number: Int) -> Bool { state.withLock { $0.cursor != nil && $0.schedule.maySend(number) } }
 

@@ -88,6 +88,11 @@ extension ReplicationState {
         switch outcome {
         case .failed(let failure):
             logger.warning("replication: the snapshot for a full sync failed: \(failure)")
+            if let request = sync.requests.first(where: \.options.wantsStream),
+                sync.pipe.hasReaders || !sync.hasStartedFeeds
+            {
+                noteSyncFailure(of: request.address, "its snapshot could not be made")
+            }
             sync.pipe.end(as: .failed)
             // A file that cannot be opened ends the snapshot before its feeds start.
             if sync.endMark == nil, !sync.hasStartedFeeds { coordinator.isBusy = false }

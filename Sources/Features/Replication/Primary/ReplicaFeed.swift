@@ -8,7 +8,7 @@ import Wire
 /// What is sent to one replica: a snapshot, perhaps, and then the journal. Lives on the core of its connection.
 ///
 /// Bound: the journal keeps what the replica has not read. At `client-output-buffer-limit replica` it is disconnected; writers
-/// never wait for it. The snapshot does not count: its walk waits for the replica, and writes add each key to it once at most.
+/// never wait for it. During a full sync the bytes wait on the disk instead (`CatchUp`).
 package final class ReplicaFeed {
     let request: SyncRequest
     /// Text that goes out before anything else.
@@ -17,6 +17,8 @@ package final class ReplicaFeed {
     var cursor: Journal.Cursor?
     /// Takes the cursor's place if the stream goes over a connection per core.
     var group: FlowGroup?
+    /// Set from the snapshot point until the replica has caught up.
+    var catchUp: CatchUp?
     var stage = ReplicaRoster.Stage.awaitingSnapshot
     /// A replica finds a snapshot's end mark only at the end of what it has received, so the stream waits for its ACK.
     var awaitsAck = false
@@ -35,7 +37,7 @@ package final class ReplicaFeed {
     package var client: ClientID { request.client }
 
     /// Whether more follows its last send, so that the core has to hear when that is over.
-    package var hasMore: Bool { isBehind || group != nil }
+    package var hasMore: Bool { isBehind || group != nil || catchUp != nil }
 }
 
 /// What a feed sends. The feed owns the cursors once it has this.
@@ -74,6 +76,7 @@ extension ReplicationState {
         }
         feed.preamble += start.preamble
         feed.snapshot = start.snapshot
+        if start.snapshot != nil { feed.catchUp = CatchUp(thread: shared.spoolThread) }
         if let cursor = start.cursor, let offer = feed.request.options.flowOffer {
             openFlowGroup(for: feed, token: offer.token, cursor: cursor)
         } else {
@@ -106,6 +109,7 @@ extension ReplicationState {
     package mutating func closeFeed(on socket: ClientID) {
         guard let feed = feed(on: socket) else { return closeFurtherFlow(on: socket) }
         feeds.removeAll { $0 === feed }
+        if let frame = endCatchUp(of: feed)?.frame { journal.close(frame.cursor) }
         if let group = feed.group { closeFlowGroup(group) }
         if let snapshot = feed.snapshot.take() { snapshot.pipe.close(snapshot.reader) }
         if let cursor = feed.cursor.take() { journal.close(cursor) }
@@ -124,6 +128,14 @@ extension ReplicationState {
         logger.warning("replication: disconnecting replica \(feed.request.address): \(reason)")
         closeFeed(on: feed.client)
         actions.append(.close(feed.client))
+    }
+
+    /// Drops a replica that cannot go on. A full sync that ends so is a health condition.
+    mutating func fail(_ feed: ReplicaFeed, because reason: String) {
+        if feed.catchUp != nil, feed.request.options.wantsStream {
+            noteSyncFailure(of: feed.request.address, reason)
+        }
+        drop(feed, because: reason)
     }
 
     /// REPLCONF ACK
@@ -149,11 +161,11 @@ extension ReplicationState {
             guard waited >= 1000, feed.preamble.isEmpty else { return }
             (feed.preamble, feed.progressAt) = ("\n", clock)
         case .receivingSnapshot:
-            if waited > timeout { drop(feed, because: "it has not read the snapshot within repl-timeout") }
+            if waited > timeout { fail(feed, because: "it has not read the snapshot within repl-timeout") }
         case .online:
             // SYNC has no acknowledgements.
             if feed.request.position != nil, waited > timeout {
-                drop(feed, because: "no acknowledgement within repl-timeout")
+                fail(feed, because: "no acknowledgement within repl-timeout")
             }
         }
     }
@@ -166,7 +178,7 @@ extension ReplicationState {
     /// Bytes that the journal keeps for a client; 0 unless it is a replica.
     package func lag(of client: ClientID) -> Int { feed(on: client).map { lag(of: $0) } ?? 0 }
 
-    private func lag(of feed: ReplicaFeed) -> Int {
+    func lag(of feed: ReplicaFeed) -> Int {
         feed.cursor.map { journal.lag(of: $0) } ?? feed.group?.lag ?? 0
     }
 
@@ -232,7 +244,8 @@ extension ReplicationState {
     package mutating func dropIfOverLimit(_ feed: ReplicaFeed) -> Bool {
         guard exceedsLimit(feed) else { return false }
         request(.count(.outputLimitDisconnection))
-        drop(feed, because: "it is too far behind (client-output-buffer-limit replica)")
+        let cause = feed.catchUp.map { ", because \($0.obstacle)" } ?? ""
+        fail(feed, because: "it is too far behind (client-output-buffer-limit replica)\(cause)")
         return true
     }
 
@@ -242,36 +255,38 @@ extension ReplicationState {
             buffer.append(feed.preamble)
             feed.preamble = ""
         }
-        if let snapshot = feed.snapshot {
-            let before = buffer.count
-            let state = snapshot.pipe.read(
-                snapshot.reader, into: &buffer, bytesMax: ReplicaFeed.sendBytesMax)
-            if feed.stage == .awaitingSnapshot, buffer.count > before {
-                set(feed, to: .receivingSnapshot)
-            }
-            if feed.stage == .receivingSnapshot { feed.progressAt = clock }
-            switch state {
-            case .open: break
-            case .failed:
-                drop(feed, because: "the snapshot failed")
-                return false
-            case .complete:
-                snapshot.pipe.close(snapshot.reader)
-                feed.snapshot = nil
-                if feed.cursor == nil, feed.group == nil {
-                    request(.closeAfterSending(feed.client))
-                } else {
-                    set(feed, to: .online)
+        do throws(DiskError) {
+            if let (pipe, reader) = feed.snapshot {
+                let before = buffer.count
+                let state = try readSnapshot(pipe, reader, of: feed, into: &buffer)
+                guard state != .failed else {
+                    drop(feed, because: "the snapshot failed")
+                    return false
                 }
-                request(.runAgain)
+                if feed.stage == .awaitingSnapshot, buffer.count > before {
+                    set(feed, to: .receivingSnapshot)
+                }
+                if feed.stage == .receivingSnapshot { feed.progressAt = clock }
+                if state == .complete { endSnapshot(of: feed) }
+            } else if !feed.awaitsAck {
+                try readStream(of: feed, into: &buffer)
             }
-        } else if let cursor = feed.cursor, !feed.awaitsAck {
-            journal.read(cursor, into: &buffer, bytesMax: ReplicaFeed.sendBytesMax)
-        } else if let group = feed.group, !feed.awaitsAck {
-            startFirstFlow(of: group)
+        } catch {
+            fail(feed, because: "its spool cannot be read: \(error)")
+            return false
         }
         guard !buffer.isEmpty else { return false }
         feed.isBehind = buffer.count >= ReplicaFeed.sendBytesMax
         return true
+    }
+
+    private mutating func endSnapshot(of feed: ReplicaFeed) {
+        if let snapshot = feed.snapshot.take() { snapshot.pipe.close(snapshot.reader) }
+        if feed.cursor == nil, feed.group == nil {
+            request(.closeAfterSending(feed.client))
+        } else {
+            set(feed, to: .online)
+        }
+        request(.runAgain)
     }
 }

@@ -10,13 +10,15 @@ extension ReplicationState {
     /// The stream of a feed goes out in frames. The group owns the cursor from now on.
     mutating func openFlowGroup(for feed: ReplicaFeed, token: String, cursor: Journal.Cursor) {
         let group = FlowGroup(
-            token: token, request: feed.request, cursor: cursor, journal: journal, coreCount: coreCount)
+            token: token, request: feed.request, cursor: cursor, journal: journal, coreCount: coreCount,
+            isCatchingUp: feed.catchUp != nil)
         feed.group = group
+        feed.catchUp?.firstFlow = FlowSender(group: group, number: 0, client: feed.client)
         shared.flowGroups.withLock { $0[feed.request.clientID] = group }
         broadcast(.flowGroupOpened(group))
     }
 
-    /// The feed's snapshot is behind it: its connection becomes flow 0.
+    /// After a partial resync, the feed's connection becomes flow 0.
     mutating func startFirstFlow(of group: FlowGroup) {
         guard !senders.contains(where: { $0.client == group.request.client }) else { return }
         group.start(0)

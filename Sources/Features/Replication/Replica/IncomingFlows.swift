@@ -49,6 +49,7 @@ final class IncomingFlow {
     var bytesSeen = 0
     var attempts = 0
     var failures = 0
+    var signOfLifeAt: Int64 = 0
 
     init(number: Int, core: CoreID, coreCount: Int) {
         self.number = number

@@ -253,6 +253,7 @@ extension ReplicationState {
         guard session.address == coordinator.target else { return }
         coordinator.lastContact = clock
         coordinator.acceptsAnyPrimary = false
+        shared.syncFailure.withLock { if $0?.replica == nil { $0 = nil } }
         request(.linkEstablished)
         setLinkUp(true)
     }
@@ -283,6 +284,10 @@ extension ReplicationState {
         if hasWorked || reason != coordinator.lastError {
             logger.warning("replication: link to primary \(session.address) is down: \(reason); retrying")
         }
+        if case .fullSync(let receiver) = session.stage, session.failure != nil {
+            let diskFault = receiver.fileError.map { "the snapshot cannot be stored in dir: \($0)" }
+            noteSyncFailure(of: nil, diskFault ?? "the snapshot cannot be loaded")
+        }
         coordinator.lastError = reason
         coordinator.failures = hasWorked ? 0 : min(coordinator.failures + 1, 8)
         // Data that cannot be used will probably come again, and a full sync costs the primary a snapshot.
@@ -309,5 +314,11 @@ extension Links {
         writer.array(command.count)
         for word in command { writer.bulk(word) }
         send(writer.buffer.bytes, on: link)
+    }
+
+    /// An empty line, which a primary takes as a sign of life and does not answer.
+    mutating func sendSignOfLife(on link: Link) {
+        let newline: [UInt8] = [0x0A]
+        send(newline.span.raw, on: link)
     }
 }

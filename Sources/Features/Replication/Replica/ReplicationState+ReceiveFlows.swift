@@ -121,6 +121,11 @@ extension ReplicationState {
             flow.stage = .ended
             return report(.lost(reason: reason), on: shared, &links)
         }
+        // Frames may avoid a connection for long, and relays close idle ones. The first has the acknowledgements.
+        if flow.number > 0, clock >= flow.signOfLifeAt + 1000, link.unsentBytes == 0 {
+            flow.signOfLifeAt = clock
+            links.sendSignOfLife(on: link)
+        }
         let hasRoom = gauge.heldBytes.load(ordering: .relaxed) < FlowLink.heldBytesMax
         links.setReceiving(hasRoom, on: link)
         if !hasRoom { incoming.isPaused = true }

@@ -85,11 +85,9 @@ extension ReplicationState {
         }
         links.setReceiving(
             isComplete ? link.input.count < PrimarySession.inputBytesMaxWhileLoading : hasRoom, on: link)
-        // An empty line tells the primary that this replica is alive.
         guard clock >= session.ackedAt + 1000 else { return }
         session.ackedAt = clock
-        let newline: [UInt8] = [0x0A]
-        links.send(newline.span.raw, on: link)
+        links.sendSignOfLife(on: link)
     }
 
     private mutating func countKeys(for receiver: SnapshotReceiver) {

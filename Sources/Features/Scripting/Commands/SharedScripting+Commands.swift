@@ -45,14 +45,15 @@ extension SharedScripting {
     /// The caller holds all shards. So the change has one place among the journal's writes, and a snapshot either holds it or is
     /// followed by it.
     package func apply(
-        _ change: FunctionSet.Change, of request: RequestCopy, in database: DatabaseIndex, now: UnixMillis,
+        _ change: FunctionSet.Change, of request: RequestCopy, in database: DatabaseIndex,
+        corePort: Int? = nil, now: UnixMillis,
         shard: inout Shard, effects: inout EffectLog
     ) -> [UInt8] {
         var reply = ReplyWriter()
         do throws(ScriptError) {
-            try functions.apply(change)
-            shard.countChangeBesideKeys()
-            if effects.isOn {
+            let isNew = try functions.apply(change, through: corePort)
+            if isNew { shard.countChangeBesideKeys() }
+            if isNew, effects.isOn {
                 effects.repeatCall(
                     Call(.function, request.arguments, hash: .none, database: database, now: now))
             }

@@ -11,6 +11,7 @@ package final class SharedTLS: Sendable {
         var workers: HandshakeWorkers?
         var logger: Logger?
         var handshakesMax = 0
+        var refusalByNodes: String?
     }
 
     /// Unfinished handshakes over all listeners. Each holds a descriptor and some 50 KiB.
@@ -42,6 +43,8 @@ package final class SharedTLS: Sendable {
     package func install(_ contexts: TLSContexts) {
         state.withLock { state in
             guard let workers = state.workers, let logger = state.logger else { return }
+            state.refusalByNodes = contexts.refusalByNodes
+            if let refusal = contexts.refusalByNodes { logger.warning("TLS: \(refusal)") }
             for (use, context) in contexts.byUse {
                 state.sources[use]?.use(context)
                 guard state.sources[use] == nil else { continue }
@@ -72,7 +75,8 @@ package final class SharedTLS: Sendable {
             handshakeCount: sources.reduce(0) { $0 + $1.sessionCount.load(ordering: .relaxed) },
             failureCount: sources.reduce(0) { $0 + $1.failureCount.load(ordering: .relaxed) },
             expirySeconds: sources.compactMap(\.context.expirySeconds).min(),
-            validities: sources.flatMap(\.context.validities))
+            validities: sources.flatMap(\.context.validities),
+            refusalByNodes: state.withLock { $0.refusalByNodes })
     }
 
     /// Makes a ring encrypt the connections of a listener. Returns 0, or an errno value.
@@ -92,4 +96,6 @@ package struct TLSReport: Sendable {
     package var expirySeconds: Int?
     /// Of those certificates and their issuers.
     package var validities: [Range<Int>] = []
+    /// Why other nodes will refuse new links with this one.
+    package var refusalByNodes: String?
 }

@@ -20,8 +20,25 @@ package struct ConfigProblem: Error {
 package struct TLSContexts {
     private(set) var byUse: [TLSUse: TLSContext] = [:]
 
+    /// Why other nodes will refuse new links with this one. Its own CAs and settings stand for theirs.
+    private(set) var refusalByNodes: String?
+
     package init(_ store: SettingsStore) throws(ConfigProblem) {
         let settings = TLSSettings(store)
+        try load(store, settings)
+        let asksForCertificates = settings.coversReplication && store["tls-auth-clients"] != "no"
+        let uses: [(use: TLSUse, counts: Bool)] = [
+            (.links, byUse[.bus] != nil || asksForCertificates), (.bus, true),
+            (.clients, settings.coversReplication),
+        ]
+        for (use, counts) in uses where counts && refusalByNodes == nil {
+            refusalByNodes = byUse[use]?.refusalByPeers.map {
+                "other nodes will refuse its certificate as a \(use == .links ? "client" : "server")'s (\($0))"
+            }
+        }
+    }
+
+    private mutating func load(_ store: SettingsStore, _ settings: TLSSettings) throws(ConfigProblem) {
         var options = Self.serverOptions(store)
         let hasAuthority = !options.caFile.isEmpty || !options.caDirectory.isEmpty
         let needsLinks = settings.coversReplication || settings.coversCluster

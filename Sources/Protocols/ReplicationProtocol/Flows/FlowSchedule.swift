@@ -27,9 +27,12 @@ package struct FlowSchedule: Sendable {
     private var countByCore: [Int]
     /// The index of the sending flow with the least load.
     private var least: Int?
+    /// Flow 0 takes all frames, since they may wait in its spool for long: a later frame on another connection could not be applied.
+    private var isCatchingUp: Bool
 
     /// Flow 0 is the connection that has asked for the stream. It sends frames once it is started.
-    package init(coreCount: Int, firstCore: Int) {
+    package init(coreCount: Int, firstCore: Int, isCatchingUp: Bool = false) {
+        self.isCatchingUp = isCatchingUp
         flows = [Flow(number: 0, core: firstCore, isSending: false)]
         countByCore = Array(repeating: 0, count: coreCount)
         countByCore[firstCore] = 1
@@ -51,7 +54,13 @@ package struct FlowSchedule: Sendable {
         least = least ?? index
     }
 
+    package mutating func endCatchUp() {
+        isCatchingUp = false
+        start(0)
+    }
+
     package func maySend(_ number: Int) -> Bool {
+        if isCatchingUp { return number == 0 }
         guard let least, let index = index(of: number), flows[index].isSending else { return false }
         return flows[index].load - flows[least].load < Self.leadBytesMax
     }
@@ -59,6 +68,7 @@ package struct FlowSchedule: Sendable {
     package mutating func charge(_ number: Int, bytes: Int) {
         guard let index = index(of: number) else { return }
         flows[index].sentBytes += bytes
+        if isCatchingUp { return }
         flows[index].load += bytes
         guard index == least else { return }
         for other in flows.indices
@@ -68,7 +78,7 @@ package struct FlowSchedule: Sendable {
     }
 
     /// The core to wake over bytes that nobody has taken: it may always send.
-    package var nextCore: Int? { least.map { flows[$0].core } }
+    package var nextCore: Int? { isCatchingUp ? nil : least.map { flows[$0].core } }
 
     /// Stream bytes by connection, in the order of their numbers.
     package var sentBytes: [Int] { flows.sorted { $0.number < $1.number }.map(\.sentBytes) }

@@ -6,6 +6,11 @@ extension Connection.Flags {
 }
 
 extension CoreState {
+    /// This core, if the client has come through its port and so takes it for a server of its own.
+    func endpoint(of connection: ConnectionIndex) -> CoreID? {
+        connections[connection].flags.contains(.corePort) ? id : nil
+    }
+
     /// The core ports that a client is told of: those of its own transport, if there are any.
     func corePorts(for connection: ConnectionIndex) -> [UInt16] {
         let base = tuning.tls.corePortBase

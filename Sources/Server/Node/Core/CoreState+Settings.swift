@@ -102,6 +102,7 @@ extension CoreState {
         applyKeyGroupSettings()
         applyMemorySettings()
         applyCompressionSettings()
+        links.setSource(host: new.replication.sourceHost)
         cluster.apply(new.cluster)
         applySnapshotSettings()
         tuning.noteworthyBytes = admin.noteworthyBytes(new.traffic)

@@ -175,6 +175,7 @@ struct CoreState: ~Copyable {
         monitors = MonitorState(core: id, coreCount: node.coreCount)
         office = PostOffice(id: id, grid: node.mail)
         links = Links(resolver: node.resolver) { node.tls.source(for: .links) }
+        links.setSource(host: tuning.replication.sourceHost)
         flushList.reserveCapacity(1024)
         self.shard.setEvictionRules(tuning.eviction)
         self.shard.sharesNumbers = tuning.sharesNumbers

@@ -49,6 +49,7 @@ package struct NodeHandle: Sendable {
             logger: context.logger)
         do throws(PinnedThread.Failure) {
             try context.diskThread.begin()
+            try context.replication.spoolThread.begin(name: "spool")
             try context.admin.fileThread.begin(name: "config-files")
             try context.cluster?.fileThread.begin(name: "nodes-file")
             try context.region?.fileThread.begin(name: "region-file")

@@ -61,6 +61,7 @@ extension CoreState {
 
     fileprivate mutating func fill(_ feed: ReplicaFeed) -> Bool {
         defer { performReplicationActions() }
+        replication.spool(feed)
         guard !replication.dropIfOverLimit(feed), isFreeToSend(feed.client) else { return false }
         let index = feed.client.index
         lendBuffer(index)

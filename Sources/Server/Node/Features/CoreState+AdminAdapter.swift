@@ -82,7 +82,9 @@ extension CoreState {
         let parsed = SlowLogCommand.parse(
             subcommand, call.arguments, settings: settings, reply: &connections[index].reply)
         guard let (command, log) = parsed else { return .goOn }
-        return askAllCores(for: index, { $0.admin.answer(command, from: log) }) {
+        return askAllCores(
+            for: index, only: endpoint(of: index).map { [$0] }, { $0.admin.answer(command, from: log) }
+        ) {
             command.write($1, to: &$2)
         }
     }

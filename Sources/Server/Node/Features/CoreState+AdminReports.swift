@@ -27,7 +27,7 @@ extension CoreState {
     /// INFO
     mutating func info(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         let sections = InfoSection.chosen(by: call.arguments)
-        let endpoint = connections[index].flags.contains(.corePort) ? id : nil
+        let endpoint = endpoint(of: index)
         let corePorts = corePorts(for: index)
         return answerWithReport(index, withLatencies: sections.contains(.latencystats)) { report, reply in
             var report = report

@@ -61,10 +61,15 @@ extension CoreState {
     )
         -> Progress
     {
+        let own = endpoint(of: index)
+        if own != nil, command == .pubsubNumPat {
+            connections[index].reply.integer(pubsub.subscriptions.patternCount)
+            return .goOn
+        }
         let query = SubscriptionQuery.parse(
             command, call.arguments, directory: node.subscriptions, reply: &connections[index].reply)
         guard let query else { return .goOn }
-        let cores = node.subscriptions.listeningCores.map { CoreID($0) }
+        let cores = own.map { [$0] } ?? node.subscriptions.listeningCores.map { CoreID($0) }
         return askAllCores(for: index, only: cores.isEmpty ? [id] : cores) {
             query.answer(from: $0.pubsub.subscriptions)
         } finish: { _, answers, reply in

@@ -49,9 +49,10 @@ extension CoreState {
             return progress
         }
         let (copy, database, caller) = (RequestCopy(call.arguments), call.database, connections[index].socket)
+        let corePort = endpoint(of: index)?.index
         if let holder = connections[index].hold?.step, call.flags.contains(.holdsKeys) {
             beginCollecting(for: holder.part(of: id))
-            let reply = apply(change, copy, in: database)
+            let reply = apply(change, copy, in: database, corePort: corePort)
             endCollecting(for: holder)
             connections[index].reply.raw(reply.span.raw)
             return .goOn
@@ -60,7 +61,7 @@ extension CoreState {
         _ = stopUntilAnswered(index)
         beginStepOnAllShards { _ in
         } whileHeld: { state in
-            let reply = state.apply(change, copy, in: database)
+            let reply = state.apply(change, copy, in: database, corePort: corePort)
             state.publishEffects()
             state.deliverScriptReply(reply.span.raw, to: caller, ticket: ticket, hasWritten: true)
         } finish: { _ in
@@ -69,9 +70,10 @@ extension CoreState {
     }
 
     private mutating func apply(
-        _ change: FunctionSet.Change, _ request: RequestCopy, in database: DatabaseIndex
+        _ change: FunctionSet.Change, _ request: RequestCopy, in database: DatabaseIndex, corePort: Int?
     ) -> [UInt8] {
-        node.scripting.apply(change, of: request, in: database, now: now, shard: &shard, effects: &effects)
+        node.scripting.apply(
+            change, of: request, in: database, corePort: corePort, now: now, shard: &shard, effects: &effects)
     }
 
     /// A snapshot's libraries take the place of the node's. Returns what is wrong with them.

@@ -12,7 +12,9 @@ extension CoreState {
 
     mutating func runSnapshotsFeature() {
         if snapshots.isWalking {
-            let requests = statistics.counters.receives &+ statistics.counters.hopBatchesServed
+            // All writers wait for the last snapshot, so it does not rest for readers.
+            let requests =
+                pause.isForGood ? 0 : statistics.counters.receives &+ statistics.counters.hopBatchesServed
             let cycles = snapshots.runSlice(on: &shard, requestCount: requests, at: instant)
             noteLatency(cycles, of: .snapshotSlice)
             performSnapshotActions()

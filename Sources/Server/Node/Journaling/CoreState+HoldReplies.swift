@@ -101,6 +101,10 @@ extension CoreState {
     }
 
     private mutating func hold(_ index: ConnectionIndex) {
+        // A proxy's other clients would wait behind the write. On a new connection they get MISCONF at once.
+        if heldReplies.health == .failing, connections[index].flags.contains(.shared) {
+            return requestClose(connections[index].socket)
+        }
         guard !connections[index].flags.contains(.held) else { return }
         connections[index].flags.insert(.held)
         heldReplies.connections.append(index)

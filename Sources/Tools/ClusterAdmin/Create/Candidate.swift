@@ -1,16 +1,29 @@
 import Configuration
+import Reactor
 import Wire
 
 /// A node that is to join a cluster.
 struct Candidate {
     /// Where this program reaches it.
     let address: NodeAddress
-    /// Where the other nodes reach it. Numeric, as CLUSTER MEET requires.
+    /// Where the other nodes reach it.
     let announced: NodeAddress
     let state: NodeState
     let capacity: SlotPlacement.Primary
 
     var id: String { state.view.myself.id }
+
+    /// Introduces it to another node. CLUSTER MEET takes no host name; the nodes learn that from each other afterwards.
+    func meetCommand() throws -> [String] {
+        // A name that only the nodes can look up is replaced by the address at which this program reaches it.
+        let found =
+            (try? RemoteAddress(host: announced.host, port: announced.port))
+            ?? (try? RemoteAddress(host: address.host, port: address.port))
+        guard let ip = found?.numericHost else {
+            throw AdminError("\(address): cannot resolve the host name \(announced.host)")
+        }
+        return ["CLUSTER", "MEET", ip, "\(announced.port)", "\(state.view.myself.busPort)"]
+    }
 
     init(address: NodeAddress, ip: String, state: NodeState) throws {
         func number(_ name: String, in fields: [String: String]?, _ range: ClosedRange<Int>) throws -> Int? {

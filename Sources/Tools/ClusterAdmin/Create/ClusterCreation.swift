@@ -80,9 +80,7 @@ package struct ClusterCreation {
                 let known = Set(try client.view(from: node.address).members.map(\.id))
                 for peer in nodes.filter({ !known.contains($0.id) }).prefix(8) {
                     let bus = NodeAddress(host: peer.announced.host, port: peer.state.view.myself.busPort)
-                    try client.run(
-                        ["CLUSTER", "MEET", bus.host, String(peer.announced.port), String(bus.port)],
-                        on: node.address)
+                    try client.run(try peer.meetCommand(), on: node.address)
                     obstacle =
                         obstacle
                         ?? "\(node.address) has not reached the cluster bus of \(peer.address) at \(bus)"

@@ -6,7 +6,8 @@ import Wire
 /// Sends commands to any node of a cluster, over one authenticated connection per node. Every error names the node.
 package final class AdminClient {
     private let user: String?
-    private let password: String?
+    /// For new connections.
+    package var password: String?
     private let tls: TLSSource?
     private let timeoutSeconds: Int
     private let pause: () throws -> Void

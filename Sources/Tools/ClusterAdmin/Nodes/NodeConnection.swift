@@ -17,6 +17,9 @@ final class NodeConnection {
 
     /// Tries each address of the host in turn, IPv4 first.
     init(to address: NodeAddress, tls: TLSContext? = nil, timeoutSeconds: Int) throws {
+        guard address.port != 0 else {
+            throw AdminError("this member has no address, because another node has answered at its last one")
+        }
         let connected = try Self.connect(to: address, seconds: timeoutSeconds)
         limitSeconds = timeoutSeconds
         descriptor = connected.descriptor

@@ -58,7 +58,9 @@ extension AdminClient {
 
     /// Throws unless `node` is the main port of a node in cluster mode.
     func state(of node: NodeAddress) throws -> NodeState {
-        let sections = ["server", "memory", "replication", "cluster", "keyspace", "coronet", "health"]
+        let sections = [
+            "server", "memory", "persistence", "replication", "cluster", "keyspace", "coronet", "health",
+        ]
         var info = NodeState.fields(of: try run(["INFO"] + sections, on: node))
         let settings = try settings(
             [

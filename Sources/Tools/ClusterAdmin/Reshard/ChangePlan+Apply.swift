@@ -138,9 +138,7 @@ extension ChangePlan {
                 continue
             }
             let (from, to) = known[peer.id] == nil ? (new, peer) : (peer, new)
-            try client.run(
-                ["CLUSTER", "MEET", to.announced.host, "\(to.announced.port)", "\(to.member.busPort)"],
-                on: from.address)
+            try client.run(try to.meetCommand(), on: from.address)
             obstacle = "\(from.address) has not reached the cluster bus of \(to.address)"
         }
         return obstacle

@@ -19,7 +19,7 @@ extension ClusterStatus {
             totals.insert("\(entries.count - answering.count) unreachable", at: 2)
         }
         let summary =
-            [""] + warnings.map { "Warning: \($0)" } + [
+            [""] + entries.compactMap(syncProgress) + warnings.map { "Warning: \($0)" } + [
                 "Cluster \(health): \(totals.joined(separator: ", "))."
             ]
         return tableLines([heading] + entries.map(row)) + summary + problems.map { "Problem: \($0)" }
@@ -40,16 +40,50 @@ extension ClusterStatus {
         return FixedText.size(used) + (limit > 0 ? "/\(FixedText.size(limit))" : "")
     }
 
+    /// Of a replica in a full sync, or catching up after one, as its primary reports it.
+    private func syncProgress(of replica: Entry) -> String? {
+        guard let primary = primaryState(of: replica), let link = link(of: replica, at: primary),
+            link["state"] != "online" || link["spool_bytes"] != nil
+        else { return nil }
+        var stage = replica.state?.isLinkUp == true ? "is catching up" : "is loading the snapshot"
+        if link["state"] == "wait_bgsave" { stage = "waits for a snapshot" }
+        if link["state"] == "send_bulk" {
+            stage = "is receiving the snapshot"
+            if let done = primary.number("current_save_keys_processed"),
+                let total = primary.number("current_save_keys_total"), total > 0
+            {
+                stage +=
+                    ", \(Int(Double(min(done, total)) / Double(total) * 100)) % of \(counted(total, "key"))"
+            }
+        }
+        let spooled = NodeState.count(link["spool_bytes"]).map {
+            "; its primary has spooled \(FixedText.size($0)) for it"
+        }
+        return "Full sync: \(replica.member.address) \(stage)\(spooled ?? "")."
+    }
+
+    private func primaryState(of replica: Entry) -> NodeState? {
+        entries.first { $0.member.id == replica.member.primaryID }?.state
+    }
+
+    /// The parts of the primary's INFO line about the replica. That has the numeric address of one that announces a name.
+    private func link(of replica: Entry, at primary: NodeState) -> [String: String]? {
+        let address = replica.member.address
+        let links = primary.info.filter { $0.key.hasPrefix("slave") }.values.map(NodeState.parts).filter {
+            $0["port"] == String(address.port)
+        }
+        let hasOneReplica = entries.count { $0.member.primaryID == replica.member.primaryID } == 1
+        return links.first { $0["ip"] == address.host }
+            ?? (hasOneReplica && links.count == 1 ? links[0] : nil)
+    }
+
     /// What the replica has not acknowledged, as its primary reports it. Only Coronet reports a time.
     private func lag(of replica: Entry) -> String? {
         guard let state = replica.state, state.isLinkUp,
-            let primary = entries.first(where: { $0.member.id == replica.member.primaryID })?.state,
+            let primary = primaryState(of: replica),
             let written = primary.number("master_repl_offset")
         else { return nil }
-        let address = replica.member.address
-        let link = primary.info.filter { $0.key.hasPrefix("slave") }.values.map(NodeState.parts).first {
-            $0["ip"] == address.host && $0["port"] == String(address.port)
-        }
+        let link = link(of: replica, at: primary)
         guard let applied = NodeState.count(link?["offset"]) ?? state.number("slave_repl_offset") else {
             return nil
         }

@@ -5,6 +5,8 @@ import Wire
 final class Backend: Connection {
     enum Purpose {
         case shared
+        /// Shared, for reads alone. A node holds the reply to a write for its disk, its replicas or a pause, and so all replies behind it.
+        case reads
         /// Shared, after READONLY.
         case replicaReads
         case watch, subscriber
@@ -62,6 +64,7 @@ final class Backend: Connection {
     var skippedReplies = 0
     var skippedError: String?
     var lastProgress = Instant.past
+    var lastSignOfLife = Instant.past
     /// The node has accepted `HELLO SHARED`.
     var isCoronet = false
     /// Links a `tracking` connection and its `invalidations` connection, until they are closed.
@@ -80,7 +83,7 @@ final class Backend: Connection {
             handshakeReplies += 1
         }
         if saysShared {
-            let reportsMisses = key.purpose == .shared || key.purpose == .replicaReads
+            let reportsMisses = [.shared, .reads, .replicaReads].contains(key.purpose)
             output.append(
                 words: hello + (reportsMisses ? ["SHARED", "STAMPEDE"] : ["SHARED"]).map { Array($0.utf8) })
             handshakeReplies += 1
@@ -93,11 +96,15 @@ final class Backend: Connection {
     var servesTracking: Bool { key.purpose == .tracking || key.purpose == .invalidations }
     /// `HELLO SHARED` tells a node that a proxy sends clients' commands here: a reply above its limits does not close the
     /// connection, and a script without keys may not take the node's keys for the whole keyspace. Redis refuses it.
-    var saysShared: Bool { [.shared, .replicaReads, .watch, .isolated, .tracking].contains(key.purpose) }
+    var saysShared: Bool {
+        [.shared, .reads, .replicaReads, .watch, .isolated, .tracking].contains(key.purpose)
+    }
     var awaitsSharedReply: Bool { saysShared && handshakeReplies == (key.purpose == .tracking ? 2 : 1) }
     var isReady: Bool { handshakeReplies == 0 }
     /// It carries subscriptions or a blocking command.
     var isWaitingForEvents: Bool { key.purpose == .subscriber || requests.first?.state.mayBlock == true }
+    /// It may be silent for long, and a client loses something if a relay closes it for that.
+    var mustStayOpen: Bool { isWaitingForEvents || servesTracking || key.purpose == .hotKeys }
     var isFull: Bool { requests.count >= Self.requestsMax || requestBytes >= Self.requestBytesMax }
 
     func write(_ request: Request) {

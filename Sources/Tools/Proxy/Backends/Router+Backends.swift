@@ -25,7 +25,7 @@ extension Router {
 
     private func dispatch(_ request: Request, toSuccessorOf node: ClusterTopology.Member) {
         if let primary = map.successor(of: node),
-            let endpoint = NodeAddress(numeric: primary.host, port: primary.port)
+            let endpoint = NodeAddress(known: primary.host, port: primary.port)
         {
             send(request, to: map.index(of: endpoint))
         } else if node.slots.isEmpty {
@@ -59,21 +59,25 @@ extension Router {
                 over: backend(
                     endpoint, purpose == .subscriber ? .v2 : state.version, purpose, login, owner: client))
         }
-        let place = endpoint * 4 + (state.version == .v2 ? 0 : 1) + (state.prefersReplica ? 2 : 0)
-        if let login { return send(request, to: endpoint, place: place, as: login) }
+        // Behind its own client's write a read waits anyway, and stays in order with it.
+        let isApart = state.isRepeatable && request.client?.pendingWriteCount == 0
+        let (purpose, lane): (Backend.Purpose, Int) =
+            state.prefersReplica ? (.replicaReads, 2) : isApart ? (.reads, 1) : (.shared, 0)
+        let place = (endpoint * 3 + lane) * 2 + (state.version == .v2 ? 0 : 1)
+        if let login { return send(request, to: endpoint, purpose, place: place, as: login) }
         while backendCache.count <= place { backendCache.append(nil) }
         if let cached = backendCache[place], !cached.isClosed { return send(request, over: cached) }
-        let shared = backend(
-            endpoint, state.version, state.prefersReplica ? .replicaReads : .shared, nil, owner: nil)
+        let shared = backend(endpoint, state.version, purpose, nil, owner: nil)
         backendCache[place] = shared
         send(request, over: shared)
     }
 
     @inline(never)
-    private func send(_ request: Request, to endpoint: Int, place: Int, as login: Login) {
+    private func send(
+        _ request: Request, to endpoint: Int, _ purpose: Backend.Purpose, place: Int, as login: Login
+    ) {
         while login.backendCache.count <= place { login.backendCache.append(nil) }
         if let cached = login.backendCache[place], !cached.isClosed { return send(request, over: cached) }
-        let purpose: Backend.Purpose = request.state.prefersReplica ? .replicaReads : .shared
         let shared = backend(endpoint, request.state.version, purpose, login, owner: nil)
         if login.clientCount > 0 { login.backendCache[place] = shared }
         send(request, over: shared)
@@ -107,6 +111,18 @@ extension Router {
         backends[key] = backend
         undialled.append(backend)
         return backend
+    }
+
+    /// At every tick. Relays close idle connections; a node ignores an empty line.
+    func sendSignsOfLife() {
+        for backend in backends.values where backend.isReady && backend.mustStayOpen {
+            guard now >= max(backend.lastProgress, backend.lastSignOfLife).advanced(byMillis: 3000) else {
+                continue
+            }
+            backend.lastSignOfLife = now
+            backend.output.append("\r\n" as StaticString)
+            schedule(backend)
+        }
     }
 
     /// Requests that cannot have run, or can safely run twice, are held. The others fail.

@@ -88,6 +88,8 @@ final class Client: Connection {
     private var accesses: [Access] = []
     private var firstAccess = 0
     private(set) var deferredCount = 0
+    /// Those of `pending` that write.
+    private(set) var pendingWriteCount = 0
 
     init(id: Int, isMemcached: Bool, options: ProxyOptions) {
         self.id = id
@@ -128,6 +130,7 @@ final class Client: Connection {
         }
         pendingBytes += bytes
         if request.state.isDeferred { deferredCount += 1 }
+        if touched.first?.isWrite == true { pendingWriteCount += 1 }
         for var access in touched {
             if request.state.isDeferred { access.stage = .deferred }
             if access.isWrite, !request.state.isRepeatable { hasUnconfirmedWrites = true }
@@ -144,6 +147,7 @@ final class Client: Connection {
         pendingBytes -= request.state.requestBytes
         let own = firstAccess..<(firstAccess + request.state.accessCount)
         firstAccess = own.upperBound
+        if !own.isEmpty, accesses[own.lowerBound].isWrite { pendingWriteCount -= 1 }
         if request.state.retries > 0, !own.isEmpty, !accesses[own.lowerBound].isWrite {
             repeatReads(overlapping: own)
         }

@@ -1,4 +1,5 @@
 import Commands
+import Synchronization
 import Wire
 
 struct Credentials: Hashable {
@@ -38,7 +39,7 @@ extension Router {
 
     /// The credentials of the connections of clients without a `Login`.
     var ownCredentials: Credentials? {
-        options.password.map {
+        context.password.withLock { $0 }.map {
             Credentials(user: Array((options.user ?? "default").utf8), password: Array($0.utf8))
         }
     }

@@ -1,3 +1,4 @@
+import CShims
 import Wire
 
 // Gives each client its replies in the order of its requests.
@@ -71,6 +72,8 @@ extension Router {
         if let split = whole.details.split, beginNextStage(of: split, whole) { return }
         if let step = whole.details.scan { return advance(step, whole, replies: takeReplies(of: whole)) }
         let reply = mergedReply(of: whole)
+        // The heap would keep the parts' memory, while the reply and its copy for the client get their own.
+        if reply.count > memory.share / 8 { _ = malloc_trim(0) }
         complete(whole, bytes: reply.bytes)
     }
 

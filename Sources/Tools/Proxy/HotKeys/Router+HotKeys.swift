@@ -120,7 +120,7 @@ extension Router {
             hot.feeds[node] = nil
         }
         for node in map.primaries where hot.feeds[node.id] == nil {
-            guard let endpoint = NodeAddress(numeric: node.host, port: node.port) else { continue }
+            guard let endpoint = NodeAddress(known: node.host, port: node.port) else { continue }
             let link = backend(map.index(of: endpoint), .v3, .hotKeys, nil, owner: nil)
             // A node that has taken another's address waits until that feed is gone.
             guard !hot.feeds.values.contains(where: { $0.backend === link }) else { continue }

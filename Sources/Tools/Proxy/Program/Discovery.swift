@@ -39,13 +39,13 @@ final class Discovery: Sendable {
     /// Throws if the seed nodes cannot be read at the start.
     func pollNodes() throws {
         let options = context.options
-        let reader = TopologyReader(
-            seeds: options.seeds,
-            client: AdminClient(user: options.user, password: options.password, tls: context.tls.nodes))
+        let client = AdminClient(user: options.user, password: options.password, tls: context.tls.nodes)
+        let reader = TopologyReader(seeds: options.seeds, client: client)
         var known = options.seeds.isEmpty ? nil : try reader.read(notOlderThan: nil).topology
         var due = Instant.past
         var problem: String?
         while !context.isStopping.load(ordering: .relaxed) {
+            client.password = context.password.withLock { $0 }
             if let offered = fromEtcd.withLock({ $0.take() }),
                 known.map({ !offered.sharesNode(with: $0) || !offered.isOlder(than: $0) }) ?? true
             {

@@ -22,6 +22,8 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
     /// By socket index, until `.closed`.
     private var connections: [Connection?] = []
     private var flushing: [Connection] = []
+    /// Backends whose host name is being looked up. The loop looks at them once a millisecond.
+    private var resolving: [(backend: Backend, lookup: NameResolver.Lookup)] = []
     private var nextTrim = Instant.past
     private var pacing = TurnPacing()
     private var acceptPacing = AcceptPacing()
@@ -51,7 +53,8 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
     }
 
     mutating func turn() {
-        ring.turn(until: min(router.nextTick, router.readRepeats.next), into: &events)
+        let nextLook = resolving.isEmpty ? router.nextTick : router.now.advanced(byMillis: 1)
+        ring.turn(until: min(nextLook, router.readRepeats.next), into: &events)
         router.now = ring.now()
         if pacing.isOver(at: router.now) { pace() }
         router.adoptLatestMap()
@@ -63,6 +66,9 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
             router.tick()
         }
         if router.now >= router.readRepeats.next { router.advanceWaitingReads() }
+        if !resolving.isEmpty {
+            for (backend, lookup) in exchange(&resolving, with: []) { dial(backend, once: lookup) }
+        }
         flush()
         if acceptPacing.isOverloaded { paceAccepts() }
         if router.now >= nextTrim {
@@ -181,7 +187,10 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
     private mutating func flush() {
         repeat {
             router.resumeClients()
-            while let backend = router.undialled.popLast() { dial(backend) }
+            while let backend = router.undialled.popLast() {
+                let (host, port) = (backend.endpoint.host, backend.endpoint.port)
+                dial(backend, once: router.context.resolver.lookUp(host: host, port: port))
+            }
             swap(&flushing, &router.scheduled)
             for index in flushing.indices { flush(flushing[index]) }
             flushing.removeAll(keepingCapacity: true)
@@ -189,13 +198,18 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
         while let thread = router.threadsToWake.popLast() { ring.wake(thread) }
     }
 
-    private mutating func dial(_ backend: Backend) {
+    private mutating func dial(_ backend: Backend, once lookup: NameResolver.Lookup) {
         guard !backend.isClosed else { return }
+        var address: RemoteAddress
+        switch lookup.outcome {
+        case nil: return resolving.append((backend, lookup))
+        case .failed(let reason): return backend.failed(reason, router)
+        case .found(let found): address = found
+        }
         guard router.hasFile(for: backend) else {
             return router.close(backend, because: "the proxy is short of open files")
         }
         do throws(RemoteAddress.Failure) {
-            var address = try RemoteAddress(host: backend.endpoint.host, port: backend.endpoint.port)
             address.security = router.context.tls.nodes
             (address.isNode, address.deadAfterSeconds) = (true, router.options.timeoutSeconds)
             register(backend, as: try ring.connect(to: address))

@@ -16,6 +16,8 @@ package struct ProxyProgram {
 
     /// Serves until SIGTERM or SIGINT.
     package static func run(_ options: ProxyOptions) throws {
+        var options = options
+        if let path = options.passwordFile { options.password = try PasswordFile.read(path) }
         Signals.block()
         let sink = try LogSink(path: "", format: .plain, level: .notice)
         defer { sink.flush() }
@@ -36,6 +38,7 @@ package struct ProxyProgram {
             log.warning("the limit of \(files) open files is too low for --maxclients")
         }
 
+        try context.resolver.begin()
         let metrics = try ProxyMetrics.serve(context)
         defer { metrics?.stop() }
         let discovery = Discovery(context, log: log)
@@ -126,7 +129,10 @@ package struct ProxyProgram {
         while !condition() {
             let signal = Signals.next(withinNanos: pollNanos)
             if case .stop = signal { return false }
-            if signal == .reopenLog { context.tls.reload(context.options, log: log) }
+            if signal == .reopenLog {
+                context.tls.reload(context.options, log: log)
+                PasswordFile.reload(into: context, log: log)
+            }
             if let text = context.failure.withLock({ $0 }) { throw Failure(description: text) }
         }
         return true

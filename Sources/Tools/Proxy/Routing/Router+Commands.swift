@@ -6,6 +6,7 @@ import Wire
 extension Router {
     static let crossSlot =
         "CROSSSLOT Keys in request don't hash to the same slot; give them a common {hash tag}"
+    private static let tooManyKeys = "ERR the command has too many keys for the proxy's --total-buffer-mb"
 
     func route(_ arguments: Arguments, of client: Client) -> Bool {
         if let hotCopies, answerFromCopy(arguments, of: client, hotCopies) { return true }
@@ -35,6 +36,12 @@ extension Router {
             return true
         }
         if let error = obstacle(to: spec, for: client) { return refuse(client, error) }
+        // Before any list of its keys is made.
+        if spec.keyRange.last < 0 || spec.flags.contains(.movableKeys),
+            arguments.count / max(1, Int(spec.keyRange.step)) * MemoryUse.splitKeyBytes > memory.share
+        {
+            return refuse(client, Self.tooManyKeys)
+        }
         if awaitsVerdict(arguments, spec, of: client) { return false }
         defer { client.verdict = nil }
         if case .refused(let error) = client.verdict { return refuse(client, error) }
@@ -204,9 +211,7 @@ extension Router {
     ) -> Bool {
         let overhead =
             slots.count * MemoryUse.splitKeyBytes + min(slots.count, Slot.count) * Client.partOverheadBytes
-        guard overhead <= memory.share else {
-            return refuse(client, "ERR the command has too many keys for the proxy's --total-buffer-mb")
-        }
+        guard overhead <= memory.share else { return refuse(client, Self.tooManyKeys) }
         guard let pieces = CommandPieces(arguments, spec, slots, merge) else {
             return refuse(client, "ERR wrong number of arguments for '\(spec.name)' command")
         }

@@ -1,11 +1,10 @@
-import Reactor
 import Etcd
 import Wire
 
 extension NodeAddress {
-    /// The proxy takes only numeric hosts, so that connecting never waits for a resolver.
-    init?(numeric host: String, port: UInt16) {
-        guard RemoteAddress.isNumeric(host), port != 0 else { return nil }
+    /// Nil for a member whose address is unknown.
+    init?(known host: String, port: UInt16) {
+        guard !host.isEmpty, host != "?", port != 0 else { return nil }
         self.init(host: host, port: port)
     }
 }
@@ -76,7 +75,7 @@ struct SlotMap: Sendable {
         guard let id = nodeIDs[endpoint], let node = topology[id], node.port != endpoint.port else {
             return nil
         }
-        return NodeAddress(numeric: node.host, port: node.port).flatMap(member(at:))
+        return NodeAddress(known: node.host, port: node.port).flatMap(member(at:))
     }
 
     mutating func index(of endpoint: NodeAddress) -> Int {
@@ -95,7 +94,7 @@ struct SlotMap: Sendable {
     }
 
     private mutating func add(_ node: ClusterTopology.Member, port: UInt16) -> Int? {
-        guard let endpoint = NodeAddress(numeric: node.host, port: port) else { return nil }
+        guard let endpoint = NodeAddress(known: node.host, port: port) else { return nil }
         nodeIDs[endpoint] = node.id
         return index(of: endpoint)
     }

@@ -78,7 +78,7 @@ extension Router {
         guard let tracking = client.tracking else { return }
         if tracking.options.mode == .broadcast, now >= tracking.nextConnect {
             for node in map.primaries where !node.failed {
-                guard let endpoint = NodeAddress(numeric: node.host, port: node.port) else { continue }
+                guard let endpoint = NodeAddress(known: node.host, port: node.port) else { continue }
                 _ = trackingBackend(at: map.index(of: endpoint), client.version, of: client)
             }
         }

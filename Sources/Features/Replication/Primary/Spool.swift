@@ -1,0 +1,168 @@
+import Hooks
+import Reactor
+import Service
+import Synchronization
+import Wire
+
+/// Bytes that wait for a connection, in their order, and mostly on the disk. One core appends and reads, and never blocks; a thread
+/// moves them to and from the files.
+///
+///     append ─▶ unwritten ─▶ files ─▶ ready ─▶ read
+///
+/// Bound: `unwrittenBytesMax` and `readyBytesMax` of memory, and half of the free space in `dir`.
+final class Spool: Sendable {
+    private final class Piece: Sendable {
+        let bytes: ByteBuffer
+
+        init(_ bytes: consuming ByteBuffer) { self.bytes = bytes }
+
+        func copy(to buffer: inout ByteBuffer) { Self.copy(bytes, to: &buffer) }
+        func write(to files: inout SpoolFiles) throws(DiskError) { try Self.write(bytes, to: &files) }
+
+        // A span cannot be taken of a class's property, only of a borrowed parameter.
+        private static func copy(_ bytes: borrowing ByteBuffer, to buffer: inout ByteBuffer) {
+            buffer.append(bytes.bytes)
+        }
+
+        private static func write(_ bytes: borrowing ByteBuffer, to files: inout SpoolFiles) throws(DiskError)
+        {
+            try files.append(bytes.bytes)
+        }
+    }
+
+    private struct State {
+        var unwritten: [Piece] = []
+        var unwrittenBytes = 0
+        /// Includes a piece that is being written or read, so that no later byte overtakes it.
+        var storedBytes = 0
+        var ready: [Piece] = []
+        var readyBytes = 0
+        var isWorking = false
+        var isClosed = false
+        var writeError: DiskError?
+        var readError: DiskError?
+
+        var mayWrite: Bool { !unwritten.isEmpty && writeError == nil && !isClosed }
+        var mayRead: Bool {
+            storedBytes > 0 && readyBytes < Spool.readyBytesMax && readError == nil && !isClosed
+        }
+
+        mutating func takeUnwritten() -> Piece {
+            unwrittenBytes -= unwritten[0].bytes.count
+            return unwritten.removeFirst()
+        }
+    }
+
+    static let pieceBytes = 256 << 10
+    private static let unwrittenBytesMax = 8 << 20
+    private static let readyBytesMax = 4 << 20
+
+    private let thread: DiskThread
+    private let state = Mutex(State())
+    /// Used by the thread only.
+    private let files: Mutex<SpoolFiles>
+
+    init(in folder: String, thread: DiskThread) {
+        self.thread = thread
+        files = Mutex(SpoolFiles(in: folder, name: newSyncFileName()))
+    }
+
+    var count: Int { state.withLock { $0.unwrittenBytes + $0.storedBytes + $0.readyBytes } }
+    var isEmpty: Bool { count == 0 }
+    var hasRoom: Bool {
+        state.withLock { $0.writeError == nil && $0.unwrittenBytes < Self.unwrittenBytesMax }
+    }
+    /// Why it takes no more. What it has can still be read.
+    var writeError: DiskError? { state.withLock { $0.writeError } }
+
+    func append(_ bytes: consuming ByteBuffer) {
+        let piece = Piece(bytes)
+        state.withLock { state in
+            state.unwritten.append(piece)
+            state.unwrittenBytes += piece.bytes.count
+        }
+        continueWork()
+    }
+
+    /// Appends what is in memory to `buffer`, until that has `bytesMax` or somewhat more.
+    /// - Throws: if bytes are lost.
+    func read(into buffer: inout ByteBuffer, bytesMax: Int) throws(DiskError) {
+        if let error = state.withLock({ $0.readError }) { throw error }
+        while buffer.count < bytesMax, let piece = takePiece() { piece.copy(to: &buffer) }
+        continueWork()
+    }
+
+    /// Frees the files, on the thread: closing a large one takes long.
+    func close() {
+        state.withLock { $0.isClosed = true }
+        thread.perform { self.files.withLock { $0.removeAll() } }
+    }
+
+    private func takePiece() -> Piece? {
+        state.withLock { state in
+            guard !state.ready.isEmpty else {
+                return state.storedBytes == 0 && !state.unwritten.isEmpty ? state.takeUnwritten() : nil
+            }
+            state.readyBytes -= state.ready[0].bytes.count
+            return state.ready.removeFirst()
+        }
+    }
+
+    // MARK: On the thread
+
+    /// One piece in each direction at a time, so that several spools share the thread.
+    private func continueWork() {
+        let begins = state.withLock { state in
+            guard !state.isWorking, state.mayWrite || state.mayRead else { return false }
+            state.isWorking = true
+            return true
+        }
+        guard begins else { return }
+        thread.perform {
+            self.writePiece()
+            self.readPiece()
+            self.state.withLock { $0.isWorking = false }
+            self.continueWork()
+        }
+    }
+
+    private func writePiece() {
+        let next: Piece? = state.withLock { state in
+            guard state.mayWrite else { return nil }
+            state.storedBytes += state.unwritten[0].bytes.count
+            return state.takeUnwritten()
+        }
+        guard let piece = next else { return }
+        do throws(DiskError) {
+            try files.withLock { files throws(DiskError) in try piece.write(to: &files) }
+        } catch {
+            state.withLock { state in
+                state.writeError = error
+                state.storedBytes -= piece.bytes.count
+                state.unwritten.insert(piece, at: 0)
+                state.unwrittenBytes += piece.bytes.count
+            }
+        }
+    }
+
+    private func readPiece() {
+        guard state.withLock({ $0.mayRead }) else { return }
+        var bytes = ByteBuffer(capacity: Self.pieceBytes)
+        var failure: DiskError?
+        files.withLock { files in
+            _ = bytes.append(upTo: Self.pieceBytes) { room in
+                do throws(DiskError) { return try files.take(into: &room) } catch {
+                    failure = error
+                    return 0
+                }
+            }
+        }
+        let (piece, error) = (Piece(bytes), failure)
+        state.withLock { state in
+            guard error == nil else { return state.readError = error }
+            state.storedBytes -= piece.bytes.count
+            state.ready.append(piece)
+            state.readyBytes += piece.bytes.count
+        }
+    }
+}

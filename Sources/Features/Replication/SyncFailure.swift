@@ -1,0 +1,30 @@
+import ReplicationProtocol
+import Wire
+
+/// Why the latest full sync did not finish. The health report shows it, so it has no paths and quotes no peer.
+struct SyncFailure: Sendable {
+    /// Nil if this node is the replica.
+    let replica: NodeAddress?
+    let reason: String
+    let at: Int64
+
+    private static let shownMillis: Int64 = 60_000
+
+    /// It counts for a minute, and for as long as the next attempt takes.
+    func isCurrent(at now: Int64, roster: ReplicaRoster, isReceiving: Bool) -> Bool {
+        now - at < Self.shownMillis
+            || (replica == nil ? isReceiving : roster.replicas.contains { $0.address == replica })
+    }
+
+    var text: String {
+        (replica.map { "the full sync of its replica \($0) failed: " } ?? "its own full sync failed: ")
+            + reason
+    }
+}
+
+extension ReplicationState {
+    func noteSyncFailure(of replica: NodeAddress?, _ reason: String) {
+        let failure = SyncFailure(replica: replica, reason: reason, at: clock)
+        shared.syncFailure.withLock { $0 = failure }
+    }
+}
