@@ -141,7 +141,7 @@ import Testing
         #expect(state("memory limit") { $0.groupMemoryBytes = 8 << 30 } == .ok)
         #expect(state("memory limit") { $0.groupMemoryBytes = 3 << 30 } == .fail)
         #expect(
-            remedy("memory limit") { $0.groupMemoryBytes = 1000 << 20 }?.contains("--maxmemory 900mb") == true
+            remedy("memory limit") { $0.groupMemoryBytes = 1000 << 20 }?.contains("--maxmemory 750mb") == true
         )
     }
 
@@ -218,6 +218,27 @@ import Testing
                 $0.devices?[0].receiveQueues = 1
                 $0.devices?[0].spreadsPackets = true
             } == .ok)
+    }
+
+    /// Two sockets of 16 cores with the NIC on the second, as `cpu-layout` divides them with and without SMT.
+    @Test(arguments: [
+        ("1-31", 64, 16, Finding.State.ok), ("1-15,18-31", 32, 2, .ok), ("0-31", 32, 16, .ok),
+        ("0-31", 32, 15, .warn), ("0-63", 64, 16, .warn),
+    ]) func queuesOnTwoSockets(cpus: String, online: Int, queues: Int, expected: Finding.State) {
+        let found = state("NIC queues", of: Settings.of(["--cpus", cpus])) {
+            $0.onlineCPUs = Array(0..<online)
+            $0.devices?[0].receiveQueues = queues
+            $0.devices?[0].localCPUs = (0..<online).filter { $0 % 32 >= 16 }
+        }
+        #expect(found == expected)
+    }
+
+    @Test func oneQueueIsTooFewForManyCores() {
+        let found = remedy("NIC queues", of: Settings.of(["--cpus", "4-63"])) {
+            $0.onlineCPUs = Array(0..<64)
+            $0.devices?[0].receiveQueues = 1
+        }
+        #expect(found?.contains("ethtool -L eth0 combined 3") == true)
     }
 
     @Test(arguments: [(1, "1"), (4, "f"), (32, "ffffffff"), (33, "1,ffffffff"), (64, "ffffffff,ffffffff")])

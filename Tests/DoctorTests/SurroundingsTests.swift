@@ -79,13 +79,14 @@ import Testing
             "/proc/sys/net/core/somaxconn": "4096\n", "\(net)/lo/queues/rx-0/rps_cpus": "0\n",
             "\(net)/eth0/device/vendor": "x", "\(net)/eth0/queues/rx-0/rps_cpus": "00000000,00000000\n",
             "\(net)/eth0/queues/rx-1/rps_cpus": "0\n", "\(net)/eth1/device/vendor": "x",
-            "\(net)/eth1/queues/rx-0/rps_cpus": "0,3\n",
+            "\(net)/eth1/queues/rx-0/rps_cpus": "0,3\n", "\(net)/eth1/device/local_cpulist": "2-3\n",
+            "\(net)/eth2/device/vendor": "x", "\(net)/eth2/operstate": "down\n",
         ]).read()
         #expect(found.acceptQueueMax == 4096)
         #expect(
             found.devices == [
                 .init(name: "eth0", receiveQueues: 2, spreadsPackets: false),
-                .init(name: "eth1", receiveQueues: 1, spreadsPackets: true),
+                .init(name: "eth1", receiveQueues: 1, spreadsPackets: true, localCPUs: [2, 3]),
             ])
     }
 

@@ -220,6 +220,15 @@ struct FlowScheduleTests {
         #expect(!schedule.maySend(0) && schedule.maySend(1))
     }
 
+    @Test func theFirstConnectionTakesAllFramesUntilTheReplicaHasCaughtUp() {
+        var schedule = FlowSchedule(coreCount: 2, firstCore: 0, isCatchingUp: true)
+        #expect(schedule.admit(1, on: 1, anywhere: false) == .joined)
+        schedule.charge(0, bytes: 1 << 30)
+        #expect(schedule.maySend(0) && !schedule.maySend(1) && schedule.nextCore == nil)
+        schedule.endCatchUp()
+        #expect(schedule.maySend(0) && schedule.maySend(1) && schedule.sentBytes == [1 << 30, 0])
+    }
+
     @Test func theBytesOfOneWritingCoreAreSpread() throws {
         var schedule = FlowSchedule(coreCount: 4, firstCore: 0)
         schedule.start(0)

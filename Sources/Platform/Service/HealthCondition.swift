@@ -78,7 +78,7 @@ package enum HealthCondition: String, CaseIterable, Sendable {
         case .nodeLoginFails: "set masteruser and masterauth to a login that all nodes accept"
         case .certificateExpiring: "install a new one, and send SIGHUP or set tls-cert-file again"
         case .certificateRefused:
-            "install one from a CA that all nodes trust, for both serverAuth and clientAuth, or set tls-client-cert-file"
+            "install one from a CA that all nodes trust, for both serverAuth and clientAuth"
         case .restartWouldFail: "run `coronet node FILE --check-config` on its host, and fix what it reports"
         case .unsavedSettings:
             "apply the file's values with CONFIG SET or a restart, or keep the running ones with CONFIG REWRITE; the command line overrides the file"

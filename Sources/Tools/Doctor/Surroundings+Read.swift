@@ -77,10 +77,14 @@ extension Surroundings {
         devices = files.match("/sys/class/net/*/device").compactMap { path in
             let folder = path.dropLast("/device".count)
             guard let name = folder.split(separator: "/").last else { return nil }
+            guard files.text("\(folder)/operstate") != "down" else { return nil }
+            // A virtio device has no NUMA node of its own; the PCI device above it has.
+            let local = files.cpus("\(path)/local_cpulist") ?? files.cpus("\(path)/../local_cpulist")
             let masks = files.match("\(folder)/queues/rx-*/rps_cpus").compactMap(files.text)
             return NetworkDevice(
                 name: String(name), receiveQueues: files.match("\(folder)/queues/rx-*").count,
-                spreadsPackets: masks.contains { $0.contains { $0 != "0" && $0 != "," } })
+                spreadsPackets: masks.contains { $0.contains { $0 != "0" && $0 != "," } },
+                localCPUs: local ?? [])
         }
     }
 }

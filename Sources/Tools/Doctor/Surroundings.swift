@@ -19,12 +19,14 @@ public struct Surroundings: Sendable {
         var hard: UInt64?
     }
 
-    /// A network device with hardware behind it.
+    /// A network device that has hardware behind it and is not down.
     public struct NetworkDevice: Equatable, Sendable {
         var name: String
         var receiveQueues: Int
         /// Whether the kernel spreads its packets over cores (RPS).
         var spreadsPackets: Bool
+        /// The CPUs of its NUMA node; empty if the kernel does not tell.
+        var localCPUs: [Int] = []
     }
 
     // The kernel and its rings.

@@ -34,6 +34,12 @@ import Wire
             try table("*1\r\n" + range(0, 9, "$-1\r\n", 1))?.endpoints == [.init(host: "10.0.0.9", port: 1)])
     }
 
+    @Test func aPrimaryWithoutAnAddressLeavesTheOthersUsable() throws {
+        let text = "*2\r\n" + range(0, 9, "$0\r\n\r\n", 0) + range(10, 16383, "$1\r\na\r\n", 1)
+        let listing = try #require(ClusterSlots(try Reply(Array(text.utf8).span.raw), asked: "b"))
+        #expect(listing.ranges.map(\.primary) == [.init(host: "b", port: 0), .init(host: "a", port: 1)])
+    }
+
     @Test func slotsOfNobody() throws {
         let table = try #require(try table("*1\r\n" + range(5, 9, "$1\r\na\r\n", 1)))
         #expect(!table.isComplete)

@@ -30,7 +30,7 @@ def test_a_cluster_is_created_grown_and_served(cluster, host, seed):
     admin("create", *seeds[:2], "--replicas", 0)
     with Proxy("--cluster", seeds[0]) as proxy:
         assert proxy.ask("MSET", *(word for number in range(50) for word in (number, number))) == b"OK"
-        admin("add", seeds[2], seeds[0])
+        admin("add", seeds[2], seeds[0], "--yes")
         assert nodes[2].run("DBSIZE") > 0
         assert proxy.ask("MGET", *range(50)) == [b"%d" % number for number in range(50)]
         eventually(lambda: proxy.ask("DBSIZE") == 50, "the proxy does not count all primaries")

@@ -320,3 +320,12 @@ def test_a_certificate_that_other_nodes_will_refuse(start, issue, directives, wo
     new = issue()
     assert ask(node, "CONFIG", "SET", "tls-cert-file", str(new.cert), "tls-key-file", str(new.key)) == b"OK"
     reports(node, "certificate_refused", 1 if words else 0, words)
+
+
+def test_a_snapshot_that_the_replica_cannot_load(start):
+    replica = start(cores=2)
+    with ScriptedPrimary(replica) as primary:
+        primary.full_sync(rdb=b"REDIS0010\xee" + bytes(9))
+        reports(replica, "sync_failed", 1, "cannot be loaded")
+        primary.full_sync()
+        reports(replica, "sync_failed", 0)

@@ -30,6 +30,7 @@ def test_a_held_write_stalls_no_other_clients_read(cluster, hold):
         writer.send(encode("SET", "page", 1))
         wait_for(lambda: int(proxy.info()["total_commands_processed"]) > before + 1)
         assert reader.ask("GET", "small") == b"1"
+        assert reader.ask("KEYS", "s*") == [b"small"]
         node.run("CLIENT", "UNPAUSE")
         node.kill()
 

@@ -50,8 +50,8 @@ def test_writes_beyond_the_limit_wait_on_the_disk(start, primary_cores, kind):
     with held_sync(primary, replica) as relay:
         overwrite(primary)
         write_mix(primary, count=50)
-        ask(primary, "SET", "huge", bytes(12 * MIB))
-        wait_for(lambda: int(replica_line(primary)["spool_bytes"]) > 100 * MIB)
+        ask(primary, "SET", "huge", bytes(40 * MIB))
+        wait_for(lambda: int(replica_line(primary)["spool_bytes"]) > 144 * MIB)
         assert int(primary.info()["mem_total_replication_buffers"]) < 32 * MIB
         assert [path.name for path in primary.directory.iterdir()] == ["log"]
         with under_load(primary):
@@ -92,6 +92,14 @@ def test_a_link_that_breaks_frees_the_spool_and_keeps_the_replicas_data(start):
         ask(replica, "REPLICAOF", "NO", "ONE")
     wait_for(lambda: spools() == 0)
     assert ask(replica, "DBSIZE") == 10
+
+
+def test_a_stop_names_a_replica_that_lacks_writes(start):
+    primary, replica = start({**LIMITED, "shutdown-timeout": 1}), start()
+    overwrite(primary, 1)
+    with held_sync(primary, replica):
+        primary.stop()
+    assert "has not finished its full sync" in primary.whole_log()
 
 
 def without_a_disk(start, folder, directives):

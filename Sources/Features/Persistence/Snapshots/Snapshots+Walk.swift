@@ -59,7 +59,7 @@ extension Snapshots {
         }
         // Nothing wakes a core when the output is free again.
         if share.isHeldUp, share.isWalkDone || share.encoder.pendingBytes >= SnapshotEncoder.walkLimit {
-            share.restsUntil = instant.advanced(byMillis: 1)
+            share.restsUntil = instant.advanced(byMillis: share.job.pipe == nil ? 1 : pollMillis)
         }
         updateCongestion(of: share, on: shard)
         let cycles = Cycles.now() &- began
@@ -67,12 +67,15 @@ extension Snapshots {
         return cycles
     }
 
+    /// How often a core looks whether the pipe has room again. It needs only a few cores to fill it, however many there are.
+    private var pollMillis: UInt64 { UInt64(min(max(1, coreCount / 4), 16)) }
+
     private func walk(
         _ share: SnapshotShare, on shard: inout Shard, requestCount: UInt64, at instant: Instant
     ) {
         let (job, encoder) = (share.job, share.encoder)
         guard share.mayWalk, !share.isWalkDone, instant >= share.restsUntil else { return }
-        if job.pipe?.isFull == true { return share.restsUntil = instant.advanced(byMillis: 1) }
+        if job.pipe?.isFull == true { return share.restsUntil = instant.advanced(byMillis: pollMillis) }
         // A request that arrives meanwhile waits for this slice, and with a hop for the slices of two cores.
         let hasRequests = requestCount != share.requestsSeen
         share.requestsSeen = requestCount

@@ -17,6 +17,8 @@ final class CatchUp {
     var firstFlow: FlowSender?
     /// Ticks in which clients' writes have waited for this reader, whose spool has failed.
     var congestedTicks = 0
+    /// The lag with which it passed the output limit; nil once the spool has taken that.
+    var burstBytes: Int?
 
     /// The journal keeps so much of the stream in memory.
     static let lagBytesMax = 8 << 20
@@ -29,10 +31,21 @@ final class CatchUp {
 
     var spooledBytes: Int { snapshot.count + stream.count }
 
+    /// One write can be larger than the output limit. A spool that works gets the time to take it, until as much again has come.
+    func absorbs(lag: Int, over limit: Int) -> Bool {
+        let burst = burstBytes ?? lag
+        burstBytes = burst
+        return stream.writeError == nil && lag - burst < limit
+    }
+
     /// Why the stream has not been spooled.
     var obstacle: String {
-        stream.writeError.map { "the writes cannot be spooled in dir: \($0)" }
+        stream.writeError.map { "the writes \(Self.text(of: $0))" }
             ?? "the disk of dir is slower than the writes"
+    }
+
+    static func text(of error: DiskError) -> String {
+        "cannot be spooled in dir, where a spool may take half of the free space: \(error)"
     }
 }
 
@@ -54,6 +67,7 @@ extension ReplicationState {
             if piece.isEmpty { break }
             catchUp.stream.append(piece)
         }
+        if lag(of: feed) <= unspooledBytesMax { catchUp.burstBytes = nil }
     }
 
     /// Well below any limit. What the backlog keeps anyway costs nothing.
@@ -125,6 +139,6 @@ extension ReplicationState {
         else { return }
         catchUp.congestedTicks += 1
         guard catchUp.congestedTicks >= CatchUp.congestedTicksMax else { return }
-        fail(feed, because: "writes wait for it, and the snapshot cannot be spooled in dir: \(error)")
+        fail(feed, because: "writes wait for it, and the snapshot \(CatchUp.text(of: error))")
     }
 }

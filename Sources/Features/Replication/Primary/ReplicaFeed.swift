@@ -194,6 +194,17 @@ extension ReplicationState {
                 }
     }
 
+    /// The node stops without waiting any longer.
+    package func warnOfLaggingReplicas() {
+        for feed in feeds where feed.request.position != nil && feed.acknowledgedOffset < journal.offset {
+            let state =
+                feed.acknowledgedOffset < 0
+                ? "finished its full sync"
+                : "acknowledged the last \(journal.offset - feed.acknowledgedOffset) bytes of writes"
+            logger.warning("replication: stopping, although replica \(feed.request.address) has not \(state)")
+        }
+    }
+
     // MARK: Sending
 
     /// At the end of a turn, when its writes are in the journal. Nil if nothing is to be sent yet. If the stream is new,
@@ -232,7 +243,11 @@ extension ReplicationState {
             feed.overSoftLimitSince = nil
             return false
         }
-        if limit.hardBytes > 0, bytes >= limit.hardBytes { return true }
+        if limit.hardBytes > 0, bytes >= limit.hardBytes,
+            feed.catchUp?.absorbs(lag: bytes, over: Int(clamping: limit.hardBytes)) != true
+        {
+            return true
+        }
         feed.overSoftLimitSince =
             limit.softBytes > 0 && bytes >= limit.softBytes
             ? feed.overSoftLimitSince ?? clock : nil

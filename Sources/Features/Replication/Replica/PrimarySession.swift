@@ -286,7 +286,7 @@ extension ReplicationState {
         }
         if case .fullSync(let receiver) = session.stage, session.failure != nil {
             let diskFault = receiver.fileError.map { "the snapshot cannot be stored in dir: \($0)" }
-            noteSyncFailure(of: nil, diskFault ?? "the snapshot cannot be loaded")
+            noteSyncFailure(of: nil, diskFault ?? "the snapshot was cut short or cannot be loaded")
         }
         coordinator.lastError = reason
         coordinator.failures = hasWorked ? 0 : min(coordinator.failures + 1, 8)

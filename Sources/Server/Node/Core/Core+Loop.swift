@@ -36,6 +36,7 @@ extension Core where Ring: ~Copyable {
                 break
             }
         }
+        state.replication.warnOfLaggingReplicas()
         finishAOF()
         // One turn more: what the last one asked for still has to reach the kernel.
         turn()

@@ -30,6 +30,8 @@ extension Doctor {
 
     /// Beside the data: connections' buffers, the program, the allocator's slack.
     private static let shareForData = 0.9
+    /// What docs/memory.md recommends, which also leaves memory for snapshots and the system.
+    private static let shareAdvised = 0.75
 
     private static func memoryLimit(_ found: Surroundings, _ settings: Settings) -> Verdict {
         guard let machine = found.memoryBytes else { return .unknown("the memory's size cannot be read") }
@@ -38,7 +40,8 @@ extension Doctor {
         let said = "\(whose) \(amount(limit))"
         let wanted = settings.maxMemoryBytes
         let fitting = UInt64(Double(limit) * shareForData)
-        let remedy = "coronet node --maxmemory \(fitting >> 20)mb, or that line in redis.conf"
+        let advised = UInt64(Double(limit) * shareAdvised)
+        let remedy = "coronet node --maxmemory \(advised >> 20)mb, or that line in redis.conf"
         if wanted == 0 { return .warn("\(said), and maxmemory is not set", remedy: remedy) }
         if wanted > limit { return .fail("\(said), maxmemory is \(amount(wanted))", remedy: remedy) }
         if wanted > fitting {

@@ -130,7 +130,8 @@ final class Client: Connection {
         }
         pendingBytes += bytes
         if request.state.isDeferred { deferredCount += 1 }
-        if touched.first?.isWrite == true { pendingWriteCount += 1 }
+        request.state.isWrite = touched.first?.isWrite == true && !request.state.isRepeatable
+        if request.state.isWrite { pendingWriteCount += 1 }
         for var access in touched {
             if request.state.isDeferred { access.stage = .deferred }
             if access.isWrite, !request.state.isRepeatable { hasUnconfirmedWrites = true }
@@ -147,7 +148,7 @@ final class Client: Connection {
         pendingBytes -= request.state.requestBytes
         let own = firstAccess..<(firstAccess + request.state.accessCount)
         firstAccess = own.upperBound
-        if !own.isEmpty, accesses[own.lowerBound].isWrite { pendingWriteCount -= 1 }
+        if request.state.isWrite { pendingWriteCount -= 1 }
         if request.state.retries > 0, !own.isEmpty, !accesses[own.lowerBound].isWrite {
             repeatReads(overlapping: own)
         }

@@ -43,6 +43,8 @@ final class Request {
         var started = Instant.past
         /// Running it twice does no harm.
         var isRepeatable = false
+        /// It counts in `Client.pendingWriteCount`.
+        var isWrite = false
         var prefersReplica = false
         /// The proxy asks for its own needs, so the client's permissions do not apply.
         var usesOwnLogin = false
