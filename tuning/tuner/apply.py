@@ -5,14 +5,15 @@ The order, and why:
 2. every original into the journal and onto the disk: from here on a death can be undone;
 3. the clock for link-resetting changes, before the link may be gone;
 4. write each value and read it back: what counts is what the kernel took;
-5. with --persist, files for what was taken and for what was ours before.
+5. a NIC that was reconfigured may have new queues and interrupts: plan again, and repeat 2 and 4 for them;
+6. with --persist, files for what was taken and for what was ours before.
 """
 
-from . import access, journal as journals, persist, undo
+from . import access, journal as journals, persist, resets, undo
 from .journal import Journal
 from .machine import Absent, Machine, Refused
 from .persist import Again
-from .plan import CHANGE, Setting, Wishes
+from .plan import CHANGE, MISSING, Setting, Wishes
 from .report import line
 
 
@@ -23,23 +24,37 @@ def apply(machine: Machine, settings: list, wishes: Wishes, confirm_within: floa
         for entry in journal.forget_last_boot(machine.boot):
             print(f"the last boot undid {access.title(entry.address)}")
         found = settings()
-        lasting = persist.lasting(journal, found) if wishes.persist else []
         # A file that is somebody else's is refused here, before the first change.
-        persist.texts(machine, persist.lines(journal, lasting, again))
+        persist.texts(machine, persist.lines(journal, persist.lasting(journal, found) if wishes.persist else [], again))
         changes = [setting for setting in found if setting.state == CHANGE]
-        failed = _change(machine, journal, changes, confirm_within) if changes else []
-        taken = [setting for setting in lasting if setting not in failed]
+        with resets.keeping_queues(machine, journal) as lost:
+            failed = _change(machine, journal, [setting for setting in changes if not _follows_queues(setting)], confirm_within)
+        if any(setting.knob.way == "ethtool" for setting in changes):
+            found = [setting for setting in found if not _follows_queues(setting)] + list(filter(_follows_queues, settings()))
+        queues = [setting for setting in found if setting.state == CHANGE and _follows_queues(setting)]
+        failed += _change(machine, journal, queues, confirm_within)
+        failed += [setting for setting in found if setting.state == MISSING]
+        taken = [setting for setting in persist.lasting(journal, found) if setting not in failed] if wishes.persist else []
         made = persist.write(machine, journal, persist.lines(journal, taken, again))
         for path in made:
             print(f"  wrote    {path}")
-        if not changes and not made:
+        for advice in persist.link_advice(taken):
+            print(advice)
+        if not changes and not made and not failed:
             print("nothing to change")
         journals.save(machine, journal)
-    return len(failed)
+    return len(failed) + len(lost)
+
+
+def _follows_queues(setting: Setting) -> bool:
+    """Whether the setting's place or value can depend on what ethtool has made of a NIC."""
+    return setting.knob.way == "file" and setting.knob.group in ("nic", "irq") and not setting.knob.resets_link
 
 
 def _change(machine: Machine, journal: Journal, changes: list, confirm_within: float) -> list:
     """Gives the settings that the machine did not take."""
+    if not changes:
+        return []
     values = [setting for setting in changes if setting.knob.way != "limit"]
     for setting in values:
         journal.remember(setting.address, setting.knob.name, setting.raw, setting.wanted)
@@ -50,10 +65,7 @@ def _change(machine: Machine, journal: Journal, changes: list, confirm_within: f
     if resetting:
         clock = undo.start(machine, journal.pending, confirm_within)
         print(f"undone in {confirm_within:g} s unless you run `tune confirm`: {', '.join(map(access.title, resetting))} ({clock})")
-    failed = [setting for setting in values if not _set(machine, journal, setting)]
-    if any(":channels:" in setting.address and setting not in failed for setting in changes):
-        print("the NIC's queue count changed: run apply once more to configure the new queues")
-    return failed
+    return [setting for setting in values if not _set(machine, journal, setting)]
 
 
 def _set(machine: Machine, journal: Journal, setting: Setting) -> bool:

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from . import cpulist
+from . import cpulist, drivers
 from .layout import Layout
 from .machine import Absent
 from .topology import Card, Topology
@@ -22,6 +22,7 @@ class Place:
 def compute(name: str, topology: Topology, layout: Layout, place: Place) -> str:
     computations = {
         "channels": _channels, "irq": _irq, "rps": _rps, "rfs-queue": _rfs_queue, "rfs": _rfs, "xps": _xps,
+        "rx-usecs": _rx_usecs,
     }
     if name not in computations:
         raise ValueError(f"layout {name}: the layout gives {', '.join(sorted(computations))}")
@@ -37,9 +38,14 @@ def _irq(topology: Topology, layout: Layout, place: Place) -> str:
     return str(layout.interrupt_cpu(topology, place.card, place.queue))
 
 
+def _rx_usecs(topology: Topology, layout: Layout, place: Place) -> str:
+    """The delay that goes with adaptive coalescing."""
+    return str(drivers.ADAPTIVE_USECS.get(place.card.driver, "at-least 8"))
+
+
 def _steered(topology: Topology, layout: Layout, card: Card) -> bool:
-    """Fewer queues than CPUs that could take their packets: then software spreads them."""
-    return card.receive_queues < len(layout.cpus_of(topology, card))
+    """Fewer RSS queues than CPUs that could take their packets: then software spreads them."""
+    return len(card.rss_queues) < len(layout.cpus_of(topology, card))
 
 
 def _rps(topology: Topology, layout: Layout, place: Place) -> str:

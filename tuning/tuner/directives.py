@@ -13,11 +13,13 @@ def line(value: str, topology: Topology, layout: Layout) -> str:
 
 
 def steering(topology: Topology, layout: Layout) -> str:
-    """The value for `connection-steering`. It is `no` unless every NIC has a queue for every shard, because a shard without
-    one would get no connections."""
+    """The value for `connection-steering`. It is `no` unless every NIC hashes connections to a queue of every shard, because a
+    shard without one would get no connections."""
     shards = set(layout.shards)
     siblings = {cpu for shard in shards for cpu in topology.core_of(shard).threads} - shards
-    served = [{layout.interrupt_cpu(topology, card, queue) for queue, _ in card.interrupts} for card in topology.cards]
+    served = [
+        {layout.interrupt_cpu(topology, card, queue) for queue, _ in card.interrupts if queue in card.rss_queues}
+        for card in topology.cards]
     if all(cpus == shards for cpus in served):
         return "cpu"
     if len(siblings) == len(shards) and all(cpus == siblings for cpus in served):

@@ -74,21 +74,18 @@ def _card(card) -> str:
 
 
 def command_lines(topology: Topology, layout: Layout) -> list:
-    """One node on all shards; and where there are several NUMA nodes, one node on each as the other way."""
-    every = cpulist.text(layout.shards)
+    """One node on all shards; and where there are several NUMA nodes, one node on each as the other way.
+
+    No taskset or numactl: the node pins its cores and places their memory itself. A mask would hold its other threads and
+    the kernel's I/O workers on the shards' CPUs, and --membind fails on a NUMA node without memory."""
     lines = [
-        "# start one node (it keeps each shard's memory NUMA-local)",
-        f"taskset -c {every} coronet node redis.conf",
-        "# or with systemd, in a drop-in of coronet.service",
-        f"# CPUAffinity={every.replace(',', ' ')}",
+        "# start one node (it pins its cores and keeps each shard's memory NUMA-local)",
+        "coronet node redis.conf",
     ]
     nodes = [(node, [cpu for cpu in layout.shards if topology.core_of(cpu).node == node]) for node in topology.nodes]
     nodes = [(node, cpus) for node, cpus in nodes if cpus]
     if len(nodes) > 1:
         lines.append("# or start one node per NUMA node and join them in a cluster")
         for index, (node, cpus) in enumerate(nodes):
-            list_text = cpulist.text(cpus)
-            lines.append(
-                f"numactl --physcpubind={list_text} --membind={node} "
-                f"coronet node redis.conf --port {6379 + index} --cpus {list_text}")
+            lines.append(f"coronet node redis.conf --port {6379 + index} --cpus {cpulist.text(cpus)}")
     return lines

@@ -2,7 +2,7 @@
 
 import re
 
-from .machine import Absent, Machine
+from .machine import Absent, Machine, Refused
 
 #: kind: (option that shows, option that sets)
 KINDS = {"rings": ("-g", "-G"), "channels": ("-l", "-L"), "coalescing": ("-c", "-C"), "features": ("-k", "-K")}
@@ -34,9 +34,28 @@ def most(machine: Machine, card: str, kind: str, name: str):
     return int(value) if value and value.isdigit() else None
 
 
+def rss_table(machine: Machine, card: str) -> list[int]:
+    """The queue of each entry of the RSS indirection table; empty if the driver or a missing ethtool cannot show it."""
+    try:
+        text = machine.run("ethtool", "-x", card)
+    except Refused:
+        return []
+    return [int(queue) for row in re.findall(r"^ *\d+:((?: +\d+)+) *$", text, re.MULTILINE) for queue in row.split()]
+
+
 def write(machine: Machine, card: str, kind: str, name: str, value: str):
     machine.shown.clear()
-    machine.run("ethtool", KINDS[kind][1], card, name, value)
+    try:
+        machine.run("ethtool", KINDS[kind][1], card, name, value)
+    except Refused:
+        # i40e and ice refuse a new delay while coalescing is adaptive.
+        if name != "rx-usecs" or _find(_show(machine, card, kind), kind, "adaptive-rx") != "on":
+            raise
+        write(machine, card, kind, "adaptive-rx", "off")
+        try:
+            write(machine, card, kind, name, value)
+        finally:
+            write(machine, card, kind, "adaptive-rx", "on")
 
 
 def _show(machine: Machine, card: str, kind: str) -> str:

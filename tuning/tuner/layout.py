@@ -3,6 +3,7 @@
 The rules, in their order, and why:
 
 1. CPUs that somebody isolated at boot are for shards: nothing else runs there. The rest keeps interrupts and system.
+   Isolating the shards of the rules below, as `tune` advises, changes no role.
 2. One shard a physical core, on its first thread. A second thread shares the core's caches: the best place for the
    interrupts of the card's queues, which then neither interrupt the shard nor fetch its packets into a cache far away.
    `siblings="shards"` gives the second threads to shards too: more throughput, longer tails.
@@ -54,9 +55,16 @@ class Layout:
 
 
 def decide(topology: Topology, siblings: str = "interrupts") -> Layout:
+    roles = _by_cores(topology, siblings)
+    if topology.isolated not in (set(), set(roles.shards), set(topology.cpus)):
+        roles = _around_isolated(topology)
+    unlinked = [card.name for card in topology.cards if not card.has_link]
+    roles.notes += [f"{name} has no link; if it is unused, choose the NICs with --nic" for name in unlinked]
+    return roles
+
+
+def _by_cores(topology: Topology, siblings: str) -> Layout:
     cores = list(topology.cores)
-    if topology.isolated and set(topology.cpus) - topology.isolated:
-        return _around_isolated(topology)
     notes = []
     reserved = []
     if len(cores) > SMALL:

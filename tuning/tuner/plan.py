@@ -3,13 +3,15 @@
 import re
 from dataclasses import dataclass
 
-from . import access, computed, cpulist, directives, layout, values
+from . import access, computed, cpulist, directives, layout, ports, values
 from .computed import Place
 from .machine import Absent, Machine, natural_order
 from .profile import Knob
 from .topology import Topology
 
 CHANGE, HOLDS, SKIPPED, REFUSED, PRINTED = "change", "holds", "skipped", "refused", "printed"
+#: There is nothing to set where there must be something; `check` and `apply` fail.
+MISSING = "missing"
 
 
 @dataclass
@@ -52,12 +54,23 @@ def settings(machine: Machine, topology: Topology, knobs: list, wishes: Wishes) 
             found.append(_printed(machine, knob, topology, roles))
             continue
         places = _places(machine, topology, knob)
-        if not places:
+        if "{irq}" in knob.address:
+            found += _without_interrupts(machine, topology, knob)
+        elif not places:
             reason = "no NIC found" if "{" in knob.address or knob.way == "ethtool" else "not available on this machine"
             found.append(Setting(knob, "", state=SKIPPED, reason=reason))
         for address, place in places:
             found.append(_judged(machine, topology, roles, wishes, Setting(knob, address), place))
     return found
+
+
+def _without_interrupts(machine: Machine, topology: Topology, knob: Knob) -> list[Setting]:
+    """A line for each NIC that has no interrupt to place. It is a failure if none has one, unless all are virtual."""
+    if not topology.cards:
+        return [Setting(knob, "", state=MISSING, reason="no NIC found, so no interrupt is placed")]
+    bare = [card.name for card in topology.cards if not card.interrupts]
+    fails = len(bare) == len(topology.cards) and any(ports.is_hardware(machine, name) for name in bare)
+    return [Setting(knob, "", state=MISSING if fails else SKIPPED, reason=f"no queue interrupts found for {name}") for name in bare]
 
 
 def _directive(knob: Knob, topology: Topology, roles: layout.Layout, mode: str) -> Setting:

@@ -3,10 +3,10 @@
 from itertools import groupby
 
 from . import access
-from .plan import CHANGE, HOLDS, PRINTED, REFUSED, SKIPPED, Setting
+from .plan import CHANGE, HOLDS, MISSING, PRINTED, REFUSED, SKIPPED, Setting
 from .profile import MODES, Knob
 
-_WORDS = {CHANGE: "change", HOLDS: "ok", SKIPPED: "skipped", REFUSED: "REFUSED", PRINTED: "advice"}
+_WORDS = {CHANGE: "change", HOLDS: "ok", SKIPPED: "skipped", REFUSED: "REFUSED", PRINTED: "advice", MISSING: "MISSING"}
 
 
 def line(word: str, setting: Setting, reason: str = "") -> str:
@@ -35,7 +35,8 @@ def print_plan(settings: list, everything: bool):
 
 def summary(settings: list) -> str:
     counts = [(word, sum(setting.state == state for setting in settings)) for state, word in (
-        (CHANGE, "to change"), (HOLDS, "already set"), (REFUSED, "refused"), (SKIPPED, "skipped"), (PRINTED, "to consider by hand"))]
+        (CHANGE, "to change"), (HOLDS, "already set"), (REFUSED, "refused"), (MISSING, "missing"),
+        (SKIPPED, "skipped"), (PRINTED, "to consider by hand"))]
     return ", ".join(f"{count} {word}" for word, count in counts if count) or "no settings selected"
 
 

@@ -3,7 +3,7 @@
 import syslog
 import time
 
-from . import access, journal as journals, persist, undo
+from . import access, journal as journals, persist, resets, undo
 from .journal import DRIFT, GONE, ORIGINAL, OURS, Entry, Journal
 from .machine import Absent, Machine, Refused
 
@@ -77,9 +77,10 @@ def undo_unconfirmed(machine: Machine, token: str, after: float) -> int:
         _say("not confirmed in time: reverting the changes that reset the link", machine)
         addresses = set(journal.pending.addresses)
         journal.pending = None
-        left = _restore(machine, journal, [entry for entry in journal.entries if entry.address in addresses], force=False)
+        with resets.keeping_queues(machine, journal) as lost:
+            left = _restore(machine, journal, [entry for entry in journal.entries if entry.address in addresses], force=False)
         journals.save(machine, journal)
-    return left
+    return left + len(lost)
 
 
 def _say(text: str, machine: Machine):

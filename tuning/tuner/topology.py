@@ -3,7 +3,7 @@
 import re
 from dataclasses import dataclass, field, replace
 
-from . import cpulist
+from . import cpulist, drivers, ports
 from .machine import Machine
 
 
@@ -25,6 +25,10 @@ class Card:
     send_queues: int
     interrupts: tuple
     carries_default_route: bool
+    driver: str
+    #: The receive queues that new connections can arrive on.
+    rss_queues: frozenset[int]
+    has_link: bool
 
 
 @dataclass
@@ -48,7 +52,7 @@ class Topology:
 
 
 def read(machine: Machine, cards=None, cpus: str = "", cgroup: str = "") -> Topology:
-    """The machine's shape. `cards` names the cards to look at (default: all real ones that are up), `cpus` and
+    """The machine's shape. `cards` names the cards to look at (default: all enabled ports), `cpus` and
     `cgroup` narrow the CPUs further than our own process is."""
     present = _cpus_present(machine)
     online = set(cpulist.parse(machine.read_or("/sys/devices/system/cpu/online"))) or set(present)
@@ -64,7 +68,7 @@ def read(machine: Machine, cards=None, cpus: str = "", cgroup: str = "") -> Topo
         isolated=isolated & allowed,
         offline=sorted(set(present) - online),
         forbidden=sorted(online - allowed),
-        cards=[_placed(card(machine, name), cores) for name in (cards or default_cards(machine))])
+        cards=[_placed(card(machine, name), cores) for name in ports.chosen(machine, cards)])
 
 
 def _placed(card: Card, cores: list) -> Card:
@@ -124,24 +128,22 @@ def _cores(machine: Machine, allowed: set) -> list:
 # Network cards
 
 
-def default_cards(machine: Machine) -> list:
-    """Every card with hardware behind it that is not down."""
-    names = [name for name in machine.names("/sys/class/net") if machine.exists(f"/sys/class/net/{name}/device")]
-    return [name for name in names if machine.read_or(f"/sys/class/net/{name}/operstate", "unknown") != "down"]
-
-
 def card(machine: Machine, name: str) -> Card:
     folder = f"/sys/class/net/{name}"
     if not machine.exists(folder):
         raise ValueError(f"there is no network interface {name}")
     queues = machine.names(f"{folder}/queues")
+    receive_queues = sum(queue.startswith("rx-") for queue in queues)
     return Card(
         name=name,
         node=_node(machine, folder),
-        receive_queues=sum(queue.startswith("rx-") for queue in queues),
+        receive_queues=receive_queues,
         send_queues=sum(queue.startswith("tx-") for queue in queues),
         interrupts=tuple(_interrupts(machine, folder, name)),
-        carries_default_route=name in default_route_cards(machine))
+        carries_default_route=name in default_route_cards(machine),
+        driver=drivers.name(machine, name),
+        rss_queues=drivers.rss_queues(machine, name, receive_queues),
+        has_link=ports.has_link(machine, name))
 
 
 def _node(machine: Machine, folder: str):
@@ -153,10 +155,6 @@ def _node(machine: Machine, folder: str):
     return None
 
 
-# What drivers call the interrupt that is not a queue's.
-_NO_QUEUE = re.compile(r"config|async|mgmnt|mgmt|control|ctrl|firmware|cmd|pages|event|misc", re.IGNORECASE)
-
-
 def _interrupts(machine: Machine, folder: str, name: str) -> list:
     """(queue, IRQ) of the card, from its MSI vectors and their names in /proc/interrupts."""
     vectors = set()
@@ -164,19 +162,16 @@ def _interrupts(machine: Machine, folder: str, name: str) -> list:
         vectors |= {int(text) for text in machine.names(f"{folder}/{above}/msi_irqs") if text.isdigit()}
         if vectors:
             break
-    found = []
+    labels = {}
     for line in machine.read_or("/proc/interrupts").splitlines():
         match = re.match(r"\s*(\d+):.*\s(\S+)$", line)
         if not match:
             continue
         number, label = int(match[1]), match[2]
         ours = number in vectors if vectors else re.match(re.escape(name) + r"(\W|$)", label)
-        if not ours or _NO_QUEUE.search(label):
-            continue
-        # eth0-TxRx-3, virtio2-input.0, mlx5_comp3@pci:0000:81:00.0, or the bare name of the card.
-        digits = re.search(r"(\d+)$", label.split("@")[0].removeprefix(name))
-        found.append((int(digits[1]) if digits else 0, number))
-    return sorted(found)
+        if ours:
+            labels[number] = label
+    return drivers.queue_interrupts(name, labels)
 
 
 def default_route_cards(machine: Machine) -> set:
@@ -194,10 +189,4 @@ def default_route_cards(machine: Machine) -> set:
         fields = line.split()
         if len(fields) == 10 and fields[0] == "0" * 32 and fields[1] == "00" and not int(fields[8], 16) & 0x200:
             found.add(fields[9])
-    waiting = list(found)
-    while waiting:
-        name = waiting.pop()
-        below = {entry[6:] for entry in machine.names(f"/sys/class/net/{name}") if entry.startswith("lower_")}
-        waiting += below - found
-        found |= below
-    return found - {"lo"}
+    return found.union(*(ports.below(machine, name) for name in found)) - {"lo"}

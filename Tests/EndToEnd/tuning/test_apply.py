@@ -130,5 +130,5 @@ def test_software_steers_where_there_are_too_few_queues(tmp_path):
     assert machine.sysctl("net/core/rps_sock_flow_entries") == "32768"
     assert machine.text("sys/class/net/eth0/queues/rx-0/rps_flow_cnt") == "16384"
     assert machine.text("sys/class/net/eth0/queues/tx-1/xps_cpus") == "aa"
-    assert "apply once more" in applied
+    assert "set      eth0 channels combined: 4 -> 8" in applied
     assert machine.ethtool()["channels"]["now"]["Combined"] == "8"

@@ -199,9 +199,12 @@ def test_the_printed_page(tmp_path):
         "             I    I    S    S    S    S    S    S    S    S",
     ]
     assert "\ncpus 1-9,12-19\n" in page
-    assert "taskset -c 1-9,12-19 coronet node redis.conf" in page
-    assert "numactl --physcpubind=1-9 --membind=0 coronet node redis.conf --port 6379 --cpus 1-9" in page
-    assert "numactl --physcpubind=12-19 --membind=1 coronet node redis.conf --port 6380 --cpus 12-19" in page
+    assert [line for line in page.splitlines() if "coronet node " in line] == [
+        "coronet node redis.conf",
+        "coronet node redis.conf --port 6379 --cpus 1-9",
+        "coronet node redis.conf --port 6380 --cpus 12-19",
+    ]
+    assert "CPUAffinity" not in page
     assert machine.run("--line", program=CPU_LAYOUT) == "cpus 1-9,12-19\n"
 
 
