@@ -40,7 +40,7 @@ def _irq(topology: Topology, layout: Layout, place: Place) -> str:
 
 def _rx_usecs(topology: Topology, layout: Layout, place: Place) -> str:
     """The delay that goes with adaptive coalescing."""
-    return str(drivers.ADAPTIVE_USECS.get(place.card.driver, "at-least 8"))
+    return drivers.THROUGHPUT_USECS.get(place.card.driver, "at-least 8")
 
 
 def _steered(topology: Topology, layout: Layout, card: Card) -> bool:

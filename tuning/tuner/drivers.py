@@ -8,8 +8,9 @@ from .machine import Machine
 #: The most queues that a driver hashes packets over (RSS), for when `ethtool -x` cannot tell.
 _RSS_QUEUES_MAX = {"ixgbe": 16, "ixgbevf": 4, "i40e": 64, "iavf": 16}
 
-#: Drivers that have no adaptive-rx switch, and the rx-usecs that means "adaptive" to them.
-ADAPTIVE_USECS = {"ixgbe": 1, "ixgbevf": 1, "igb": 3, "igc": 3, "e1000e": 3}
+#: rx-usecs for throughput, on drivers without an adaptive-rx switch. To Intel's, these numbers mean "adaptive". virtio_net shows
+#: a delay even where the hypervisor lets nobody set it.
+THROUGHPUT_USECS = {"ixgbe": "1", "ixgbevf": "1", "igb": "3", "igc": "3", "e1000e": "3", "virtio_net": "unchanged"}
 
 # Interrupts that serve no queue of the port. i40e's flow director has one that is named like queue 0.
 _NO_QUEUE = re.compile(r"config|async|mgmnt|mgmt|control|ctrl|firmware|cmd|pages|event|misc|fdir", re.IGNORECASE)
