@@ -10,6 +10,9 @@ from dataclasses import dataclass
 from ..servers import Contender
 from .rig import REPLICA_CPU, SLOTS, ask, form_cluster, node, wait_for
 
+# Importing `servers` puts `support` on the path.
+from support.resp import ConnectionClosed
+
 VALUE_BYTES = 1000
 TIMEOUT_SECONDS = 900
 
@@ -35,7 +38,8 @@ def measure(binary: str, bench: str, size: int, rate: int) -> Iterator[Copy]:
     def member(cpu: int) -> Contender:
         return node(binary, [cpu], cluster_enabled="yes", rdbcompression="no", repl_diskless_sync_delay=0, cluster_node_timeout=600_000)
 
-    with member(0) as source, member(REPLICA_CPU) as replica, member(REPLICA_CPU) as target:
+    with member(0) as source, member(REPLICA_CPU) as target, contextlib.ExitStack() as until_synced:
+        replica = until_synced.enter_context(member(REPLICA_CPU))
         form_cluster([source], [replica, target])
         load = [bench, "bench", "--quiet", "--port", str(source.port), "--cpus", str(REPLICA_CPU), "--mix", "set=1", "--warmup", "0"]
         load += ["--keys", str(size // VALUE_BYTES), "--value-size", str(VALUE_BYTES), "--connections", "4", "--pipeline", "16"]
@@ -48,7 +52,7 @@ def measure(binary: str, bench: str, size: int, rate: int) -> Iterator[Copy]:
             copy = _timed("full sync", [source, replica], lambda: _replicate(source, replica))
             copy.attempts = int(source.info("stats")["sync_full"]) - before
             yield copy
-        replica.kill()
+        until_synced.close()
         with _running([*writes, "--cluster"]):
             yield _timed("slot move", [source, target], lambda: _move(source, target))
 
@@ -93,7 +97,7 @@ def _restart(server: Contender) -> Copy:
     server.start(wait=False)
 
     def is_serving() -> bool:
-        with contextlib.suppress(OSError, RuntimeError):
+        with contextlib.suppress(OSError, RuntimeError, ConnectionClosed):
             return "cluster_state:ok" in ask(server, "CLUSTER", "INFO") and server.info("persistence")["loading"] == "0"
         return False
 

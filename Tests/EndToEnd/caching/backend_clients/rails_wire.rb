@@ -20,17 +20,25 @@ module Wire
   def write(command) = intercept([command]) { super }
   def write_multi(commands) = intercept(commands) { super }
 
+  def read(*)
+    @unanswered = unanswered - 1
+    super
+  end
+
   private
+
+  def unanswered = @unanswered || 0
 
   def intercept(commands)
     tap = Thread.current[:wire_tap] unless %w[cluster command readonly].include?(commands[0][0].to_s.downcase)
     error, runs = tap&.call(commands[0])
-    return yield unless error
-
-    if runs
-      yield
-      commands.each { read }
+    if runs || !error
+      @unanswered = unanswered + commands.size
+      sent = yield
+      return sent unless error
     end
+    # As after a real time-out, the server has had the time for a pipeline's earlier commands.
+    read while unanswered.positive?
     raise ERRORS.fetch(error), "made to fail"
   end
 end
