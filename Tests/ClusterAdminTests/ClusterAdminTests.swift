@@ -102,7 +102,8 @@ private func failure(_ body: () throws -> Void) -> String {
             view: try ClusterView(parsing: line(2, "myself", slots: "0-16383") + line(1, "slave", of: "n2")),
             info: [
                 "cluster_state": "ok", "db0": "keys=7", "used_memory": "1572864", "maxmemory": "1073741824",
-                "master_repl_offset": "3048", "slave0": "ip=10.0.0.1,port=6379,offset=1000,lag_ms=4",
+                "master_repl_offset": "3048",
+                "slave0": "ip=10.0.0.1,port=6379,state=online,offset=1000,lag_ms=4",
             ], settings: ["availability-zone": "a"])
         let replica = NodeState(
             view: try ClusterView(parsing: line(1, "myself", of: "n2") + line(2, slots: "0-16383")),

@@ -61,7 +61,9 @@ extension Surroundings {
         found.governors = ["powersave"]
         found.processorQuota = 0.5
         found.clockSource = "acpi_pm"
-        found.devices = [NetworkDevice(name: "eth0", receiveQueues: 1, spreadsPackets: false)]
+        found.devices = [
+            NetworkDevice(name: "eth0", receiveQueues: 1, spreadsPackets: false, localCPUs: [0, 9])
+        ]
         found.acceptQueueMax = 128
         return found
     }

@@ -75,7 +75,8 @@ enum Rules {
         ],
         "Monitoring": ["CMicroHTTP", "Configuration", "Glibc", "Reactor", "Service", "Wire"],
         "Proxy": [
-            "CacheTables", "ClusterAdmin", "Commands", "Etcd", "Glibc", "Hooks", "Keyspace", "Links",
+            "CShims", "CacheTables", "ClusterAdmin", "Commands", "Etcd", "Glibc", "Hooks", "Keyspace",
+            "Links",
             "Logging",
             "Memcached",
             "Monitoring", "Reactor", "Service", "Synchronization", "TLS", "Wire",

@@ -59,8 +59,7 @@ extension Router {
                 over: backend(
                     endpoint, purpose == .subscriber ? .v2 : state.version, purpose, login, owner: client))
         }
-        // Behind its own client's write a read waits anyway, and stays in order with it.
-        let isApart = state.isRepeatable && request.client?.pendingWriteCount == 0
+        let isApart = state.isRepeatable && !state.goesWithWrites
         let (purpose, lane): (Backend.Purpose, Int) =
             state.prefersReplica ? (.replicaReads, 2) : isApart ? (.reads, 1) : (.shared, 0)
         let place = (endpoint * 3 + lane) * 2 + (state.version == .v2 ? 0 : 1)

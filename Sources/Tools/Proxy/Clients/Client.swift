@@ -88,8 +88,8 @@ final class Client: Connection {
     private var accesses: [Access] = []
     private var firstAccess = 0
     private(set) var deferredCount = 0
-    /// Those of `pending` that write.
-    private(set) var pendingWriteCount = 0
+    /// Those of `pending` that go over the connections for writes.
+    private var withWritesCount = 0
 
     init(id: Int, isMemcached: Bool, options: ProxyOptions) {
         self.id = id
@@ -114,7 +114,11 @@ final class Client: Connection {
             || accesses.count - firstAccess >= Self.accessesMax
     }
 
-    func admits(_ access: Access) -> Bool { !accesses[firstAccess...].contains { $0.delays(access) } }
+    func admits(_ access: Access) -> Bool {
+        var later = access
+        later.goesWithWrites = access.isWrite || withWritesCount > 0
+        return !accesses[firstAccess...].contains { $0.delays(later) }
+    }
 
     func enqueue(_ request: Request, _ access: Access?, bytes: Int) {
         guard let access else { return enqueue(request, touching: EmptyCollection(), bytes: bytes) }
@@ -130,9 +134,11 @@ final class Client: Connection {
         }
         pendingBytes += bytes
         if request.state.isDeferred { deferredCount += 1 }
-        request.state.isWrite = touched.first?.isWrite == true && !request.state.isRepeatable
-        if request.state.isWrite { pendingWriteCount += 1 }
+        request.state.goesWithWrites =
+            !touched.isEmpty && (!request.state.isRepeatable || withWritesCount > 0)
+        if request.state.goesWithWrites { withWritesCount += 1 }
         for var access in touched {
+            access.goesWithWrites = request.state.goesWithWrites
             if request.state.isDeferred { access.stage = .deferred }
             if access.isWrite, !request.state.isRepeatable { hasUnconfirmedWrites = true }
             accesses.append(access)
@@ -148,7 +154,7 @@ final class Client: Connection {
         pendingBytes -= request.state.requestBytes
         let own = firstAccess..<(firstAccess + request.state.accessCount)
         firstAccess = own.upperBound
-        if request.state.isWrite { pendingWriteCount -= 1 }
+        if request.state.goesWithWrites { withWritesCount -= 1 }
         if request.state.retries > 0, !own.isEmpty, !accesses[own.lowerBound].isWrite {
             repeatReads(overlapping: own)
         }

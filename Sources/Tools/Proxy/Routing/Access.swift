@@ -26,6 +26,8 @@ struct Access {
     /// Nil stands for any slot.
     var slot: Slot?
     var stage = Stage.sent
+    /// As in `Request.State`. It must not overtake a read of its slot on the connection for reads.
+    var goesWithWrites = false
 
     static var everything: Access { Access(key: nil, isWrite: true) }
 
@@ -39,7 +41,7 @@ struct Access {
 
     func delays(_ later: Access) -> Bool {
         guard sharesSlot(with: later) else { return false }
-        if stage == .deferred { return true }
+        if stage == .deferred || later.goesWithWrites && !goesWithWrites { return true }
         return (isWrite || later.isWrite || stage == .repeated || endpoint != later.endpoint)
             && overlaps(later)
     }

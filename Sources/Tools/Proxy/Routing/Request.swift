@@ -43,8 +43,8 @@ final class Request {
         var started = Instant.past
         /// Running it twice does no harm.
         var isRepeatable = false
-        /// It counts in `Client.pendingWriteCount`.
-        var isWrite = false
+        /// It is a write, or a read behind one of its client. Such a read waits for that reply anyway, and stays in order with it.
+        var goesWithWrites = false
         var prefersReplica = false
         /// The proxy asks for its own needs, so the client's permissions do not apply.
         var usesOwnLogin = false

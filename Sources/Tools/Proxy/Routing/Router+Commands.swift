@@ -281,7 +281,7 @@ extension Router {
         whole.details.partsLeft = parts.count
         if parts.isEmpty { mergeParts(of: whole) }
         for part in parts {
-            part.details.parent = whole
+            (part.details.parent, part.state.goesWithWrites) = (whole, whole.state.goesWithWrites)
             dispatch(part)
         }
     }
