@@ -323,7 +323,7 @@ def test_it_stays_with_its_cluster(case):
                 scenario.answer(f"m:{number} 1")
                 scenario.request()
 
-            yield another_cluster.Program(push, another_cluster.has_key)
+            yield another_cluster.Program(push, another_cluster.has_key, prefers_working_nodes=True)
             scenario.answer()
 
     another_cluster.check(case, program)

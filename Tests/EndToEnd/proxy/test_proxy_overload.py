@@ -164,6 +164,8 @@ def test_a_departed_client_waits_for_one_time_out_only(nodes):
         client = proxy.connect()
         assert client.ask("PING") == b"PONG"
         client.send(encode("INCR", key) * 500)
+        # A reset may discard what is still on its way.
+        eventually(lambda: fcntl.ioctl(client.socket, termios.TIOCOUTQ, bytes(4)) == bytes(4), "the requests do not arrive")
         leave(client, True)
         proxy.wait_for_log("which has left")
         eventually(lambda: "connected_clients:1\r" in proxy.ask("INFO", "clients").decode(), "the client is kept")

@@ -18,6 +18,8 @@ class Program:
     change: Callable[[int], object]
     is_changed: Callable[[Node, int], bool]
     prepare: Callable[[Node, int], object] = lambda node, number: None
+    # It does not return to a node that has failed while another one answers.
+    prefers_working_nodes: bool = False
 
 
 def check(case: str, program: Callable[[list[int]], contextlib.AbstractContextManager[Program]], directives: dict | None = None) -> None:
@@ -49,8 +51,9 @@ def check(case: str, program: Callable[[list[int]], contextlib.AbstractContextMa
                 return reaches(stranger)
             running.prepare(stranger, number := next(numbers))
             # By then the program has made up its mind.
-            enough = _questions(stranger) + 3
-            eventually(lambda: [running.change(number)] and _questions(stranger) >= enough, "the other cluster is not asked")
+            asked, times = (own, 8) if is_healthy and running.prefers_working_nodes else (stranger, 3)
+            enough = _questions(asked) + times
+            eventually(lambda: [running.change(number)] and _questions(asked) >= enough, f"{asked} is not asked")
             running.change(number)
             if is_healthy:
                 reaches(own)

@@ -224,8 +224,12 @@ class Leases(unittest.TestCase):
                     with self.subTest(kind=kind, is_stale=is_stale, outcome=outcome, is_after=is_after, number=number, error=error):
                         name, (load, keeps) = prepare(readers[kind] if is_stale else None), outcomes[outcome]
                         expected = [Interrupt] * (error is Interrupt) + [LookupError] * (load is fail)
+                        results = ["" if kind == "HEAD" else "new"]
+                        if is_stale and is_after and kind == "middleware and decorator":
+                            # The decorator asks for the middleware's key, whose lost lease may not have been ended yet.
+                            results.append("old")
                         with watching(mock.Mock(side_effect=error), number, is_after) as calls, contextlib.suppress(*expected):
-                            self.assertIn(read(readers[kind], name, load, keeps=keeps), ["" if kind == "HEAD" else "new"])
+                            self.assertIn(read(readers[kind], name, load, keeps=keeps), results)
                 if len(calls) < number:
                     break
 
