@@ -71,11 +71,20 @@ extension Router {
         guard let client = whole.client, staysWithinLimit(client) else { return }
         if let split = whole.details.split, beginNextStage(of: split, whole) { return }
         if let step = whole.details.scan { return advance(step, whole, replies: takeReplies(of: whole)) }
-        let reply = mergedReply(of: whole)
-        // The heap would keep the parts' memory, while the reply and its copy for the client get their own.
-        if reply.count > memory.share / 8 { _ = malloc_trim(0) }
+        var reply = mergedReply(of: whole)
+        trimHeap(after: reply.count)
+        if isLarge(reply.count), client.pending.first === whole, !whole.state.isStale,
+            whole.state.kind == .plain
+        {
+            write(moving: &reply, of: whole, to: client)
+        }
         complete(whole, bytes: reply.bytes)
     }
+
+    private func isLarge(_ bytes: Int) -> Bool { bytes > memory.share / 8 }
+
+    /// The heap would keep the memory of a large reply's parts, while their next copy gets memory of its own.
+    private func trimHeap(after bytes: Int) { if isLarge(bytes) { _ = malloc_trim(0) } }
 
     /// Those of the parts that have one. They stop counting against the client's limit.
     private func takeReplies(of whole: Request) -> [[UInt8]] {
@@ -91,7 +100,9 @@ extension Router {
     private func mergedReply(of whole: Request) -> ByteBuffer {
         let replies = takeReplies(of: whole)
         var reply = ByteBuffer()
-        reply.reserve(replies.reduce(0) { $0 + $1.count })
+        let bytes = replies.reduce(0) { $0 + $1.count }
+        trimHeap(after: bytes)
+        reply.reserve(bytes)
         reply.write(whole.state.version) { writer in
             if whole.details.merge.write(replies, into: &writer) { return }
             writer.buffer.removeAll()

@@ -54,6 +54,13 @@ extension Router {
         write(reply.bytes, of: request, to: client)
     }
 
+    /// Writes a reply without a copy, and empties it. Does nothing unless it would go straight to an empty output.
+    func write(moving reply: inout ByteBuffer, of request: Request, to client: Client) {
+        guard client.memcached == nil, client.readWaits == nil, client.output.isEmpty else { return }
+        if !takeReport(reply.bytes, of: request, to: client) { swap(&client.output, &reply) }
+        reply.clear(keeping: 0)
+    }
+
     /// Whether the reply has given the client a lease, which would be lost if the read ran again.
     func holdsLease(_ request: Request) -> Bool {
         Self.grantsLease(request.reply) && Self.key(ofRead: request.command) != nil
