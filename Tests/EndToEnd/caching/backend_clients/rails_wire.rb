@@ -20,9 +20,12 @@ module Wire
   def write(command) = intercept([command]) { super }
   def write_multi(commands) = intercept(commands) { super }
 
+  # redis-rb 4 calls this again for each element of an array.
   def read(*)
-    @unanswered = unanswered - 1
+    left = unanswered - 1
     super
+  ensure
+    @unanswered = left
   end
 
   private
