@@ -304,3 +304,26 @@ let package = Package(
         .testTarget(name: "TidyTests", swiftSettings: house),
     ]
 )
+
+// SwiftPM rebuilds a target only when a module that it names has changed. Tests also use the types of the modules below theirs, and
+// would keep an old layout of those.
+@MainActor func modules(below target: Target) -> [Target] {
+    target.dependencies.compactMap { dependency in
+        switch dependency {
+        case .byNameItem(let name, _), .targetItem(let name, _): package.targets.first { $0.name == name }
+        default: nil
+        }
+    }
+}
+
+for test in package.targets where test.isTest {
+    var named = modules(below: test)
+    var next = 0
+    while next < named.count {
+        for module in modules(below: named[next]) where !named.contains(where: { $0 === module }) {
+            named.append(module)
+            test.dependencies.append(.target(name: module.name))
+        }
+        next += 1
+    }
+}

@@ -24,7 +24,7 @@ private func framed(_ bytes: [UInt8], at offset: Int64) -> [UInt8] {
     return buffer.bytes.copied() + bytes
 }
 
-/// One connection of a replica. Its commands are `ADD id key ...`; keys are numbers.
+/// One connection of a replica. Its commands are `ADD id key ...`, `EACH id key ...`, which divides by key, and `SAY`; keys are numbers.
 private final class Receiver {
     var input = ByteBuffer()
     var reader: FrameReader
@@ -40,10 +40,13 @@ private final class Receiver {
         let coreCount = coreCount
         return try reader.take(from: &input) {
             $0[0].spells("unknown") ? .refuse(reason: "unsupported") : .apply
-        } owner: { command in
-            var cores: Set<Int> = []
-            for index in 2..<command.count { cores.insert((Int(command[index].text) ?? 0) % coreCount) }
-            return cores.count == 1 ? cores.first : nil
+        } reach: { command, owners in
+            guard !command[0].spells("say") else { return .message }
+            var cores: [Int] = []
+            for index in 2..<command.count { cores.append((Int(command[index].text) ?? 0) % coreCount) }
+            guard Set(cores).count == 1 || command[0].spells("each") else { return .serial }
+            owners += Set(cores).count == 1 ? [cores[0]] : cores
+            return .keys
         }
     }
 }
@@ -68,7 +71,8 @@ struct FlowSimulationTests {
             let select = ["SELECT", "\(Int.random(in: 0..<3, using: &dice))"]
             if Int.random(in: 0..<spanningOneIn, using: &dice) == 0 {
                 let block = [["MULTI"], ["ADD", "\(id)a", key], select, ["ADD", "\(id)b", other], ["EXEC"]]
-                return Bool.random(using: &dice) ? block : [["ADD", "\(id)", key, other]]
+                let forms = [block, [["ADD", "\(id)", key, other]], [["EACH", "\(id)", key, other, key]]]
+                return forms[Int.random(in: 0..<3, using: &dice)]
             }
             switch Int.random(in: 0..<20, using: &dice) {
             case 0: return [select]
@@ -84,7 +88,7 @@ struct FlowSimulationTests {
         for words in units.joined() where position < offset {
             position += encoded(words).count
             if words[0] == "SELECT" { database = Int(words[1]) ?? 0 }
-            if words[0] == "ADD" { history.apply(words, in: database) }
+            if words[0] == "ADD" || words[0] == "EACH" { history.apply(words, in: database) }
         }
         return history
     }
@@ -102,16 +106,20 @@ struct FlowSimulationTests {
                         return String(
                             decoding: part.frame.bytes[start..<start + Int($0.length)], as: UTF8.self)
                     }
-                    if words[0] != "ADD" {
-                        #expect(words[0] == (isInBlock ? "EXEC" : "MULTI"))
+                    if words.count == 1 {
+                        #expect(round.isSerial && words[0] == (isInBlock ? "EXEC" : "MULTI"))
                         isInBlock.toggle()
                         continue
                     }
-                    #expect(words[1].last?.isLetter == isInBlock, "a command has left or entered a block")
+                    let own = words.dropFirst(2).filter {
+                        round.isSerial || (Int($0) ?? 0) % coreCount == core
+                    }
                     #expect(
-                        round.isSerial || words.dropFirst(2).allSatisfy { (Int($0) ?? 0) % coreCount == core }
-                    )
-                    history.apply(words, in: record.database ?? part.database)
+                        round.isAtomic || words[1].last?.isLetter == isInBlock,
+                        "a command has left or entered a block")
+                    #expect(
+                        own.count == words.count - 2 || !own.isEmpty && round.isAtomic && words[0] == "EACH")
+                    history.apply(words.prefix(2) + own, in: record.database ?? part.database)
                 }
             }
             #expect(!isInBlock)
@@ -152,8 +160,7 @@ struct FlowSimulationTests {
                 let piece = Array(wires[flow].prefix(Int.random(in: 1...1500, using: &dice)))
                 wires[flow].removeFirst(piece.count)
                 for frame in try receivers[flow].receive(piece) { try merger.add(frame) }
-                while let batch = merger.nextBatch(bytesMax: 3000, serialCore: deliveries % 7 == 0 ? 0 : nil)
-                {
+                while let batch = merger.nextBatch(bytesMax: 3000, isOrdered: deliveries % 7 == 0) {
                     for round in batch.rounds { apply(round, to: &applied, coreCount: replicaCores, &dice) }
                     for frame in batch.frames { relayed += frame.bytes }
                     database = batch.database
@@ -184,6 +191,24 @@ struct FrameTests {
         let rounds = merger.nextBatch(bytesMax: 1)?.rounds
         #expect(rounds?.map(\.isSerial) == [false, true, false])
         #expect(rounds?.map(\.cores) == [[0, 1], [1], [0, 1]])
+    }
+
+    @Test(arguments: [
+        ([["ADD", "1", "0"], ["ADD", "2", "1"]], false, []), ([["EACH", "1", "0", "2"]], false, []),
+        ([["EACH", "1", "0", "1"]], true, []),
+        ([["MULTI"], ["ADD", "1", "0"], ["ADD", "2", "1"], ["EXEC"]], true, []),
+        ([["SAY"], ["ADD", "1", "0"], ["SAY"]], true, [0, 2]),
+    ])
+    func blocksDividedCommandsAndMessagesMakeARoundAtomic(
+        commands: [[String]], isAtomic: Bool, messages: [Int]
+    ) throws {
+        var merger = FrameMerger(offset: 0, database: 0)
+        for frame in try Receiver().receive(framed(commands.flatMap(encoded), at: 0)) {
+            try merger.add(frame)
+        }
+        let rounds = merger.nextBatch(bytesMax: 1)?.rounds ?? []
+        #expect(rounds.map(\.isSerial) == [false] && rounds.map(\.isAtomic) == [isAtomic])
+        #expect(rounds.flatMap(\.parts).flatMap(\.step.messages) == messages)
     }
 
     @Test func badFramesAreRefused() {

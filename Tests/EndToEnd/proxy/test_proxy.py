@@ -1,5 +1,6 @@
 """Plain Redis and Memcached clients through the proxy, on a healthy cluster."""
 
+import itertools
 import random
 import socket
 import subprocess
@@ -34,6 +35,31 @@ def proxy(nodes):
 def client(request, proxy):
     with redis_py.Redis(*proxy.address, protocol=request.param, socket_timeout=20) as client:
         yield client
+
+
+def test_a_mixed_pipeline_reaches_the_nodes_in_batches(nodes, proxy):
+    forms = [
+        "GET #a", "SET #a 1", "MGET #a #b", "MSET #a 1 #b 1", "UNLINK #a #b #c", "COPY {#}a {#}b", "PUBLISH news #",
+        "MULTI,INCR {#}a,INCR {#}b,EXEC", "EVAL return(redis.call('incr',KEYS[1])) 1 #a",
+    ]
+    pairs, waiting = 200, []
+
+    def turns():
+        return sum(int(node.info("stats")["eventloop_cycles"]) for node in nodes)
+
+    with proxy.connect() as connection:
+        for mix in itertools.combinations_with_replacement(forms, 2):
+            lines = ",".join(mix[number % 2].replace("#", str(number)) for number in range(2 * pairs)).split(",")
+
+            def is_batched(commands=[line.split() for line in lines]):
+                before = turns()
+                assert not [reply for reply in connection.pipeline(commands) if reply.startswith(b"-")]
+                return turns() - before < pairs
+
+            # With a round trip for each request, every attempt takes twice as many. A slow host adds idle turns to some.
+            if not any(is_batched() for _ in range(10)):
+                waiting.append(mix)
+    assert waiting == []
 
 
 @pytest.mark.parametrize("protocol", [2, 3])

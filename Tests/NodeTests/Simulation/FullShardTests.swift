@@ -49,6 +49,29 @@ import Testing
         #expect(harness.leftOvers == [])
     }
 
+    /// Small MSETs share a run. One of them finds the shard full, after the others have stored on the same key.
+    @Test(arguments: TestTier.seeds(4), [false, true])
+    func clientsThatShareAStepDoNotShareARefusal(seed: UInt64, isMixed: Bool) throws {
+        let harness = try node(seed)
+        let peers = (0..<3).map { _ in harness.connect(core: 0) }
+        let (value, third) = (String(repeating: "y", count: 7000), "{key:0}c")
+        _ = harness.ask(
+            peers[0], ["MSET", Self.full, "0", "{key:1}a", "0", "{key:1}b", "0"], ["DEL", "{key:1}b"])
+        let last = (0...).first { harness.ask(peers[0], ["SET", "{key:1}\($0)", value]) != "+OK\r\n" }
+        #expect(last ?? 0 > 0)
+        peers[0].send(RequestText.bytes(["MSET", Self.first, "1", Self.full, "1"]))
+        peers[1].send(RequestText.bytes(["MSET", Self.first, "2", Self.second, "2", "{key:1}new", value]))
+        peers[2].send(RequestText.bytes(["MSET", third, "3", "{key:1}a", "3"]))
+        if isMixed { peers[2].send(RequestText.bytes(["GET", third])) }
+        harness.settle()
+        #expect(peers.map { $0.lines.first?.prefix(4) } == ["+OK", "-OOM", "+OK"])
+        peers[0].send(RequestText.bytes(["MGET", Self.first, Self.second, third, Self.full]))
+        harness.settle()
+        #expect(peers[0].lines.dropFirst() == ["*4", "$1", "1", "$-1", "$1", "3", "$1", "1"])
+        for core in 0..<2 { #expect(harness.cores[core].state.shard.checkInvariants() == []) }
+        #expect(harness.leftOvers == [])
+    }
+
     /// Also where the commands of a transaction come right behind it.
     @Test(arguments: TestTier.seeds(10), [false, true])
     func whatIsTakenBackIsInNoLog(seed: UInt64, inTransaction: Bool) throws {

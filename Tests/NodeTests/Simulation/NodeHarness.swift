@@ -258,6 +258,9 @@ final class NodeHarness {
                 sentences.append("core \(index) stops expiry")
             }
             if cores[index].state.shard.lentBytes > 0 { sentences.append("core \(index) has lent values") }
+            if !cores[index].state.ordering.dependencies.isEmpty {
+                sentences.append("core \(index) has dependencies")
+            }
             if !cores[index].state.gatherings.underWay.isEmpty { sentences.append("core \(index) gathers") }
             if cores[index].state.control.rounds.count + cores[index].state.control.clients.count > 0 {
                 sentences.append("core \(index) asks")

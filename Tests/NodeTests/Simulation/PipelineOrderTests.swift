@@ -8,7 +8,7 @@ import Wire
 /// A writer pipelines `SET data n`, `SET flag n` on eight cores. A reader of flag, then data, must not find data older.
 @Suite struct PipelineOrderTests {
     enum Reading { case waitingForEach, pipelined, mget }
-    enum Writing: CaseIterable { case set, mset, transaction }
+    enum Writing: CaseIterable { case set, mset, transaction, msetThenSet, setThenMSet, transactionThenSet }
 
     var cores = 8
     var seeds = 0..<4
@@ -73,6 +73,9 @@ import Wire
                     case .set: [first, second]
                     case .mset:
                         [["MSET", data, "\(round)", other, "x"], ["MSET", flag, "\(round)", another, "x"]]
+                    case .msetThenSet: [["MSET", data, "\(round)", other, "x"], second]
+                    case .setThenMSet: [first, ["MSET", flag, "\(round)", another, "x"]]
+                    case .transactionThenSet: [["MULTI"], first, ["SET", other, "x"], ["EXEC"], second]
                     case .transaction: [["MULTI"], first, ["EXEC"], ["MULTI"], second, ["EXEC"]]
                     }
                 writer.send(writes.flatMap(RequestText.bytes))

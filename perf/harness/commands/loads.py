@@ -313,6 +313,23 @@ TRACKING = [
     Load("SET {new} 1", tracking="ON BCAST", pipeline=1, is_sized=False, label="SET by BCAST listeners, unpipelined"),
 ]
 
+# What one connection carries when a client multiplexes an application's requests. The keys of an operation's commands differ.
+MIXES = {
+    "GET, MGET, SET": "GET {key}; MGET {other} {small}; SET {new} 1",
+    "GET, SET, UNLINK": "GET {key}; SET {new} 1; UNLINK a{key} b{other} c{small}",
+    "SET, MSET": "SET {key} 1; MSET {new} 1 {new2} 2",
+    "SET, PUBLISH, MULTI": "SET {key} 1; PUBLISH news {fresh}; MULTI; INCR {new}; INCR {new2}; EXEC",
+    "ten kinds": (
+        "GET {key}; MGET {other} {small}; SET {new} 1; UNLINK a{key} b{other}; HSET h{key} field 1; EXISTS c{key} d{other}; "
+        "MSET e{key} 1 f{other} 2; PUBLISH news {fresh}; MULTI; INCR g{key}; EXPIRE g{key} 1000; EXEC; EVALSHA {sha} 1 {new2}"
+    ),
+}
+MIXED = [
+    Load(template, "number", label=f"{name}, {order}", script=BUMP, is_sized=False, is_sorted=order == "sorted by kind")
+    for name, template in MIXES.items()
+    for order in ("mixed", "sorted by kind")
+]
+
 FAMILIES = {
     "Strings": STRINGS,
     "Bitmaps, HyperLogLog": BITMAPS,
@@ -325,6 +342,7 @@ FAMILIES = {
     "Scripts, transactions": SCRIPTS,
     "Pub/Sub": CHANNELS,
     "Client-side caching": TRACKING,
+    "Mixed pipelines": MIXED,
 }
 LOADS = [load for family in FAMILIES.values() for load in family]
 

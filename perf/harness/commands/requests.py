@@ -17,8 +17,10 @@ A load is a template: commands separated by `;`, with these placeholders. `n` is
 import binascii
 import functools
 import hashlib
+import itertools
 import json
 import random
+import re
 from dataclasses import dataclass
 
 SIZES = (10, 100, 1000)
@@ -63,6 +65,8 @@ class Load:
     # A peer that has the command but not this option.
     without: str = ""
     is_sized: bool = True
+    # A pipeline has the first command of every operation, then the second, and so on. A transaction counts as one.
+    is_sorted: bool = False
 
     @property
     def name(self) -> str:
@@ -178,11 +182,11 @@ class Requests:
     def of(self, template: str, connection: int, payload: str = "") -> Batch:
         """`payload` is the server's own DUMP of the data."""
         if (template, connection) not in self._batches or payload:
-            commands = [command.split() for command in template.split(";") if command]
+            kinds = re.findall(r"MULTI;.*?EXEC|[^; ][^;]*", template) if self.load.is_sorted else [template]
             made = []
-            for operation in self._operations(connection):
+            for kind, operation in itertools.product(kinds, self._operations(connection)):
                 values = self._values(operation) | {"payload": payload}
-                made += [self._words(words, operation, values) for words in commands]
+                made += [self._words(command.split(), operation, values) for command in kind.split(";") if command]
             self._batches[template, connection] = batch(made)
         return self._batches[template, connection]
 

@@ -39,6 +39,7 @@ WORKLOADS = [
     Workload("Celery", ("/usr/bin/python3", "celery_tasks.py"), 50),
     Workload("Rate limiter (limits)", (PYTHON, "rate_limiter.py"), 450),
     Workload("Session store (Django)", (PYTHON, "session_store.py"), 150),
+    Workload("Product pages (valkey-glide)", (PYTHON, "glide_pages.py"), 400),
 ]
 
 

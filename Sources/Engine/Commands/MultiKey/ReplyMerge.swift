@@ -33,6 +33,12 @@ package struct ReplyMerge: ~Copyable {
         partOfKey.removeAll(keepingCapacity: partOfKey.count <= Self.bytesKept / 16)
     }
 
+    /// Writes the reply of the only part, and resets.
+    package mutating func writeOnlyPart(into writer: inout ReplyWriter) {
+        writer.raw(bytes.bytes)
+        reset()
+    }
+
     /// Writes the merged reply and resets. An error of any shard is the reply.
     package mutating func write(_ merge: Merge, into writer: inout ReplyWriter) {
         defer { reset() }

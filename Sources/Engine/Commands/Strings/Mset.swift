@@ -33,9 +33,18 @@ extension MultiKey {
     /// Stores the call's pairs so that it can be taken back.
     /// - Returns: what the keys held before, in their order; nil where there is no room, and then nothing has changed.
     public static func storePairsForNow(_ call: borrowing Call, on shard: inout Shard) -> [Replaced]? {
-        shard.observePairs(call)
         var replaced: [Replaced] = []
         replaced.reserveCapacity(call.arguments.count / 2)
+        return storePairsForNow(call, on: &shard, appendingTo: &replaced) ? replaced : nil
+    }
+
+    /// Stores the call's pairs so that it can be taken back, and appends what the keys held before. Returns false where there is no
+    /// room, and then nothing has changed.
+    package static func storePairsForNow(
+        _ call: borrowing Call, on shard: inout Shard, appendingTo replaced: inout [Replaced]
+    ) -> Bool {
+        shard.observePairs(call)
+        let start = replaced.count
         let isDone = call.forEachPair(in: &shard) { shard, key, hash, value in
             let old = shard.storeForNow(
                 key, hash, in: call.database, value: value, encoding: .natural(for: value), at: call.now,
@@ -43,9 +52,10 @@ extension MultiKey {
             if let old { replaced.append(old) }
             return old != nil
         }
-        if isDone { return replaced }
-        takeBackPairs(replaced, of: call, on: &shard)
-        return nil
+        if isDone { return true }
+        takeBackPairs(Array(replaced[start...]), of: call, on: &shard)
+        replaced.removeSubrange(start...)
+        return false
     }
 
     /// Gives the call's first keys back what they held before.

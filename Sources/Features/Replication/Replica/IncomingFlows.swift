@@ -97,7 +97,7 @@ final class FlowCoordinator {
     var nextRound = 0
     var coresApplying = 0
     var firstError: String?
-    /// Until every core has an applier, the first applies everything.
+    /// Until every core has an applier, all parallel rounds are atomic, which needs only the first one's.
     var coresWithApplier = 1
     /// Nil while the link is open; then how many cores may still hand in frames.
     var coresClosing: Int?

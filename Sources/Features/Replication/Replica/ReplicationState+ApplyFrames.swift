@@ -95,16 +95,17 @@ extension ReplicationState {
     private mutating func beginBatch(_ flows: FlowCoordinator, _ session: PrimarySession) {
         startFullSyncIfPossible()
         guard mayApply(session) else { return }
-        let isParallel = flows.coresWithApplier == coreCount && !tuning.hasStrictOrder
         flows.batch = flows.merger.nextBatch(
-            bytesMax: FlowCoordinator.batchBytesPerCore * (isParallel ? coreCount : 1),
-            serialCore: isParallel ? nil : id.index)
+            bytesMax: FlowCoordinator.batchBytesPerCore * coreCount,
+            isOrdered: flows.coresWithApplier < coreCount || tuning.hasStrictOrder)
         flows.nextRound = 0
     }
 
     private mutating func begin(_ round: ApplyRound, _ flows: FlowCoordinator) {
         flows.nextRound += 1
-        flows.coresApplying = round.cores.count
+        flows.coresApplying = round.isAtomic ? 1 : round.cores.count
+        // This core's applier begins the step, and waits for it.
+        guard !round.isAtomic else { return apply(round) }
         // A reader that has seen a write of this round on one core finds the earlier ones on the others.
         if round.cores.count > 1 { request(.fence) }
         for core in round.cores.sorted() where core != id.index { send(.apply(round), to: CoreID(core)) }

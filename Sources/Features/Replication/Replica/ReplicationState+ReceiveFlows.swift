@@ -135,8 +135,8 @@ extension ReplicationState {
         let databases = tuning.databases
         let frames = try flow.reader.take(from: &link.input) {
             Self.judge($0, databases: databases)
-        } owner: {
-            soleCore(of: $0)
+        } reach: {
+            reach(of: $0, owners: &$1)
         }
         if link.input.isEmpty {
             link.input.removeAll(keepingCapacity: link.input.capacity <= 2 * FlowLink.heldBytesMax)
@@ -144,22 +144,17 @@ extension ReplicationState {
         return frames
     }
 
-    /// The core that can apply a write by itself.
-    private func soleCore(of arguments: Arguments) -> Int? {
-        guard let command = CommandTable.find(arguments[0]) else { return nil }
+    private func reach(of arguments: Arguments, owners: inout [Int]) -> Frame.Reach {
+        guard let command = CommandTable.find(arguments[0]) else { return .serial }
+        if command == .publish || command == .spublish { return arguments.count == 3 ? .message : .serial }
         let profile = CommandTable.profile(of: command)
-        switch profile.route {
-        case .connection, .everyShard: return nil
-        case .firstKey:
-            let first = Int(profile.keys.first)
-            return first > 0 && first < arguments.count ? owner(of: arguments[first]) : nil
-        case .eachKey, .multiKey:
-            let keys = command.keyIndices(in: arguments)
-            guard let first = keys.first, !command.readsUndeclaredKeys(arguments) else { return nil }
-            let core = owner(of: arguments[first])
-            for key in keys.dropFirst() where owner(of: arguments[key]) != core { return nil }
-            return core
+        if case .everyShard = profile.route { return .serial }
+        switch Division(command, arguments, profile, coreCount: coreCount, stripeWidth: stripeWidth) {
+        case .whole(let core): owners.append(core)
+        case .byKey: for key in command.keyIndices(in: arguments) { owners.append(owner(of: arguments[key])) }
+        case .indivisible, .malformed: return .serial
         }
+        return .keys
     }
 
     private func owner(of key: RawSpan) -> Int {

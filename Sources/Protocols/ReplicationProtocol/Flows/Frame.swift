@@ -12,17 +12,35 @@ package final class Frame: Sendable {
         package let arguments: Range<Int>
         /// Nil before the frame's first SELECT: the database that the previous frame has ended in.
         package let database: Int?
-        /// The next record of the same step and core.
-        package internal(set) var next: Int?
+    }
+
+    /// What a command needs.
+    package enum Reach: Sendable {
+        /// The owner of its keys; or each owner, for its own.
+        case keys
+        /// It is a PUBLISH or SPUBLISH.
+        case message
+        /// All earlier commands done.
+        case serial
+    }
+
+    /// A core has keys of a record.
+    struct Share: Sendable {
+        let record: Int
+        /// The next share of the same step and core.
+        let next: Int?
     }
 
     /// Consecutive records.
     package struct Step: Sendable {
         package let records: Range<Int>
-        /// By core, its first record. Empty if the step has to be applied in order by one core.
-        package let firstRecords: [Int?]
+        /// By core, its first share. Empty if the step has to be applied in order by one core.
+        var firstShares: [Int?] = []
         /// The cores that have one.
-        let cores: [Int]
+        var cores: [Int] = []
+        /// The records that are messages.
+        package internal(set) var messages: [Int] = []
+        var isAtomic = false
     }
 
     package let offset: Int64
@@ -37,6 +55,7 @@ package final class Frame: Sendable {
     /// Relative to the start of the frame. Nil if it changes no data.
     package let lastWriteEnd: Int?
     let steps: [Step]
+    let shares: [Share]
     let lastDatabase: Int?
 
     package static var headerBytes: Int { 16 }
@@ -44,7 +63,7 @@ package final class Frame: Sendable {
 
     init(offset: Int64, bytes: [UInt8], flow: Int, core: Int, plan: FramePlan, batch: StreamScanner.Batch) {
         (self.offset, self.bytes, self.flow, self.core) = (offset, bytes, flow, core)
-        (wantsAck, lastWriteEnd) = (batch.wantsAck, batch.lastWriteEnd)
+        (wantsAck, lastWriteEnd, shares) = (batch.wantsAck, batch.lastWriteEnd, plan.shares)
         (records, arguments, steps, lastDatabase) = (plan.records, plan.arguments, plan.steps, plan.database)
     }
 
@@ -68,9 +87,10 @@ package struct FrameReader: ~Copyable {
     }
 
     /// Takes all whole frames off `input`.
-    /// - Parameter owner: the core that has all of a command's keys; nil if there is none.
+    /// - Parameter reach: appends the core that has all of a command's keys, or the core of each key if they differ.
     package mutating func take(
-        from input: inout ByteBuffer, judge: (Arguments) -> StreamScanner.Verdict, owner: (Arguments) -> Int?
+        from input: inout ByteBuffer, judge: (Arguments) -> StreamScanner.Verdict,
+        reach: (Arguments, inout [Int]) -> Frame.Reach
     ) throws(ReplicationError) -> [Frame] {
         var (frames, position): ([Frame], Int) = ([], 0)
         while input.count - position >= Frame.headerBytes {
@@ -82,7 +102,7 @@ package struct FrameReader: ~Copyable {
             guard input.count - start >= Int(length) else { break }
             position = start + Int(length)
             let bytes = input.bytes.extracting(start..<position).copied()
-            frames.append(try parse(bytes, at: Int64(offset), judge, owner))
+            frames.append(try parse(bytes, at: Int64(offset), judge, reach))
         }
         if position > 0 { input.removePrefix(position) }
         return frames
@@ -90,10 +110,10 @@ package struct FrameReader: ~Copyable {
 
     private mutating func parse(
         _ bytes: [UInt8], at offset: Int64, _ judge: (Arguments) -> StreamScanner.Verdict,
-        _ owner: (Arguments) -> Int?
+        _ reach: (Arguments, inout [Int]) -> Frame.Reach
     ) throws(ReplicationError) -> Frame {
         var plan = FramePlan()
-        let batch = try scanner.next(bytes.span.raw, judge: judge) { plan.add($1, at: $0, owner: owner) }
+        let batch = try scanner.next(bytes.span.raw, judge: judge) { plan.add($1, at: $0, reach: reach) }
         guard let batch, batch.length == bytes.count else {
             // The scanner throws its reason, if it has one, at the call after the last whole command.
             if let batch { _ = try scanner.next(bytes.span.raw.from(batch.length), judge: judge) }

@@ -10,6 +10,8 @@ package struct ApplyRound: Sendable {
     package fileprivate(set) var parts: [Part] = []
     /// Whether one core dispatches all records in their order, whoever owns their keys.
     package let isSerial: Bool
+    /// Whether it is one step of the node, which holds all its keys until every core is done. Its messages follow.
+    package fileprivate(set) var isAtomic = false
     /// The cores that have work.
     package fileprivate(set) var cores: Set<Int> = []
 
@@ -17,10 +19,10 @@ package struct ApplyRound: Sendable {
     package func records(of part: Part, on core: Int) -> [Int] {
         if isSerial { return Array(part.step.records) }
         var records: [Int] = []
-        var next = part.step.firstRecords[core]
+        var next = part.step.firstShares[core]
         while let index = next {
-            records.append(index)
-            next = part.frame.records[index].next
+            records.append(part.frame.shares[index].record)
+            next = part.frame.shares[index].next
         }
         return records
     }
@@ -60,15 +62,15 @@ package struct FrameMerger {
     }
 
     /// The next frames before the first gap: one at least, and no more once they have `bytesMax`.
-    /// - Parameter serialCore: if set, that core applies everything in the stream's order.
-    package mutating func nextBatch(bytesMax: Int, serialCore: Int? = nil) -> Batch? {
+    /// - Parameter isOrdered: no reader may see a write ahead of an earlier one, so all parallel rounds are atomic.
+    package mutating func nextBatch(bytesMax: Int, isOrdered: Bool = false) -> Batch? {
         guard hasFramesToApply else { return nil }
         var (batch, bytes) = (Batch(database: database), 0)
         while bytes < bytesMax, let frame = ready.popFirst() {
             batch.frames.append(frame)
             bytes += frame.bytes.count
             for step in frame.steps {
-                Self.add(.init(frame: frame, step: step, database: database), to: &batch.rounds, serialCore)
+                Self.add(.init(frame: frame, step: step, database: database), to: &batch.rounds, isOrdered)
             }
             database = frame.lastDatabase ?? database
         }
@@ -78,17 +80,18 @@ package struct FrameMerger {
         return batch
     }
 
-    private static func add(_ part: ApplyRound.Part, to rounds: inout [ApplyRound], _ serialCore: Int?) {
+    private static func add(_ part: ApplyRound.Part, to rounds: inout [ApplyRound], _ isOrdered: Bool) {
         let isShort = part.step.records.count < FramePlan.parallelRecordsMin
-        let isSerial =
-            serialCore != nil || part.step.cores.isEmpty || isShort && rounds.last?.isSerial == true
+        let isSerial = part.step.firstShares.isEmpty || isShort && rounds.last?.isSerial == true
         if rounds.last?.isSerial != isSerial {
-            rounds.append(
-                ApplyRound(isSerial: isSerial, cores: isSerial ? [serialCore ?? part.frame.core] : []))
+            rounds.append(ApplyRound(isSerial: isSerial, cores: isSerial ? [part.frame.core] : []))
         }
         let last = rounds.count - 1
         rounds[last].parts.append(part)
-        guard !isSerial, rounds[last].cores.count < part.step.firstRecords.count else { return }
-        rounds[last].cores.formUnion(part.step.cores)
+        guard !isSerial else { return }
+        if isOrdered || part.step.isAtomic { rounds[last].isAtomic = true }
+        if rounds[last].cores.count < part.step.firstShares.count {
+            rounds[last].cores.formUnion(part.step.cores)
+        }
     }
 }

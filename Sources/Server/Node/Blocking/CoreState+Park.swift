@@ -4,6 +4,7 @@ import Commands
 import Hooks
 import Keyspace
 import Reactor
+import Synchronization
 import Wire
 
 // A blocking command on its client's core: the first attempt, the wait, and its end.
@@ -72,6 +73,7 @@ extension CoreState {
             account: connections[index].account, origin: id, cores: cores, at: instant)
         if blocking.waiters.isEmpty { blocking.wasReplica = replication.isReplica }
         blocking.waiters[waiter.socket] = waiter
+        node.waiterCount.value.add(1, ordering: .relaxed)
         active.insert(.blocking)
         if waiter.deadline != nil { blocking.timed.insert(waiter, at: placeAmongTimed(waiter)) }
         for core in cores { if core == id { enqueue(waiter) } else { tell(core) { $0.enqueue(waiter) } } }
@@ -126,7 +128,9 @@ extension CoreState {
 
     /// Replies to the client and takes its waiter out of the queues; the core that served it has done so itself.
     mutating func finishWait(_ waiter: Waiter, reply: RawSpan, servedBy server: CoreID?) {
-        blocking.waiters[waiter.socket] = nil
+        if blocking.waiters.removeValue(forKey: waiter.socket) != nil {
+            node.waiterCount.value.subtract(1, ordering: .relaxed)
+        }
         blocking.endings[waiter.socket] = nil
         let place = placeAmongTimed(waiter)
         if place < blocking.timed.count, blocking.timed[place] === waiter { blocking.timed.remove(at: place) }
@@ -211,4 +215,44 @@ extension Connection.Flags {
     static var attempting: Self { Self(.attempting) }
     /// Has a `Waiter`.
     static var awaitsKeys: Self { Self(.awaitsKeys) }
+}
+
+extension CoreState {
+    /// CLIENT UNBLOCK client-id [TIMEOUT | ERROR]
+    mutating func clientUnblock(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
+        let count = call.arguments.count
+        let isError = count == 4 && call.arguments[3].spells("error")
+        guard count <= 4 else {
+            connections[index].reply.error(
+                "ERR unknown subcommand or wrong number of arguments for '", quoting: call.arguments[1],
+                "'. Try CLIENT HELP.")
+            return .goOn
+        }
+        guard count == 3 || isError || call.arguments[3].spells("timeout") else {
+            connections[index].reply.error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
+            return .goOn
+        }
+        guard let client = Decimal.parse(call.arguments[2]) else {
+            connections[index].reply.error("ERR value is not an integer or out of range")
+            return .goOn
+        }
+        let ending: Waiter.Ending =
+            isError ? .error("UNBLOCKED client unblocked via CLIENT UNBLOCK") : .timeout
+        return askAllCores(for: index) { state in
+            state.unblockClient(client, ending)
+        } finish: { _, answers, reply in
+            reply.integer(answers.contains(true) ? 1 : 0)
+        }
+    }
+
+    private mutating func unblockClient(_ client: Int64, _ ending: Waiter.Ending) -> Bool {
+        for index in connections.indices
+        where connections[index].id == client && connections[index].flags.contains(.openEnded) {
+            let socket = connections[index].socket
+            return endWait(of: socket, ending) || replication.cutWaitShort(of: socket)
+                || cutLeaseWaitShort(index)
+                || cutAOFWaitShort(of: socket)
+        }
+        return false
+    }
 }

@@ -108,7 +108,7 @@ extension CoreState {
     /// A step that is still queued has not seen the key. Waiters go ahead of it, like the write that woke them.
     private func isFree(_ hash: KeyHash, after holder: Step?) -> Bool {
         guard let step = ordering.locks.holder(of: .init(hash: hash.rawValue)) else { return true }
-        return step === holder || step.part(of: id).state == .waiting
+        return step === holder || step.part(of: id).state != .holding
     }
 
     /// Whether this core may run the waiter's command now: what admission checks for a new request.

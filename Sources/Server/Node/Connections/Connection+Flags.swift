@@ -6,12 +6,12 @@ extension Connection {
             case open, authenticated, closingAfterReply, closing, blocked, inFlushList, sending, replyOff
             case replySkipNext, replySkipThis, noEvict, noTouch, monitor, unixSocket, paused, readOnly
             case peerClosed, corePort, receivePaused, throttled, counted, held, stepping, resuming
-            case openEnded, inTransaction, gathering, ordering, executing, closingAfterExecuting
+            case openEnded, inTransaction, hasDependencies, executing, closingAfterExecuting
             case lostWhileExecuting, asking, restricted, staleUser, tls, tracking, followsRedirects
             case inReserve, primaryLink, replicaLink, awaitsReplicas, subscribed, hasStreak, mayMigrate
             case scriptClient, attempting, awaitsKeys, memcached, regionLink, awaitsAnswers, awaitsWatch
             case hasWaitingReads, takesMissReports, receivesBulk, staysOnCore, marksScriptErrors, shared
-            case dropsOutput, sampling
+            case dropsOutput
         }
 
         let rawValue: UInt64
@@ -60,13 +60,14 @@ extension Connection {
         static let refusing: Flags = [.blocked, .throttled, .resuming, .closingAfterReply, .closing]
         /// Not every request may be executed at once.
         static let hindering: Flags = [
-            .blocked, .throttled, .resuming, .closingAfterReply, .closing, .gathering, .ordering, .sampling,
-            .inTransaction,
+            .blocked, .throttled, .resuming, .closingAfterReply, .closing, .inTransaction,
             .executing, .awaitsReplicas, .subscribed, .restricted, .awaitsWatch, .inReserve,
         ]
         /// `executePlain` takes the requests of a connection that is authenticated and has none of the others.
         @inline(__always) static var diverting: Flags {
-            hindering.union([.authenticated, .monitor, .noTouch, .primaryLink, .tracking, .dropsOutput])
+            hindering.union([
+                .hasDependencies, .authenticated, .monitor, .noTouch, .primaryLink, .tracking, .dropsOutput,
+            ])
         }
         /// Nobody will read its replies: they are dropped, while its commands still run.
         static var dropsOutput: Self { Self(.dropsOutput) }
@@ -94,20 +95,14 @@ extension Connection {
         static var openEnded: Self { Self(.openEnded) }
         /// MULTI was said: what follows is queued.
         static var inTransaction: Self { Self(.inTransaction) }
-        /// Reads of it are being gathered from several shards: only more of them may follow until all are answered.
-        static var gathering: Self { Self(.gathering) }
-        /// Steps of it are under way: only more of them may follow until all are answered.
-        static var ordering: Self { Self(.ordering) }
+        /// It has something in flight that a later request could overtake: see `Dependencies`.
+        static var hasDependencies: Self { Self(.hasDependencies) }
         /// The commands of its transaction are being executed: it holds all their keys.
         static var executing: Self { Self(.executing) }
         /// To be closed when they have been, behind the reply; or at once then, since nobody is there any more.
         static var closingAfterExecuting: Self { Self(.closingAfterExecuting) }
         /// The client has gone while its transaction was executing.
         static var lostWhileExecuting: Self { Self(.lostWhileExecuting) }
-        /// What it asked last goes to several shards, another way than ordinary requests, which could overtake it.
-        static let spread: Flags = [.gathering, .ordering, .sampling]
-        /// SCAN or RANDOMKEY is going from shard to shard for it: only more of those may follow until all are answered.
-        static var sampling: Self { Self(.sampling) }
         /// Applies the primary's stream. Its socket is a `Link`'s, and no limit or refusal holds for it.
         static var primaryLink: Self { Self(.primaryLink) }
         /// A replica: a `ReplicaFeed` sends on it.

@@ -18,8 +18,8 @@ struct Connection: ~Copyable {
     var socket: SocketID
     /// Of the socket, to ask the kernel for its addresses.
     var descriptor: Int32
-    /// The last read of it that was gathered from several shards.
-    var lastGathering: UInt32 = 0
+    /// While it `hasDependencies`: their number in the core's `DependencyTable`.
+    var dependencies: UInt32 = 0
     /// Unique over the node's life: CLIENT ID.
     var id: UInt64
     var flags: Flags = []

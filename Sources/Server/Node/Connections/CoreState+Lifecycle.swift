@@ -278,6 +278,7 @@ extension CoreState {
         clientBudget.bytes -= connections[index].countedBytes
         if connections[index].countedBytes > 0 { publishClientBytes() }
         forgetTransaction(index)
+        settleDependencies(index, isClosed: true)
         holdZeroCopyBuffer(index)
         endLoans(index, isClosed: true)
         connections[index] = Connection(socket: .none, id: 0, now: 0)

@@ -78,7 +78,9 @@ extension CoreState {
     mutating func settleReplies(_ index: ConnectionIndex) {
         if connections[index].flags.contains(.hasWaitingReads) { placeMisses(index) }
         enforceLimits(index)
-        if connections[index].order.isEmpty { connections[index].flags.subtract([.spread, .awaitsWatch]) }
+        if connections[index].flags.contains(anyOf: [.hasDependencies, .awaitsWatch]) {
+            settleDependencies(index)
+        }
         if connections[index].outputBytes >= OutputSize.worthChecking { weighOutput(index) }
         addToFlushList(index)
     }

@@ -10,6 +10,8 @@
 //   Mail/          messages between cores, and the fence that gives them one order
 //   Hops/          batches of requests
 //   Steps/         a step, its work, its parts and its stage
+//   Runs/          commands and transactions that share a step, each shard running its share
+//   Order/         which requests of a connection depend on those that it has in flight
 //   Locks/         who may touch a shard's keys, and how a read without locks notices a write
 //   Transactions/  what MULTI has queued and WATCH watches
 //   Lending/       shards that move to one core while it runs scripts

@@ -48,6 +48,7 @@ extension Core where Ring: ~Copyable {
         if state.arrival != nil { adoptArrival() }
         if state.active.contains(.replication) { state.advancePrimaryLink() }
         if state.scripting.suspended != nil { state.continueScript() }
+        if state.conditions.contains(.busyScript) { state.refuseWaiters() }
         resume()
         if acceptPacing.isOverloaded { paceAccepts() }
         if state.exclusive.isLocked { runExclusiveStep() }

@@ -71,6 +71,8 @@ final class NodeContext: Sendable {
     let exitCode = Atomic<Int32>(0)
     // Written by all cores, and so kept apart from what every turn reads.
     let clientCount = PaddedCounter()
+    /// Clients that wait in a blocking command.
+    let waiterCount = PaddedCounter()
     private let clientIDs = PaddedCounter()
     /// The Unix time at which a delayed `flush_all` is due; 0 if there is none.
     let flushDueMillis = Atomic<Int64>(0)

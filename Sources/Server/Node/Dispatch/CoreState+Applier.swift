@@ -51,10 +51,12 @@ extension CoreState {
 
     /// Executes this core's records of a round straight from their frames.
     mutating func apply(_ round: ApplyRound, _ index: ConnectionIndex) {
+        if round.isAtomic, canApplyAsStep(round) { return beginStep(for: round, index) }
         // What cannot be executed at once, and everything behind it, runs like a client's pipeline.
-        var queuedDatabase = round.isSerial ? connections[index].database.number : nil
+        var queuedDatabase = round.isSerial || round.isAtomic ? connections[index].database.number : nil
         for part in round.parts {
-            var records = round.records(of: part, on: id.index)[...]
+            var records = (round.isAtomic ? Array(part.step.records) : round.records(of: part, on: id.index))[
+                ...]
             if queuedDatabase == nil, !execute(&records, of: part, index) {
                 queuedDatabase = connections[index].database.number
             }
@@ -143,5 +145,92 @@ extension CoreState {
         select.bulk("SELECT" as StaticString)
         select.bulk(integer: Int64(database))
         carry(select.buffer.bytes, for: index)
+    }
+
+    // MARK: Atomic rounds
+
+    /// Monitors and limits of the replica's own have to see each command where its connection is. And messages keep their place
+    /// among the pushes that writes cause.
+    private func canApplyAsStep(_ round: ApplyRound) -> Bool {
+        monitors.isEmpty && tuning.maxMemory == 0
+            && (!writesCausePushes || round.parts.allSatisfy(\.step.messages.isEmpty))
+    }
+
+    private mutating func beginStep(for round: ApplyRound, _ index: ConnectionIndex) {
+        let cores = round.cores.isEmpty ? [id] : round.cores.sorted().map { CoreID($0) }
+        let parts = cores.map { Part(core: $0, keyIndices: nil, commands: outbox.emptyBatch()) }
+        launch(
+            Step(
+                .round(round), flags: .replays, parts: parts, isWrite: true, origin: id, at: now,
+                answering: (connections[index].socket, awaitPlace(index), .v2)))
+    }
+
+    /// On each core of the round, before it asks for its keys: copies its shares out of the frames.
+    mutating func takeShares(of round: ApplyRound, for part: Part, _ step: Step) {
+        guard let batch = part.commands else { preconditionFailure("a part of a round has a batch") }
+        for piece in round.parts {
+            let records = round.records(of: piece, on: id.index)
+            takeShares(records, of: piece, from: step.client.socket, into: &batch.body)
+        }
+    }
+
+    private mutating func takeShares(
+        _ records: [Int], of piece: ApplyRound.Part, from applier: SocketID, into shares: inout HopBatch.Body
+    ) {
+        let (bytes, ranges) = (piece.frame.bytes, piece.frame.arguments)
+        for number in records {
+            let record = piece.frame.records[number]
+            let arguments = Arguments(
+                bytes: bytes.span.raw.extracting(record.bytes),
+                ranges: ranges.span.extracting(record.arguments))
+            guard let command = CommandTable.find(arguments[0]) else {
+                preconditionFailure("a record with keys is a known command")
+            }
+            let (profile, asker) = (commands.profile(of: command), Asker.connection(applier, ticket: 0))
+            let first = Int(profile.keys.first)
+            let call = Call(
+                command, arguments, hash: first > 0 ? shard.hash(arguments[first]) : .none,
+                database: DatabaseIndex(number: record.database ?? piece.database), now: now,
+                flags: tuning.callFlags.union([.replays, .holdsKeys]))
+            guard case .eachKey = profile.route else {
+                shares.append(call, from: asker, version: .v2)
+                continue
+            }
+            splitKeys(of: call, profile)
+            guard let share = ordering.split.cores.firstIndex(of: id),
+                let keys = ordering.split.keyIndices(of: share)
+            else { preconditionFailure("a core has keys of its records") }
+            shares.append(
+                call, keyIndices: keys, step: Int(profile.keys.step),
+                hash: share == 0 ? call.hash : shard.hash(arguments[keys[keys.startIndex]]),
+                from: share == 0 ? asker : .share(applier, slowCycles: 0, command: -1, isFirst: false),
+                version: .v2)
+            ordering.split.trim()
+        }
+    }
+
+    mutating func applyShares(of part: Part) {
+        guard let batch = part.commands else { preconditionFailure("a part of a round has a batch") }
+        if snapshots.isWalking { weighHeld() }
+        execute(batch, at: now)
+        part.error = ReplyScan.firstError(in: batch.body.replies.buffer.bytes)
+    }
+
+    /// On the first core, when all have applied their shares. The applier's reply is the first error, or empty.
+    mutating func conclude(_ round: ApplyRound, _ step: Step) {
+        for part in step.parts { if let batch = part.commands.take() { outbox.recycle(batch) } }
+        for piece in round.parts {
+            let (bytes, ranges) = (piece.frame.bytes, piece.frame.arguments)
+            for number in piece.step.messages {
+                let record = piece.frame.records[number]
+                let arguments = Arguments(
+                    bytes: bytes.span.raw.extracting(record.bytes),
+                    ranges: ranges.span.extracting(record.arguments))
+                publishReplayed(arguments, isSharded: arguments[0].spells("spublish"))
+            }
+        }
+        var reply = ReplyWriter(version: .v2)
+        if let error = step.parts.lazy.compactMap(\.error).first { reply.error(error) }
+        fulfil(step.client.socket, ticket: step.client.ticket, with: reply.buffer.bytes)
     }
 }

@@ -52,7 +52,7 @@ extension CoreState {
             return stopUntilAnswered(index)
         }
         if connections[index].flags.contains(anyOf: .hindering),
-            let progress = hinder(index, request, arguments)
+            let progress = checkBeforeDispatch(index, request, arguments)
         {
             return progress
         }
@@ -96,6 +96,10 @@ extension CoreState {
     mutating func route(_ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile)
         -> Progress
     {
+        if connections[index].flags.contains(.hasDependencies), let routed = routeBehind(index, call, profile)
+        {
+            return routed
+        }
         if cluster.isOn, let routed = routeInCluster(index, call, profile) { return routed }
         return switch profile.route {
         case .connection: performHere(index, call, profile)
@@ -207,7 +211,7 @@ extension CoreState {
 
     /// Something is in the way of a connection's next request. Returns nil if it is not in the way of this one.
     @inline(never)
-    private mutating func hinder(
+    private mutating func checkBeforeDispatch(
         _ index: ConnectionIndex, _ request: PendingRequest, _ arguments: Arguments
     ) -> Progress? {
         let flags = connections[index].flags
@@ -231,13 +235,7 @@ extension CoreState {
         if flags.contains(.awaitsWatch), !staysBehindWatches(index, request.command, arguments) {
             return stopUntilAnswered(index)
         }
-        guard flags.contains(anyOf: .spread) else { return nil }
-        // MULTI touches no shard, and EXEC decides for itself whether it may follow (`mayExecute`).
-        if request.command == .multi, isOrdered(index), !isPrimaryLink(index) { return nil }
-        guard let command = request.command, !mayFollow(commands.profile(of: command), index) else {
-            return nil
-        }
-        return stopUntilAnswered(index)
+        return nil
     }
 
     func callFlags(_ index: ConnectionIndex) -> CallFlags {
@@ -246,24 +244,5 @@ extension CoreState {
         if connections[index].flags.contains(.executing) { flags.insert(.holdsKeys) }
         if isPrimaryLink(index) { flags.insert(.replays) }
         return flags
-    }
-
-    /// Whether a command goes the way of those that the connection has sent to several shards.
-    private func mayFollow(_ profile: CommandProfile, _ index: ConnectionIndex) -> Bool {
-        // Inside a transaction no locks keep them in order.
-        if connections[index].flags.contains(.executing) { return false }
-        if connections[index].flags.contains(.sampling) { return profile.isShardByShard }
-        return switch profile.route {
-        case .connection, .firstKey: false
-        default:
-            connections[index].flags.contains(.ordering) ? isOrdered(index) : !profile.needsStep
-        }
-    }
-
-    /// Whether all that the connection has under way is steps. Not while a read may yet have to be done again: it
-    /// would come behind what was asked after it.
-    func isOrdered(_ index: ConnectionIndex) -> Bool {
-        connections[index].flags.contains(.ordering)
-            && gatherings.underWay[connections[index].lastGathering] == nil
     }
 }

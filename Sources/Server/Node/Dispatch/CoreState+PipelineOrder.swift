@@ -2,6 +2,7 @@ import BasicContainers
 import Buffers
 import Commands
 import Hooks
+import Keyspace
 import Wire
 
 // `pipeline-order`: in which order other clients see the commands of one pipeline take effect.
@@ -43,5 +44,148 @@ extension CoreState {
         }
         connections[index].awaitedCore = core
         return true
+    }
+}
+
+// A connection's own order: which of its requests depend on those in flight (`Dependencies`).
+extension CoreState {
+    /// Makes a request wait, or sends it behind those that it depends on. Nil if it depends on none.
+    @inline(never)
+    mutating func routeBehind(_ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile)
+        -> Progress?
+    {
+        let verdict = verdict(on: call, profile, of: index)
+        guard verdict != .now else { return nil }
+        guard verdict != .wait, canFollow(index, call, profile, verdict) else {
+            return stopUntilAnswered(index)
+        }
+        if !caching.copies.table.isEmpty { prepareCopies(index, forSpread: call) }
+        return cross(index, call, profile, division(of: call, profile), verdict)
+    }
+
+    /// Whether a request shares keys with what its connection has in flight.
+    mutating func hasDependencies(_ index: ConnectionIndex, _ call: borrowing Call, isWrite: Bool) -> Bool {
+        connections[index].flags.contains(.hasDependencies)
+            && withKeys(of: call) { $0.verdict(on: $1, isWrite: isWrite, of: index) } != .now
+    }
+
+    private mutating func verdict(
+        on call: borrowing Call, _ profile: CommandProfile, of index: ConnectionIndex
+    )
+        -> Dependencies.Verdict
+    {
+        let (number, isWrite) = (connections[index].dependencies, !profile.flags.contains(.readonly))
+        switch profile.route {
+        case .connection:
+            switch call.command {
+            case .ping, .echo, .time, .select, .multi, .discard, .unwatch, .publish, .spublish: return .now
+            case .watch:
+                // The profile of a connection's command has no keys.
+                let keys = (1..<call.arguments.count).map {
+                    LockKey(hash: shard.hash(call.arguments[$0]).rawValue)
+                }
+                return verdict(on: keys, isWrite: true, of: index) == .now ? .now : .wait
+            // Which keys a script can reach is known once it has been found (`beginScript`).
+            default: return call.command.runsScript ? .now : .wait
+            }
+        case .everyShard(.cursor), .everyShard(.draw):
+            return ordering.dependencies[number].isScanning ? .now : .wait
+        // A command that goes the way of all those in flight stays behind them, so its keys need not be compared.
+        case .eachKey where !cluster.isOn && call.arguments.count > 1 + Int(profile.keys.step):
+            if !isWrite, ordering.dependencies[number].hasOnlyGatherings { return .behindGatherings }
+            if isWrite, ordering.dependencies[number].hasOnlySteps, ordering.pairs.isEmpty, mayJoinRun(call) {
+                return .behindSteps
+            }
+        default: break
+        }
+        return withKeys(of: call) { $0.verdict(on: $1, isWrite: isWrite, of: index) }
+    }
+
+    /// - Parameter keys: nil for all there are.
+    mutating func verdict(on keys: [LockKey]?, isWrite: Bool, of index: ConnectionIndex)
+        -> Dependencies.Verdict
+    {
+        guard connections[index].flags.contains(.hasDependencies), tuning.followsDependencies else {
+            return .now
+        }
+        noteGatheredKeys(of: index)
+        return ordering.dependencies[connections[index].dependencies].verdict(on: keys, isWrite: isWrite)
+    }
+
+    /// Whether a request can travel as a step or gathering, whoever owns its keys.
+    private func canFollow(
+        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile,
+        _ verdict: Dependencies.Verdict
+    ) -> Bool {
+        let flags = connections[index].flags
+        // These have ways of their own, and nobody but the connection's core can refuse a subcommand.
+        if call.flags.contains(.mayBlock) || mayBlock(call, profile) || call.command == .leaseGet
+            || profile.keys.first > 1 && profile.route == .firstKey
+            || call.command.readsUndeclaredKeys(call.arguments)
+        {
+            return false
+        }
+        if profile.isForEveryShard ? flags.contains(.corePort) : cluster.isOn { return false }
+        guard verdict == .behindSteps else { return !caching.tracksHop }
+        // Inside a transaction no locks keep steps in order. A tracked read must not be entered ahead of the client's own write.
+        return tuning.ordersMultiShardCalls && !call.flags.contains(.holdsKeys)
+            && !(flags.contains(.tracking) && profile.flags.contains(.readonly))
+    }
+
+    /// Lists the keys of a command for `body`; nil for all there are, and for more than a filter can tell apart.
+    @inline(__always)
+    mutating func withKeys<Result>(of call: borrowing Call, _ body: (inout CoreState, [LockKey]?) -> Result)
+        -> Result
+    {
+        var keys = ordering.borrowKeys()
+        defer { ordering.giveBack(&keys) }
+        let isListed = listKeys(of: call, atMost: KeyFilter.keysMax, in: &keys)
+        return body(&self, isListed ? keys : nil)
+    }
+
+    /// Appends the keys of a command. False if it uses others too, or has more.
+    func listKeys(of call: borrowing Call, atMost countMax: Int = .max, in keys: inout [LockKey]) -> Bool {
+        let (profile, indices) = (commands.profile(of: call.command), call.keyIndices)
+        if profile.isForEveryShard || call.command.readsUndeclaredKeys(call.arguments)
+            || indices.count > countMax
+        {
+            return false
+        }
+        for index in indices {
+            let hash = index == Int(profile.keys.first) ? call.hash : shard.hash(call.arguments[index])
+            keys.append(LockKey(hash: hash.rawValue))
+        }
+        return true
+    }
+
+    /// The number of the connection's dependencies, to note one more. Its request has taken its place among the replies.
+    @inline(__always)
+    mutating func openDependencies(_ index: ConnectionIndex) -> UInt32 {
+        if connections[index].flags.insert(.hasDependencies).inserted {
+            connections[index].dependencies = ordering.dependencies.open(
+                at: connections[index].order.headTicket)
+        }
+        return connections[index].dependencies
+    }
+
+    mutating func noteStep(of index: ConnectionIndex, on keys: [LockKey]?, ticket: UInt32) {
+        let number = openDependencies(index)
+        ordering.dependencies[number].noteStep(on: keys, ticket: ticket)
+    }
+
+    /// Replies have come, or the connection is closed.
+    @inline(never)
+    mutating func settleDependencies(_ index: ConnectionIndex, isClosed: Bool = false) {
+        if connections[index].order.isEmpty { connections[index].flags.remove(.awaitsWatch) }
+        guard connections[index].flags.contains(.hasDependencies) else { return }
+        let (number, head) = (connections[index].dependencies, connections[index].order.headTicket)
+        let messages = ordering.dependencies[number].takeMessages(before: isClosed ? nil : head)
+        if !messages.isEmpty {
+            publishEffects()
+            replication.sendToReplicas(messages)
+        }
+        guard isClosed || ordering.dependencies[number].isOver(at: head) else { return }
+        ordering.dependencies.close(number)
+        connections[index].flags.remove(.hasDependencies)
     }
 }

@@ -3,88 +3,111 @@ import Hooks
 import Service
 import Wire
 
+/// Where a command with several keys, or for every shard, goes.
+private enum Way {
+    /// It may block, so the connection waits for its outcome.
+    case attempt
+    /// It needs this core's shard alone.
+    case ownShard
+    case owner(CoreID)
+    /// It gets its error here.
+    case refusal
+    case shardByShard
+    case acrossCores(Division)
+}
+
+/// How a command crosses the cores.
+private enum Crossing {
+    case gathering
+    case run
+    /// In a batch of pairs if it fits one, and otherwise alone.
+    case step
+    /// Nothing can keep it behind the requests that it depends on.
+    case none
+}
+
 extension CoreState {
-    /// A command with several keys, or for every shard. If all its keys belong to one core it goes there as if it had one;
-    /// otherwise it becomes a gathering (reads) or a step (writes).
+    /// Sends on a command with several keys, or for every shard, that depends on nothing that its connection has in flight.
     mutating func routeMany(_ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile)
         -> Progress
     {
-        if mayBlock(call, profile) { return attempt(index, call, profile) }
-        if coreCount == 1, connections[index].flags.isDisjoint(with: .spread),
-            ordering.locks.isIdle || call.flags.contains(.holdsKeys) || profile.keys.first > 0
-        {
-            return executeInTurn(index, call)
-        }
-        // Clients of a cluster ask all of its endpoints, each for its own keys.
-        if case .everyShard = profile.route, !profile.flags.contains(.write),
-            connections[index].flags.contains(.corePort)
-        {
-            guard connections[index].flags.isDisjoint(with: .spread) else { return stopUntilAnswered(index) }
-            return executeInTurn(index, call)
-        }
-        connections[index].lastCommand = StatIndex(call.command)
-        // MSET with a key and no value cannot be split by key, nor a call with a bad number of keys; any core refuses them.
-        if !profile.pairsUp(argumentCount: call.arguments.count)
-            || profile.route == .multiKey && call.keyIndices.isEmpty
-        {
-            executeHere(index, call)
-            return .goOn
-        }
-        if connections[index].flags.isDisjoint(with: .spread), let owner = soleOwner(of: call, profile) {
+        switch way(of: call, profile, index) {
+        case .attempt: return attempt(index, call, profile)
+        case .ownShard: return executeInTurn(index, call)
+        case .owner(let owner):
             notePlace(index, owner, isWrite: profile.flags.contains(.write))
             return owner == id ? executeInTurn(index, call) : hop(index, call, to: owner)
+        case .refusal:
+            executeHere(index, call)
+            return .goOn
+        case .shardByShard: return beginScan(index, call, profile)
+        case .acrossCores(let division):
+            let isSort = call.command.readsUndeclaredKeys(call.arguments)
+            if isSort, let progress = sortInStep(index, call, profile) { return progress }
+            return cross(index, call, profile, division, .now)
         }
-        if call.command.readsUndeclaredKeys(call.arguments), let progress = sortInStep(index, call, profile) {
-            return progress
+    }
+
+    private func way(of call: borrowing Call, _ profile: CommandProfile, _ index: ConnectionIndex) -> Way {
+        if mayBlock(call, profile) { return .attempt }
+        if coreCount == 1, ordering.locks.isIdle || call.flags.contains(.holdsKeys) || profile.keys.first > 0
+        {
+            return .ownShard
         }
-        let isOnLoan = hasShards(index, for: call, profile)
-        guard mayGoNow(index, profile) else { return stopUntilAnswered(index) }
-        switch profile.route {
-        case .everyShard(.cursor): return scan(index, call)
-        case .everyShard(.draw): return draw(index, call)
-        default: break
+        guard !profile.isForEveryShard else {
+            // Clients of a cluster ask all of its endpoints, each for its own keys.
+            if !profile.flags.contains(.write), connections[index].flags.contains(.corePort) {
+                return .ownShard
+            }
+            return profile.isShardByShard ? .shardByShard : .acrossCores(.indivisible)
         }
-        if joinSplitBatch(index, call, profile) || joinPairBatch(index, call, profile) { return .goOn }
-        splitKeys(of: call, profile)
-        defer { ordering.split.trim() }
-        let locksReads = tuning.hasStrictOrder && !call.flags.contains(.holdsKeys)
-        if profile.needsStep || locksReads || isOnLoan || connections[index].flags.contains(.ordering) {
-            return beginStep(index, call, profile)
+        return switch division(of: call, profile) {
+        case .whole(let core): .owner(CoreID(core))
+        case .malformed: .refusal
+        case let division: .acrossCores(division)
         }
-        beginGathering(index, call, profile)
+    }
+
+    func division(of call: borrowing Call, _ profile: CommandProfile) -> Division {
+        Division(
+            call.command, call.arguments, profile, coreCount: coreCount, stripeWidth: cluster.stripeWidth)
+    }
+
+    /// Sends a command on as a gathering or a step: because its keys have several owners, or because of what it depends on.
+    mutating func cross(
+        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile, _ division: Division,
+        _ verdict: Dependencies.Verdict
+    ) -> Progress {
+        guard mayAwaitMore(index) else { return stopUntilAnswered(index) }
+        connections[index].lastCommand = StatIndex(call.command)
+        switch crossing(of: call, profile, division, verdict, index) {
+        case .gathering: beginGathering(index, call, profile, division)
+        case .run: joinRun(index, call, profile, division, verdict)
+        case .step:
+            if !joinPairBatch(index, call, profile, verdict) { beginStep(index, call, profile, verdict) }
+        case .none: return stopUntilAnswered(index)
+        }
         return .goOn
     }
 
-    /// Whether a command for several shards may be sent while earlier ones of the connection are on their way. A gathering
-    /// travels behind them; a step takes several steps, and stays in order only with its like.
-    private func mayGoNow(_ index: ConnectionIndex, _ profile: CommandProfile) -> Bool {
-        if connections[index].flags.contains(.sampling) { return mayAwaitMore(index) }
-        let isGathering = !profile.needsStep && !profile.isShardByShard
-        guard isGathering || connections[index].flags.contains(.ordering) && !profile.isShardByShard else {
-            return connections[index].order.isEmpty
+    private func crossing(
+        of call: borrowing Call, _ profile: CommandProfile, _ division: Division,
+        _ verdict: Dependencies.Verdict, _ index: ConnectionIndex
+    ) -> Crossing {
+        let isWhole = if case .whole = division { !profile.isForEveryShard } else { false }
+        guard division != .malformed else { return .none }
+        switch verdict {
+        case .wait: return .none
+        case .behindGatherings: return isWhole || !profile.needsStep ? .gathering : .none
+        case .behindSteps: break
+        case .now:
+            let locksReads = tuning.hasStrictOrder && !call.flags.contains(.holdsKeys)
+            if !profile.needsStep {
+                return locksReads || hasShards(index, for: call, profile) ? .step : .gathering
+            }
         }
-        return mayAwaitMore(index)
-    }
-
-    /// The core that can execute a command by itself, as one of a transaction; nil if there is none.
-    func executor(of call: borrowing Call, _ profile: CommandProfile) -> CoreID? {
-        switch profile.route {
-        case .connection: return nil
-        case .everyShard: return coreCount == 1 ? id : nil
-        case .firstKey, .eachKey, .multiKey:
-            let hasKeys = !call.keyIndices.isEmpty && profile.pairsUp(argumentCount: call.arguments.count)
-            return hasKeys ? soleOwner(of: call, profile) : id
-        }
-    }
-
-    /// The core that owns all keys of a command; nil if there are several.
-    private func soleOwner(of call: borrowing Call, _ profile: CommandProfile) -> CoreID? {
-        if case .everyShard = profile.route { return nil }
-        if coreCount > 1, call.command.readsUndeclaredKeys(call.arguments) { return nil }
-        let indices = call.keyIndices
-        let sole = owner(of: call.arguments[indices[0]])
-        for index in indices.dropFirst() where owner(of: call.arguments[index]) != sole { return nil }
-        return sole
+        if isWhole || division == .byKey, mayJoinRun(call) { return .run }
+        return profile.route == .firstKey ? .none : .step
     }
 
     /// Fills `ordering.split`.
@@ -102,11 +125,6 @@ extension CoreState {
     mutating func parts(of call: borrowing Call, _ profile: CommandProfile) -> [Part] {
         splitKeys(of: call, profile)
         defer { ordering.split.trim() }
-        return splitParts()
-    }
-
-    /// The same for the command in `ordering.split`.
-    func splitParts() -> [Part] {
         var parts: [Part] = []
         parts.reserveCapacity(ordering.split.cores.count)
         for part in ordering.split.cores.indices {

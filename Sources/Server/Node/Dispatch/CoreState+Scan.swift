@@ -9,14 +9,24 @@ import Wire
 
 // Commands that look into one shard after the other.
 extension CoreState {
+    /// The next shard may be asked later, so only more of these commands may be in flight with it.
+    mutating func beginScan(_ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile)
+        -> Progress
+    {
+        let isBehindScans = connections[index].flags.contains(.hasDependencies) && mayAwaitMore(index)
+        guard connections[index].order.isEmpty || isBehindScans else { return stopUntilAnswered(index) }
+        connections[index].lastCommand = StatIndex(call.command)
+        if profile.route.merge == .cursor { scan(index, call) } else { draw(index, call) }
+        return .goOn
+    }
+
     /// SCAN. The cursor a client sees is the shard's own times the number of cores, plus the number of the core, so
     /// that 0 begins with the first shard and the last shard ends with 0.
-    mutating func scan(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
+    private mutating func scan(_ index: ConnectionIndex, _ call: borrowing Call) {
         let start = beginReply(index)
         guard let request = ScanRequest(call, reply: &connections[index].reply) else {
             noteExecution(index, of: StatIndex(call.command), replySince: start, call)
-            endReply(index, since: start)
-            return .goOn
+            return endReply(index, since: start)
         }
         let shardIndex = UInt16(request.cursor % UInt64(coreCount))
         let account = replyAccount(index)
@@ -27,18 +37,17 @@ extension CoreState {
             call, replacingFirst: cursor.buffer.bytes, of: scanner(index, shardIndex),
             version: connections[index].reply.version, from: CoreID(rawValue: shardIndex))
         outbox.chargeLast(from: CoreID(rawValue: shardIndex), to: account)
-        return waitForAnswer(index)
     }
 
-    /// The next shard may be asked later: the connection's other commands must not be done before.
-    private mutating func waitForAnswer(_ index: ConnectionIndex) -> Progress {
-        connections[index].flags.insert(.sampling)
-        return .goOn
+    private mutating func awaitScan(_ index: ConnectionIndex) -> UInt32 {
+        let (ticket, number) = (awaitPlace(index), openDependencies(index))
+        ordering.dependencies[number].noteScan(ticket: ticket)
+        return ticket
     }
 
     private mutating func scanner(_ index: ConnectionIndex, _ shard: UInt16) -> Asker {
         .scanning(
-            connections[index].socket, ticket: awaitPlace(index), shard: shard, goesOn: false,
+            connections[index].socket, ticket: awaitScan(index), shard: shard, goesOn: false,
             isInSlowLog: false)
     }
 
@@ -86,8 +95,8 @@ extension CoreState {
     }
 
     /// RANDOMKEY: begins with a shard drawn by chance, and goes on to the next while a shard is empty.
-    mutating func draw(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
-        let ticket = awaitPlace(index)
+    private mutating func draw(_ index: ConnectionIndex, _ call: borrowing Call) {
+        let ticket = awaitScan(index)
         let bits = (statistics.chance ^ UInt64(ticket)) &* 0x9E37_79B9_7F4A_7C15
         let first = UInt16(((bits >> 32) * UInt64(coreCount)) >> 32)
         outbox.request(
@@ -96,7 +105,6 @@ extension CoreState {
                 connections[index].socket, ticket: ticket,
                 next: (first + 1) % UInt16(coreCount), empty: 0, isInSlowLog: false),
             version: connections[index].reply.version, from: CoreID(rawValue: first))
-        return waitForAnswer(index)
     }
 
     /// A shard has answered RANDOMKEY.

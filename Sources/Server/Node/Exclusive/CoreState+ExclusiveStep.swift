@@ -76,8 +76,8 @@ extension CoreState {
             track(call, of: index, for: ClientAddress(connections[index].socket, on: id))
         }
         if call.keyIndices.count > 1 || replication.isReplica {
-            splitKeys(of: call, profile)
-            return beginStep(index, call, profile)
+            beginStep(index, call, profile, .now)
+            return .goOn
         }
         let (loans, source) = (handOver.loans, owner(of: call.arguments[1]))
         answer(index, call) { loans.sort(call, of: source, own: &$0, reply: &$1) }

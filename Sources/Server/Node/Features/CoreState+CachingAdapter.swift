@@ -242,6 +242,7 @@ extension CoreState {
         guard flags.isDisjoint(with: [.silenced, .executing, .primaryLink, .subscribed, .dropsOutput]),
             !flags.contains(.shared) || flags.contains(.takesMissReports)
         else { return routeWithinLimit(index, plain, profile) }
+        guard !hasDependencies(index, plain, isWrite: true) else { return stopUntilAnswered(index) }
         guard Stampede.isSingleRead(plain.command, plain.arguments) else {
             return routeProtectedKeys(index, plain, profile)
         }

@@ -79,12 +79,16 @@ extension CoreState {
 
     // MARK: Publishing
 
-    /// PUBLISH, SPUBLISH. It waits for the connection's earlier writes, so an invalidation cannot overtake its change.
+    /// PUBLISH, SPUBLISH. A subscriber who reads after the message finds the connection's earlier writes: the turn's fence has them queued
+    /// for their keys by then.
     mutating func publishMessage(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         let socket = connections[index].socket
         if !connections[index].order.isEmpty {
-            guard connections[index].order.count == pubsub.unansweredCount(of: socket), mayAwaitMore(index)
-            else { return stopUntilAnswered(index) }
+            let followsOnlyMessages = connections[index].order.count == pubsub.unansweredCount(of: socket)
+            guard followsOnlyMessages || mayOvertakeReplies(call), mayAwaitMore(index) else {
+                return stopUntilAnswered(index)
+            }
+            if !followsOnlyMessages { requestFence() }
         }
         if pause.isTimed, mustPause(index, call.command, .write) { return .stopBefore }
         let usesBus = cluster.isOn && !isPrimaryLink(index)
@@ -118,6 +122,22 @@ extension CoreState {
         return .goOn
     }
 
+    /// A fence does not order keyspace events and invalidations, which the earlier writes have yet to cause. And a large message is
+    /// not kept for the replicas meanwhile.
+    private func mayOvertakeReplies(_ call: borrowing Call) -> Bool {
+        !writesCausePushes && call.arguments.bytes.byteCount <= OpenRun.memberBytesMax
+    }
+
+    var writesCausePushes: Bool { shard.eventClasses.rawValue != 0 || shard.observation.tracking.hasClients }
+
+    /// A PUBLISH or SPUBLISH of the primary, behind the writes that have come with it.
+    mutating func publishReplayed(_ arguments: Arguments, isSharded: Bool) {
+        if !shard.events.isEmpty { publishKeyEvents() }
+        broadcast(
+            Publication(channel: arguments[1].copied(), payload: arguments[2].copied(), isSharded: isSharded))
+        statistics.noteCall(StatIndex(isSharded ? .spublish : .publish), cycles: 0, tracksLatency: false)
+    }
+
     /// Delivers on all cores a message whose receivers are not counted.
     mutating func broadcast(_ message: Publication) {
         _ = deliver(message)
@@ -135,6 +155,12 @@ extension CoreState {
         // A transaction's writes enter the stream at its end.
         guard !connections[index].flags.contains(.executing) else {
             return pubsub.deferredCommands[index, default: []] += message.command
+        }
+        // The stream gets it behind the connection's earlier writes, which are in the journal when they are answered.
+        guard connections[index].order.isEmpty else {
+            let ticket = connections[index].order.headTicket &+ UInt32(connections[index].order.count)
+            let number = openDependencies(index)
+            return ordering.dependencies[number].noteMessage(message.command, before: ticket)
         }
         publishEffects()
         replication.sendToReplicas(message.command)

@@ -70,8 +70,11 @@ extension CoreState {
 
     @inline(__always)
     mutating func attribute(_ request: HopRequest, _ call: borrowing Call, of core: CoreID) {
-        guard shard.observation.isActive, case .connection(let socket, _) = request.asker else { return }
-        attributeWrites(to: socket, on: core)
+        guard shard.observation.isActive else { return }
+        switch request.asker {
+        case .connection(let socket, _), .share(let socket, _, _, _): attributeWrites(to: socket, on: core)
+        default: return
+        }
         if request.isTracked { shard.rememberKeys(of: call) }
     }
 

@@ -12,7 +12,7 @@ extension CoreState {
     /// What has to be done about a turn's writes before anybody hears of them.
     @inline(__always)
     mutating func prepareMail() {
-        if !ordering.writes.isEmpty || !ordering.pairs.isEmpty { launchBatch() }
+        if !ordering.run.isEmpty || !ordering.pairs.isEmpty { launchOpenSteps() }
         advanceCaching()
         publishEffects()
         if pubsub.hasWork || !shard.events.isEmpty { flushMessages() }
@@ -126,7 +126,7 @@ extension CoreState {
             if let next = ahead.entry(behind: index, of: count) { prefetchEntry(of: body.requests[next]) }
             if let next = ahead.value(behind: index, of: count) { prefetchValue(of: body.requests[next]) }
             let request = body.requests[index]
-            if request.attachment != nil || request.isQueued {
+            if request.attachment != nil || request.isServedApart {
                 serveAttached(at: index, &body, of: origin, mayWait: true)
             } else if !ordering.locks.isIdle,
                 mustWait(
@@ -241,10 +241,10 @@ extension CoreState {
         precondition(body.replyEnds.count == body.requests.count, "a batch has a reply to each request")
         let bytes = body.replies.buffer.count + body.loans.byteCount
         hopReplyBytes += (bytes / max(1, body.requests.count) - hopReplyBytes) / 4
-        for charge in body.charges { charge?.release() }
+        body.releaseCharges()
         for index in body.requests.indices {
             switch body.requests[index].asker {
-            case .nobody: continue
+            case .nobody, .share: continue
             case .connection(let socket, let ticket):
                 if body.loans.byteCount > 0, deliverLoan(index, of: body, to: socket, ticket) { continue }
                 if feedsAOF,

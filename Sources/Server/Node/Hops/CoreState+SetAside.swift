@@ -60,11 +60,13 @@ extension CoreState {
 
     /// A request that waited may run; its reply travels alone.
     mutating func serveWaiting(_ batch: HopBatch) {
+        // It has been refused meanwhile.
+        guard !batch.body.isEmpty else { return }
         statistics.cyclesMark = Cycles.now()
         followTime(to: statistics.cyclesMark)
         for index in batch.body.requests.indices {
             let request = batch.body.requests[index]
-            if request.attachment != nil || request.isQueued {
+            if request.attachment != nil || request.isServedApart {
                 serveAttached(at: index, &batch.body, of: batch.origin, mayWait: false)
             } else {
                 serveOne(request, at: index, &batch.body, of: batch.origin)

@@ -14,13 +14,14 @@ import Wire
 /// in order. All parts read at the origin's time; one whose shard has expired something since then is torn too.
 ///
 /// A connection may have many under way. They are answered in their order, and what follows one that is done again is done
-/// again too: it must not show an older state.
+/// again too: it must not show an older state. So a read of one core that shares a key with them is a gathering too.
 final class Gathering {
     var asker = SocketID.none
     var ticket: UInt32 = 0
     /// A copy of the request, in case it must be done again.
     var request = HopBatch.Body()
-    var route = Route.connection
+    /// Nil if there is one part.
+    var merge: Merge?
     var replies = ReplyMerge()
     var partsAwaited = 0
     /// Must be done again.
@@ -29,6 +30,9 @@ final class Gathering {
     var isBehind = false
     /// The connection's next one.
     var follower: UInt32?
+    /// The connection's previous one, and whether the connection's `Dependencies` have the keys of this one.
+    var predecessor: UInt32?
+    var isNoted = false
     /// One of its parts took so long that the slow log has it.
     var isInSlowLog = false
     /// What the parts that have come back count against.
@@ -46,15 +50,37 @@ struct GatheringState {
 }
 
 extension CoreState {
-    /// Asks each shard for its part of `ordering.split`.
-    mutating func beginGathering(_ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile)
-    {
+    /// Asks each shard for its part.
+    mutating func beginGathering(
+        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile, _ division: Division
+    ) {
+        if case .whole(let core) = division {
+            ordering.split.assignWhole(to: CoreID(core))
+        } else {
+            splitKeys(of: call, profile)
+        }
+        defer { ordering.split.trim() }
         let account = replyAccount(index)
         let gatheringID = openGathering(index, call, profile, account)
         // A write that follows one part of the read must not overtake another part.
-        if case .eachKey = profile.route { requestFence() }
+        if !profile.isForEveryShard { requestFence() }
         ask(for: gatheringID, call, profile, account, version: connections[index].reply.version)
-        connections[index].flags.insert(.gathering)
+    }
+
+    /// Enters the keys of the connection's gatherings into its `Dependencies`. A pipeline of MGETs alone never needs them.
+    mutating func noteGatheredKeys(of index: ConnectionIndex) {
+        let number = connections[index].dependencies
+        var next = ordering.dependencies[number].lastGathering
+        while let id = next, let gathering = gatherings.underWay[id], !gathering.isNoted {
+            (gathering.isNoted, next) = (true, gathering.predecessor)
+            noteKeys(of: gathering.request, in: number)
+        }
+    }
+
+    private mutating func noteKeys(of copy: borrowing HopBatch.Body, in number: UInt32) {
+        withKeys(of: copy.call(of: copy.requests[0], at: now, tuning)) {
+            $0.ordering.dependencies[number].noteGathered($1)
+        }
     }
 
     /// Takes the place of the reply, and returns the number under which the parts of `ordering.split` are expected.
@@ -63,20 +89,22 @@ extension CoreState {
     ) -> UInt32 {
         gatherings.begun &+= 1
         let gatheringID = gatherings.begun
-        let earlier = gatherings.underWay[connections[index].lastGathering]
+        let (ticket, number) = (awaitPlace(index, for: call), openDependencies(index))
+        let predecessor = ordering.dependencies[number].lastGathering
+        let earlier = predecessor.flatMap { gatherings.underWay[$0] }
         earlier?.follower = gatheringID
         let gathering = gatherings.pool.popLast() ?? Gathering()
         gathering.asker = connections[index].socket
-        gathering.ticket = awaitPlace(index, for: call)
+        (gathering.ticket, gathering.predecessor, gathering.isNoted) = (ticket, predecessor, false)
         gathering.request.append(call, from: .nobody, version: connections[index].reply.version)
-        gathering.route = profile.route
+        gathering.merge = ordering.split.cores.count > 1 ? profile.route.merge : nil
         gathering.partsAwaited = ordering.split.cores.count
         gathering.replies.begin(partCount: ordering.split.cores.count)
         gathering.replies.partOfKey += ordering.split.partOfKey
         gathering.isBehind = earlier != nil
         gathering.charge = account.map { ReplyCharge($0) }
         gatherings.underWay[gatheringID] = gathering
-        connections[index].lastGathering = gatheringID
+        ordering.dependencies[number].noteGathering(gatheringID, ticket: ticket)
         return gatheringID
     }
 
@@ -158,7 +186,11 @@ extension CoreState {
 
     private mutating func answer(_ gathering: Gathering) {
         var writer = ordering.borrowWriter(version: gathering.request.requests[0].version)
-        gathering.replies.write(gathering.route.merge, into: &writer)
+        if let merge = gathering.merge {
+            gathering.replies.write(merge, into: &writer)
+        } else {
+            gathering.replies.writeOnlyPart(into: &writer)
+        }
         note(gathering.request, replyBytes: writer.buffer.count, of: gathering.asker)
         fulfil(gathering.asker, ticket: gathering.ticket, with: writer.buffer.bytes)
         ordering.giveBack(&writer)
@@ -169,21 +201,28 @@ extension CoreState {
         noteDone(0, copy.requests[0].command, copy.arguments(of: copy.requests[0]), replyBytes, of: client)
     }
 
-    /// Asks again, holding the keys. From now on the connection's reads go the same way.
+    /// Asks again, holding the keys.
     private mutating func repeatInOrder(_ gathering: Gathering, _ copy: borrowing HopBatch.Body) {
         guard isCurrent(gathering.asker) else { return }
         statistics.counters.gatheringsRepeated += 1
-        connections[gathering.asker.index].flags.insert(.ordering)
         let request = copy.requests[0]
         let call = copy.call(of: request, at: now, tuning)
         let profile = commands.profile(of: request.command)
-        let parts = parts(of: call, profile)
+        guard profile.isForEveryShard else {
+            let sender = OpenRun.Sender(
+                client: gathering.asker, version: request.version, account: gathering.charge?.account,
+                form: .repeatedRead)
+            return addToRun(
+                call, profile, division(of: call, profile), from: sender, ticket: gathering.ticket)
+        }
+        noteStep(of: gathering.asker.index, on: nil, ticket: gathering.ticket)
+        let parts = allShards
         for part in parts { part.charge(to: gathering.charge?.account) }
         var command = StepCommand(call, profile)
         command.isRepeat = true
         launch(
             Step(
-                .split(command, nil), of: RequestCopy(call.arguments), flags: request.flags, parts: parts,
+                .split(command), of: RequestCopy(call.arguments), flags: request.flags, parts: parts,
                 isWrite: false, origin: id, at: now,
                 answering: (gathering.asker, gathering.ticket, request.version)))
     }

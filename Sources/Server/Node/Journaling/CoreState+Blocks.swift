@@ -101,16 +101,9 @@ extension CoreState {
     /// the transaction's block.
     mutating func publishBlock(of step: Step) {
         guard step.hasBlock else { return }
-        for (number, request) in step.verbatimRecords.enumerated() {
-            if number > 0 {
-                // The members of a batch are separate commands, not a transaction.
-                publishEffects()
-                step.block.publish(to: node.journal, for: step.audience)
-                step.block.reopen()
-            }
-            guard let command = step.work.command else {
-                preconditionFailure("only a command is recorded verbatim")
-            }
+        let isDone = step.stage.outcome == .done
+        if case .split(let command) = step.work, isDone, step.parts.contains(where: \.needsVerbatimRecord) {
+            let request = step.request
             journaling.spare.repeatCall(
                 Call(command.id, request.arguments, hash: .none, database: command.database, now: step.now))
             moveSpare(to: step)
@@ -118,6 +111,20 @@ extension CoreState {
         guard step.parent == nil else { return }
         publishEffects()
         step.block.publish(to: node.journal, for: step.audience)
+        if case .run(let run) = step.work, isDone {
+            record(run.recordedCommands(step.parts), of: run.contents.divided, for: step)
+        }
         if step.audience.contains(.aof) { journaling.mustWakeAOF = true }
+    }
+
+    /// Appends the MSETs or DELs of a run as they came. They are separate commands, not a transaction.
+    private mutating func record(_ numbers: [Int], of divided: borrowing HopBatch.Body, for step: Step) {
+        guard !numbers.isEmpty else { return }
+        for number in numbers {
+            journaling.spare.repeatCall(divided.call(of: divided.requests[number], at: step.now, tuning))
+        }
+        node.journal.append(
+            journaling.spare.writer.buffer.bytes, for: step.audience, databases: journaling.spare.databases)
+        journaling.spare.removeAll()
     }
 }

@@ -34,6 +34,6 @@ extension CoreState {
         else { return }
         let request = RequestCopy(bytes: Array("FLUSHDB".utf8), ranges: [ArgumentRange(offset: 0, length: 7)])
         let command = StepCommand(.flushdb, commands.profile(of: .flushdb), in: DatabaseIndex(number: 0))
-        launch(Step(.split(command, nil), of: request, parts: allShards, isWrite: true, origin: id, at: now))
+        launch(Step(.split(command), of: request, parts: allShards, isWrite: true, origin: id, at: now))
     }
 }

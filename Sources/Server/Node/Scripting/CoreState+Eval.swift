@@ -32,6 +32,11 @@ extension CoreState {
         if !connections[index].order.isEmpty {
             // Requests to one core stay in order on their way; a script for all would overtake them.
             if request.isExclusive || request.checksKeys != nil { return stopUntilAnswered(index) }
+            let staysBehind =
+                request.script.reach == .declared
+                ? !hasDependencies(index, call, isWrite: true)
+                : !connections[index].flags.contains(.hasDependencies)
+            guard staysBehind else { return stopUntilAnswered(index) }
             requestFence()
         }
         // Where shards are not lent, a script is better off on the core of its first key.

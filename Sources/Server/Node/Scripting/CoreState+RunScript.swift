@@ -34,8 +34,9 @@ extension CoreState {
     func holdShards(for script: (ScriptRequest, RequestCopy)?, on core: CoreID, shards: ShardSet) -> Step {
         let hold = Hold(shards)
         let parts = shards.members(coreCount: coreCount).map { Part(core: $0) }
+        hold.script = script
         let step = Step(.hold(hold), parts: parts, isWrite: true, origin: core, at: now)
-        (hold.script, hold.step) = (script, step)
+        hold.step = step
         return step
     }
 

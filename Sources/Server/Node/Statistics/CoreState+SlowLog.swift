@@ -44,6 +44,10 @@ extension CoreState {
         followTime(to: statistics.cyclesMark)
         noteLatency(cycles, request.command)
         guard belongsInSlowLog(cycles, request.command), !request.asker.isInSlowLog else { return }
+        if case .share(let client, _, let command, let isFirst) = request.asker {
+            return body.requests[index].asker = .share(
+                client, slowCycles: max(1, cycles), command: command, isFirst: isFirst)
+        }
         body.requests[index].asker.isInSlowLog = true
         let arguments = body.arguments(of: request)
         let words = SlowRequest(request.command, arguments)
@@ -67,11 +71,10 @@ extension CoreState {
 
     /// A step is done. Its time is what all its cores have spent.
     mutating func note(_ step: Step, reply: RawSpan) {
-        let command = step.work.command
-        guard command?.isRepeat != true else { return }
+        guard let command = step.work.command, !command.isRepeat else { return }
         let (cycles, request) = (step.parts.reduce(0) { $0 &+ $1.cycles }, step.request)
-        noteShared(StatIndex(command?.id ?? .exec), cycles: cycles, reply: reply)
-        noteDone(cycles, command?.id ?? .exec, request.arguments, reply.byteCount, of: step.client.socket)
+        noteShared(StatIndex(command.id), cycles: cycles, reply: reply)
+        noteDone(cycles, command.id, request.arguments, reply.byteCount, of: step.client.socket)
     }
 
     mutating func noteDone(
@@ -108,7 +111,11 @@ extension CoreState {
         on origin: CoreID
     ) {
         guard arguments.bytes.byteCount &+ replyBytes >= tuning.noteworthyBytes else { return }
-        let isPart = if case .gathering = asker { true } else { false }
+        let isPart =
+            switch asker {
+            case .gathering, .share: true
+            default: false
+            }
         let traffic = Traffic(command, arguments, cycles: cycles, replyBytes: replyBytes, isPart: isPart)
         note(traffic, arguments, asker, origin)
     }
@@ -137,7 +144,7 @@ extension CoreState {
         case .connection(let socket, _), .scanning(let socket, _, _, _, _), .drawing(let socket, _, _, _, _):
             socket
         case .gathering(let id, _, _, _): gatherings.underWay[id]?.asker
-        case .waitingRead(let socket, _), .watching(let socket, _): socket
+        case .waitingRead(let socket, _), .watching(let socket, _), .share(let socket, _, _, _): socket
         case .nobody: nil
         }
     }

@@ -27,100 +27,76 @@ final class StepTask: Sendable {
 
 // Making steps, on their origin.
 extension CoreState {
-    /// Begins a step for a command whose keys are in `ordering.split`. More of them may follow at once: all shards see them in their order.
-    mutating func beginStep(_ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile)
-        -> Progress
-    {
+    /// Begins a step for one command. More of them may follow at once: all shards see them in their order.
+    mutating func beginStep(
+        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile,
+        _ verdict: Dependencies.Verdict
+    ) {
         let (account, command, version) = (
             replyAccount(index), StepCommand(call, profile), connections[index].reply.version
         )
-        let (parts, ticket) = (splitParts(), awaitPlace(index, for: call))
+        let (parts, ticket) = (parts(of: call, profile), awaitPlace(index, for: call))
         let work: Work =
             profile.route == .multiKey
             ? .planned(command, Planning(Plan(call, version: version, isAlone: parts.count == 1)))
-            : .split(command, nil)
+            : .split(command)
         let step = Step(
             work, of: RequestCopy(call.arguments), flags: call.flags, parts: parts,
             isWrite: profile.flags.contains(.write), origin: id, at: call.now,
             answering: (connections[index].socket, ticket, version))
-        connections[index].flags.insert(.ordering)
         if call.flags.contains(.holdsKeys) { step.parent = connections[index].hold?.step }
         if account != nil {
             for part in parts { part.charge(to: account) }
         } else if step.parent == nil {
             ordering.keepRecent(step)
         }
-        if hasShards(index, for: call, profile) { runOnLoans(step) } else { launch(step) }
-        return .goOn
-    }
-
-    /// Adds a small DEL, UNLINK or MSET to the open `SplitBatch`, or returns false. Its replies are too short to need an account.
-    mutating func joinSplitBatch(_ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile)
-        -> Bool
-    {
-        guard case .eachKey = profile.route, profile.flags.contains(.write), mayBatch(call),
-            call.arguments.bytes.byteCount <= OpenSplitBatch.requestBytesMax
-        else { return false }
-        let (client, isTracking) = (connections[index].socket, connections[index].flags.contains(.tracking))
-        let source = SplitBatch.Source(
-            call, author: isTracking ? client : nil, version: connections[index].reply.version)
-        if ordering.writes.accepts(source) {
-            statistics.counters.multiShardCalls += 1
-        } else {
-            launchBatch()
-            // It has been admitted, so whoever waits for the node's writes must see it before the batch is launched.
-            node.multiWrites.begin(on: id)
-        }
-        ordering.writes.append(
-            call.arguments, from: source, client: client, ticket: awaitPlace(index, for: call))
-        connections[index].flags.insert(.ordering)
-        return true
+        if hasShards(index, for: call, profile) { return runOnLoans(step) }
+        withKeys(of: call) { $0.noteStep(of: index, on: $1, ticket: ticket) }
+        if verdict == .now, parts[0].keyIndices != nil { send(step) } else { launch(step) }
     }
 
     /// Adds a command to the open `PairBatch`, or returns false.
-    mutating func joinPairBatch(_ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile)
-        -> Bool
-    {
-        guard profile.route == .multiKey, mayBatch(call), !cluster.isOn else { return false }
-        if !ordering.writes.isEmpty { launchBatch() }
+    mutating func joinPairBatch(
+        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile,
+        _ verdict: Dependencies.Verdict
+    ) -> Bool {
+        guard profile.route == .multiKey, sharesSteps, !call.flags.contains(.holdsKeys) else { return false }
+        if verdict != .now { launchRun() }
         let (version, width) = (connections[index].reply.version, cluster.stripeWidth)
         while !ordering.pairs.append(
             call, version: version, on: shard, coreCount: coreCount, stripeWidth: width)
         {
             guard !ordering.pairs.isEmpty else { return false }
-            launchBatch()
+            launchPairs()
         }
         if !ordering.pairs.isEmpty { statistics.counters.multiShardCalls += 1 }
         if let account = replyAccount(index) { ordering.pairs.chargeLast(to: account) }
-        ordering.pairs.noteAsker(connections[index].socket, ticket: awaitPlace(index, for: call))
-        connections[index].flags.insert(.ordering)
+        let ticket = awaitPlace(index, for: call)
+        ordering.pairs.noteAsker(connections[index].socket, ticket: ticket)
+        withKeys(of: call) { $0.noteStep(of: index, on: $1, ticket: ticket) }
         if profile.flags.contains(.write) { node.multiWrites.begin(on: id) }
         return true
     }
 
-    private func mayBatch(_ call: borrowing Call) -> Bool {
-        coreCount > 1 && tuning.ordersMultiShardCalls && call.flags.isDisjoint(with: [.holdsKeys, .replays])
-            && !conditions.contains(.region)
+    /// Whether commands may wait for the end of the turn, to share a step. A region stamps each write in its own.
+    var sharesSteps: Bool {
+        coreCount > 1 && tuning.ordersMultiShardCalls && !cluster.isOn && !conditions.contains(.region)
     }
 
-    /// Launches the open batch, if there is one: before any other step, and at the end of the turn.
+    mutating func launchPairs() {
+        guard let pairs = ordering.pairs.take() else { return }
+        let parts = pairs.cores.map { Part(core: $0, keyIndices: []) }
+        send(
+            Step(
+                .pairs(pairs), flags: ordering.pairs.isReplayed ? .replays : [], parts: parts,
+                isWrite: pairs.batch.isWrite, origin: id, at: now))
+    }
+
+    /// At the end of the turn, and before a step that may depend on them.
     @inline(never)
-    mutating func launchBatch() {
-        if let pairs = ordering.pairs.take() {
-            let parts = pairs.cores.map { Part(core: $0, keyIndices: []) }
-            return launch(
-                Step(.pairs(pairs), parts: parts, isWrite: pairs.batch.isWrite, origin: id, at: now))
-        }
-        guard let (source, first, request, batch) = ordering.writes.take() else { return }
-        let profile = commands.profile(of: source.command)
-        let merged = Call(source.command, request.arguments, hash: .none, database: source.database, now: now)
-        let step = Step(
-            .split(StepCommand(merged, profile), batch), of: request, flags: source.flags,
-            parts: parts(of: merged, profile), isWrite: true, origin: id, at: now,
-            answering: (first.client, first.ticket, source.version))
-        ordering.keepRecent(step)
-        launch(step)
-        node.multiWrites.end(on: id)
+    mutating func launchOpenSteps() {
+        launchRun()
+        launchPairs()
     }
 
     var allShards: [Part] { (0..<coreCount).map { Part(core: CoreID($0)) } }
@@ -146,10 +122,15 @@ extension CoreState {
         return step
     }
 
-    /// Sends a step on its way.
-    /// - Parameter isDirect: it involves one shard only, and need not stay behind steps that involve more.
+    /// Sends a step on its way, behind all that this core has begun.
     mutating func launch(_ step: Step, isDirect: Bool = false) {
-        launchBatch()
+        launchOpenSteps()
+        send(step, isDirect: isDirect)
+    }
+
+    /// Sends a step on its way, ahead of the run and the pairs that are still open.
+    /// - Parameter isDirect: it involves one shard only, and need not stay behind steps that involve more.
+    mutating func send(_ step: Step, isDirect: Bool = false) {
         statistics.counters.multiShardCalls += 1
         if step.isWrite { node.multiWrites.begin(on: id) }
         // Here it takes its place at once: before the connection's next request is looked at.

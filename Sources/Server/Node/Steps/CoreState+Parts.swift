@@ -13,13 +13,10 @@ extension CoreState {
         beginCollecting(for: part)
         defer { endCollecting(for: step) }
         switch step.work {
-        case .split(let command, let batch): return perform(round, part, command, batch, of: step)
+        case .split(let command): return perform(round, part, command, of: step)
         case .planned(let command, let planning): return perform(round, part, command, planning, of: step)
-        case .divided(let transaction):
-            if round == .lock, isAborted(transaction) { return .aborted }
-            if round == .apply || step.isDoneInFirstRound {
-                executeCommands(part, at: round == .apply ? step.now : now)
-            }
+        case .run(let run): return perform(round, part, run, of: step)
+        case .round: applyShares(of: part)
         case .hold(let hold):
             if let transaction = hold.transaction, isAborted(transaction) { return .aborted }
         case .task(let task, _): if round == .lock { performTask(StepTask.of(task).body) }
@@ -45,116 +42,101 @@ extension CoreState {
 
     // MARK: Split commands
 
-    private mutating func perform(
-        _ round: Round, _ part: Part, _ command: StepCommand, _ batch: SplitBatch?, of step: Step
-    ) -> Outcome {
+    private mutating func perform(_ round: Round, _ part: Part, _ command: StepCommand, of step: Step)
+        -> Outcome
+    {
         switch round {
-        case .lock where storesPairs(command, step): return storePairs(part, command, of: step)
+        case .lock where storesFirst(command, step): return storeForNow(part, command, of: step)
         case .lock where !step.isWrite && !step.isTimed && shard.expiredThrough >= step.now: return .needsTime
         case .lock where step.isWrite && !step.isDoneInFirstRound, .apply where !step.isWrite: break
-        case .lock, .read, .apply: execute(part, command, batch, of: step)
-        case .undo: settlePairs(part, of: step, keeps: false)
-        case .store: preconditionFailure("only a planned command stores in a round of its own")
+        case .lock, .read, .apply: execute(part, command, of: step)
+        case .undo:
+            guard !part.replaced.isEmpty else { break }
+            withShare(part, command, of: step) { state, mine in
+                MultiKey.takeBackPairs(exchange(&part.replaced, with: []), of: mine, on: &state.shard)
+            }
+            part.announced = []
+        case .store: preconditionFailure("only a planned command or a run stores in a round of its own")
         }
         return .done
     }
 
-    /// An MSET on several shards stores its pairs so that they can be taken back.
-    private func storesPairs(_ command: StepCommand, _ step: Step) -> Bool {
+    /// Lends `body` the command with this shard's keys alone.
+    @inline(__always)
+    private mutating func withShare<Result>(
+        _ part: Part, _ command: StepCommand, of step: Step,
+        _ body: (inout CoreState, borrowing Call) -> Result
+    ) -> Result {
+        let request = step.request
+        var ranges = ordering.borrowRanges(of: part, in: request, keyStride: command.keyStride)
+        defer { ordering.giveBack(&ranges) }
+        let arguments = Arguments(bytes: request.bytes.span.raw, ranges: ranges.span)
+        let hash = part.keyIndices == nil ? .none : shard.hash(arguments[1])
+        let mine = call(command, arguments, hash: hash, of: step)
+        return body(&self, mine)
+    }
+
+    /// An MSET on several shards stores its values in the first round, so that they can be taken back.
+    private func storesFirst(_ command: StepCommand, _ step: Step) -> Bool {
         command.id == .mset && step.parts.count > 1 && tuning.ordersMultiShardCalls
     }
 
-    private mutating func storePairs(_ part: Part, _ command: StepCommand, of step: Step) -> Outcome {
-        let request = step.request
-        var ranges = ordering.borrowRanges(of: part, in: request, keyStride: command.keyStride)
-        defer { ordering.giveBack(&ranges) }
-        let arguments = Arguments(bytes: request.bytes.span.raw, ranges: ranges.span)
-        let mine = call(command, arguments, hash: shard.hash(arguments[1]), of: step)
-        guard let replaced = MultiKey.storePairsForNow(mine, on: &shard) else { return .noRoom }
-        (part.replaced, part.needsVerbatimRecord) = (replaced, true)
-        reportPairs(of: mine)
-        regions.writer?.stampPart(mine, on: &shard, effects: &effects)
-        return .done
+    private mutating func storeForNow(_ part: Part, _ command: StepCommand, of step: Step) -> Outcome {
+        withShare(part, command, of: step) { state, mine in
+            guard state.storeForNow(mine, as: part) else { return .noRoom }
+            part.needsVerbatimRecord = true
+            state.regions.writer?.stampPart(mine, on: &state.shard, effects: &state.effects)
+            return .done
+        }
     }
 
-    /// Keeps the pairs of an MSET, or takes them back because another shard is full.
-    mutating func settlePairs(_ part: Part, of step: Step, keeps: Bool) {
-        guard !part.replaced.isEmpty else { return }
-        defer { part.replaced = [] }
-        if keeps {
-            for replaced in part.replaced { shard.settle(replaced) }
-            guard shard.eventClasses.rawValue != 0 else { return }
+    /// Stores a shard's share of an MSET. False if there is no room, and then nothing has changed.
+    mutating func storeForNow(_ share: borrowing Call, as part: Part) -> Bool {
+        guard MultiKey.storePairsForNow(share, on: &shard, appendingTo: &part.replaced) else { return false }
+        reportPairs(of: share)
+        if shard.eventClasses.rawValue != 0 {
+            part.announced.append((RequestCopy(share.arguments), share.database))
         }
-        guard let command = step.work.command else { preconditionFailure("only a command stores pairs") }
-        let request = step.request
-        var ranges = ordering.borrowRanges(of: part, in: request, keyStride: command.keyStride)
-        defer { ordering.giveBack(&ranges) }
-        let arguments = Arguments(bytes: request.bytes.span.raw, ranges: ranges.span)
-        let mine = call(command, arguments, hash: shard.hash(arguments[1]), of: step)
-        guard keeps else { return MultiKey.takeBackPairs(part.replaced, of: mine, on: &shard) }
+        return true
+    }
+
+    /// All shards had room: what the part's MSETs have stored stays.
+    mutating func keepStores(of part: Part, _ step: Step) {
+        guard !part.replaced.isEmpty else { return }
+        for replaced in exchange(&part.replaced, with: []) { shard.settle(replaced) }
+        guard !part.announced.isEmpty else { return }
         shard.observation.isMuted = true
-        shard.notifyWrite(mine)
+        for (request, database) in exchange(&part.announced, with: []) {
+            let hash = shard.hash(request.arguments[1])
+            shard.notifyWrite(
+                Call(.mset, request.arguments, hash: hash, database: database, now: now, flags: step.flags))
+        }
         shard.observation.isMuted = false
     }
 
     /// Runs the command on this shard's keys alone, as an ordinary request.
-    private mutating func execute(_ part: Part, _ command: StepCommand, _ batch: SplitBatch?, of step: Step) {
-        let request = step.request
-        var ranges = ordering.borrowRanges(of: part, in: request, keyStride: command.keyStride)
-        defer { ordering.giveBack(&ranges) }
+    private mutating func execute(_ part: Part, _ command: StepCommand, of step: Step) {
         var reply = ordering.borrowWriter(version: step.client.version)
         defer { ordering.giveBack(&reply) }
         part.charge?.begin(&reply)
         if !step.isTimed, step.isWrite { shard.deletedDeadlines = [] }
         defer { shard.deletedDeadlines = nil }
-        if let members = batch?.members, let keys = part.keyIndices {
-            var (results, first, end) = ([SplitBatch.Result](), 0, 0)
-            results.reserveCapacity(members.count)
-            for member in members {
-                first = end
-                while end < keys.count, keys[end] < member.argumentsEnd { end += 1 }
-                let (began, start) = (Cycles.now(), reply.buffer.count)
-                // The name takes the place of the previous member's last argument.
-                ranges[first * command.keyStride] = request.ranges[0]
-                let own = ranges.span.extracting((first * command.keyStride)..<(end * command.keyStride + 1))
-                let arguments = Arguments(bytes: request.bytes.span.raw, ranges: own)
-                let needsRecord =
-                    first < end && execute(command, arguments, as: part, of: step, reply: &reply)
-                part.takeDeadlines(&shard.deletedDeadlines, of: results.count)
-                results.append(
-                    .init(
-                        reply: start..<reply.buffer.count, cycles: Cycles.now() &- began,
-                        needsRecord: needsRecord))
-            }
-            part.results = results
-        } else {
-            let arguments = Arguments(bytes: request.bytes.span.raw, ranges: ranges.span)
-            part.needsVerbatimRecord = execute(command, arguments, as: part, of: step, reply: &reply)
-            part.takeDeadlines(&shard.deletedDeadlines, of: 0)
-        }
-        part.charge?.end(&reply, since: 0)
-        part.reply = reply.buffer.bytes.copied()
-    }
-
-    /// Returns whether the origin has to record the command.
-    private mutating func execute(
-        _ command: StepCommand, _ arguments: Arguments, as part: Part, of step: Step, reply: inout ReplyWriter
-    ) -> Bool {
-        let mine = call(
-            command, arguments, hash: part.keyIndices == nil ? .none : shard.hash(arguments[1]), of: step)
         let changes = shard.changes
-        var needsRecord = false
-        if effects.isOn, part.audience.isEmpty {
-            Executor.execute(mine, on: &shard, reply: &reply, effects: &effects)
-        } else {
-            Executor.execute(mine, on: &shard, reply: &reply)
+        withShare(part, command, of: step) { state, mine in
+            guard !state.effects.isOn || !part.audience.isEmpty else {
+                return Executor.execute(mine, on: &state.shard, reply: &reply, effects: &state.effects)
+            }
+            Executor.execute(mine, on: &state.shard, reply: &reply)
             // The keys that TRIMSLOTS removes are journaled one by one.
-            needsRecord = step.isWrite && shard.changes != changes && command.id != .trimslots
-            regions.writer?.stampPart(mine, on: &shard, effects: &effects)
+            part.needsVerbatimRecord =
+                step.isWrite && state.shard.changes != changes && command.id != .trimslots
+            state.regions.writer?.stampPart(mine, on: &state.shard, effects: &state.effects)
         }
         // One exchange, however many shards take part.
         if command.id == .swapdb, id != step.origin, shard.changes != changes { shard.joinChanges() }
-        return needsRecord
+        part.takeDeadlines(&shard.deletedDeadlines, of: 0)
+        part.charge?.end(&reply, since: 0)
+        part.reply = reply.buffer.bytes.copied()
     }
 
     // MARK: Planned commands
@@ -258,10 +240,15 @@ extension CoreState {
         case .hold: preconditionFailure("what runs under a hold replies by itself")
         case .pairs(let pairs):
             pairs.releaseCharges()
-            replyToMembers(of: pairs.batch, pairs.askers)
-            return ordering.pairs.recycle(pairs)
-        case .split(let command, let batch?): return replyToMembers(of: batch, command, step, using: &reply)
-        case .split(let command, nil):
+            guard let error = step.busyError else {
+                replyToMembers(of: pairs.batch, pairs.askers)
+                return ordering.pairs.recycle(pairs)
+            }
+            // A side may still have it in its queues, so it is not reused.
+            return refuseMembers(of: pairs, with: error)
+        case .run(let run): return replyToMembers(of: run, step, using: &reply)
+        case .round(let round): return conclude(round, step)
+        case .split(let command):
             if !refuses(command, of: step, &reply) { mergeReplies(of: step, command, into: &reply) }
         case .planned(let command, let planning):
             let moved = step.parts.reduce(0) { $0 + $1.bytesMoved }
@@ -271,9 +258,6 @@ extension CoreState {
                 reply.raw(bytes.span.raw)
                 wait = planning.wait
             }
-        case .divided(let transaction):
-            transaction.write(step.parts, isAborted: step.stage.outcome == .aborted, to: &reply)
-            recycle(transaction, step.parts)
         }
         for part in step.parts { part.charge?.release() }
         if case .planned(_, let planning) = step.work, let (waiter, key) = planning.retried {
@@ -283,38 +267,23 @@ extension CoreState {
         fulfil(step.client.socket, ticket: step.client.ticket, with: reply.buffer.bytes, or: wait)
     }
 
-    /// Writes the error if a shard had no room.
+    /// Writes the error if a shard had no room, or was kept by a script.
     private func refuses(_ command: StepCommand, of step: Step, _ reply: inout ReplyWriter) -> Bool {
+        if let error = step.busyError {
+            reply.error(error)
+            return true
+        }
         guard step.stage.outcome == .noRoom else { return false }
         let request = step.request
         MultiKey.refuseForMemory(call(command, request.arguments, of: step), reply: &reply)
         return true
     }
 
-    private mutating func replyToMembers(
-        of batch: SplitBatch, _ command: StepCommand, _ step: Step, using reply: inout ReplyWriter
-    ) {
-        let parts =
-            storesPairs(command, step) ? [] : step.parts.map { (bytes: $0.reply, results: $0.results) }
-        let share = parts.isEmpty ? step.parts.reduce(0) { $0 &+ $1.cycles } / UInt64(batch.members.count) : 0
-        let isLarge = step.request.bytes.count >= tuning.noteworthyBytes
-        for (index, member) in batch.members.enumerated() {
-            var (cycles, count) = (share, 0)
-            for (bytes, results) in parts where !results[index].reply.isEmpty {
-                ordering.merge.begin(partCount: 1)
-                ordering.merge.add(bytes.span.raw.extracting(results[index].reply), of: count)
-                (cycles, count) = (cycles &+ results[index].cycles, count + 1)
-            }
-            discountExpiredKeys(of: step, member: index, after: count)
-            reply.buffer.removeAll()
-            if !refuses(command, of: step, &reply) { ordering.merge.write(command.route.merge, into: &reply) }
-            noteShared(StatIndex(command.id), cycles: cycles, reply: reply.buffer.bytes)
-            if cycles >= tuning.noteworthyCycles || isLarge {
-                let request = batch.request(at: index)
-                noteDone(cycles, command.id, request.arguments, reply.buffer.count, of: member.client)
-            }
-            noteWrite(of: member.client)
-            fulfil(member.client, ticket: member.ticket, with: reply.buffer.bytes)
+    private mutating func refuseMembers(of pairs: PairWork, with error: String) {
+        for (index, asker) in pairs.askers.enumerated() {
+            let command = pairs.batch.command(at: index)
+            if commands.profile(of: command).flags.contains(.write) { node.multiWrites.end(on: id) }
+            refuseWaiting(command, of: asker.client, ticket: asker.ticket, with: error)
         }
     }
 
@@ -336,13 +305,15 @@ extension CoreState {
     }
 
     private mutating func mergeReplies(of step: Step, _ command: StepCommand, into reply: inout ReplyWriter) {
-        if storesPairs(command, step) { return reply.ok() }
+        if storesFirst(command, step) { return reply.ok() }
         ordering.merge.begin(partCount: step.parts.count)
         for (number, part) in step.parts.enumerated() {
             let bytes = exchange(&part.reply, with: [])
             ordering.merge.add(bytes.span.raw, of: number)
         }
-        discountExpiredKeys(of: step, member: 0, after: step.parts.count)
+        // A DEL does not count the keys that had expired at the step's time.
+        let expired = step.parts.reduce(0) { sum, part in sum + part.deadlines.count { $0.time < step.now } }
+        if expired > 0 { ordering.merge.subtract(expired, after: step.parts.count) }
         if case .gather = command.route.merge {
             // Each argument behind the name is a key.
             ordering.merge.partOfKey += repeatElement(0, count: step.request.ranges.count - 1)
@@ -351,17 +322,5 @@ extension CoreState {
             }
         }
         ordering.merge.write(command.route.merge, into: &reply)
-    }
-
-    /// Adds to the replies of a DEL's parts one that takes off the keys which had expired at the step's time.
-    private mutating func discountExpiredKeys(of step: Step, member: Int, after partCount: Int) {
-        var count = 0
-        for part in step.parts where part.earliestDeadline < step.now {
-            count += part.deadlines.count { $0.member == member && $0.time < step.now }
-        }
-        guard count > 0 else { return }
-        let reply = Array(":-\(count)\r\n".utf8)
-        ordering.merge.begin(partCount: 1)
-        ordering.merge.add(reply.span.raw, of: partCount)
     }
 }

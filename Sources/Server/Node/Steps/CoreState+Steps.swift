@@ -9,9 +9,15 @@ extension CoreState {
     mutating func receive(_ message: StepMessage, of step: Step) {
         switch message {
         case .run(.lock): queue(step)
+        case .run where step.part(of: id).state == .refused:
+            outbox.post(.step(.answer(.done), step), to: step.origin)
         case .run(let round): run(round, of: step)
         case .answer(let outcome): follow(answer: outcome, of: step)
-        case .release: release(step)
+        case .release:
+            let part = step.part(of: id)
+            // The other side of a pair batch has refused, while this one still waits.
+            if part.state == .waiting { part.state = .refused }
+            if part.state != .refused { release(step) }
         case .ready, .visit:
             if case .ready = message { noteReady(step) } else { visit(step) }
             if step.part(of: id).isLast { release(step) }
@@ -32,7 +38,7 @@ extension CoreState {
             settleTime(of: step)
             // Some time may have passed since the first core looked at what is watched there.
             if !step.isDoneInFirstRound, step.work.transaction?.watched.hasExpired(at: step.now) == true {
-                outcome = .aborted
+                outcome = max(outcome, .aborted)
             }
         }
         follow(step.handle(.answered(outcome), on: id), of: step)
@@ -41,12 +47,17 @@ extension CoreState {
     private mutating func follow(_ next: Stage.Next, of step: Step) {
         switch next {
         case .wait: break
-        case .run(let round): tell(step, .run(round))
+        case .run(let round):
+            if round == .store, case .run(let run) = step.work {
+                for part in step.parts { run.refused.formUnion(part.lacksRoomFor) }
+            }
+            tell(step, .run(round))
         case .decide: follow(step.handle(.decided(writers: decide(step)), on: id), of: step)
         case .hold: if let hold = step.work.hold { begin(hold, of: step) } else { reply(to: step) }
         case .reply, .replyAndRelease:
             finish(step)
-            if next == .replyAndRelease || step.hasBlock { tell(step, .release) }
+            let isRefusedPair = step.stage.outcome == .busy && step.work.pairs != nil
+            if next == .replyAndRelease || step.hasBlock || isRefusedPair { tell(step, .release) }
         case .release: tell(step, .release)
         }
     }
@@ -74,6 +85,7 @@ extension CoreState {
     private mutating func queue(_ step: Step) {
         let part = step.part(of: id)
         precondition(part.state == .waiting && part.place == nil, "a part asks for its keys once")
+        if case .round(let round) = step.work { takeShares(of: round, for: part, step) }
         guard takesLocks(step) else { return arrive(step) }
         var list = ordering.borrowKeys()
         let hasKeys = listLockKeys(of: part, step, in: &list)
@@ -92,8 +104,8 @@ extension CoreState {
 
     /// Lists the step's keys on this shard. Returns false when it takes the whole shard.
     private func listLockKeys(of part: Part, _ step: Step, in list: inout [Locks.Key]) -> Bool {
-        if let batch = part.commands, let transaction = step.work.transaction {
-            return listLockKeys(of: batch, transaction, in: &list)
+        if let batch = part.commands {
+            return listLockKeys(of: batch, step.work.transaction?.watched ?? WatchList(), in: &list)
         }
         guard let indices = part.keyIndices else { return false }
         step.work.pairs?.batch.forEachKey(on: part === step.parts[0] ? 0 : 1) {
@@ -120,7 +132,8 @@ extension CoreState {
         precondition(part.state == .holding, "a part runs while it holds its keys")
         attributeWrites(to: step.client.socket, on: step.origin)
         let began = Cycles.now()
-        let outcome = perform(round, part, of: step)
+        let isRefused = round == .lock && step.work.deletesAtOnce && step.settle(.runs) == .isRefused
+        let outcome = isRefused ? .busy : perform(round, part, of: step)
         part.cycles &+= Cycles.now() &- began
         endAttribution()
         outbox.post(.step(.answer(outcome), step), to: step.origin)
@@ -133,10 +146,12 @@ extension CoreState {
         var (first, ended) = (Optional(step), [Step]())
         while let step = first.take() ?? ended.popLast() {
             let part = step.part(of: id)
-            precondition(part.state == .holding, "a part releases its keys once, and after it has got them")
-            part.state = .released
+            precondition(
+                part.state == .holding || part.state == .refused,
+                "a part releases its keys once, and after it has got them")
+            if part.state == .holding { part.state = .released }
             ordering.resumeExpiry(after: part)
-            settlePairs(part, of: step, keeps: true)
+            keepStores(of: part, step)
             guard let place = part.place.take() else { continue }
             if case .pairs = step.work { recordExpired(of: part) }
             // Where a task has kept everybody away, all may have changed.
@@ -157,6 +172,7 @@ extension CoreState {
     private mutating func serve(_ grants: [Locks.Grant], ended: inout [Step]) {
         for grant in grants {
             switch grant {
+            case .call(let next) where next.part(of: id).state == .refused: ended.append(next)
             case .call(let next):
                 arrive(next)
                 if next.dependence == .alone || next.part(of: id).isLast { ended.append(next) }

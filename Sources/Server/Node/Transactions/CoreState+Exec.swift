@@ -17,9 +17,10 @@ extension CoreState {
             if connections[index].flags.contains(.closing) { return .stopAfter }
         }
         let staysHere = hasLostPermissions(index, for: transaction)
-        let cores = staysHere ? nil : coresToExecute(transaction)
-        let mayGoNow = cores.map { mayExecute(on: $0, index) } ?? connections[index].order.isEmpty
-        guard mayGoNow else { return stopUntilAnswered(index) }
+        let isDivided = !staysHere && isDivisible(transaction)
+        let verdict =
+            isDivided ? verdict(on: transaction, of: index) : connections[index].order.isEmpty ? .now : .wait
+        guard verdict != .wait else { return stopUntilAnswered(index) }
         if cluster.isOn, let progress = checkSlot(index, of: transaction) { return progress }
         if !isPrimaryLink(index), let progress = admit(index, transaction) { return progress }
         if transaction.changesNode, !isChangingNode(index) { return beginNodeChange(index, transaction) }
@@ -30,7 +31,9 @@ extension CoreState {
         if transaction.runsScripts, !staysHere, !isPrimaryLink(index), !transaction.changesNode {
             return execInPlace(index, transaction)
         }
-        return cores.map { execDivided(index, transaction, on: $0) }
+        guard isDivided else { return nil }
+        execDivided(index, transaction, verdict)
+        return .goOn
     }
 
     /// Admits a transaction as a whole. Nil if it may go on.
@@ -120,7 +123,9 @@ extension CoreState {
 
     /// All keys are held, and nobody else can touch them.
     mutating func begin(_ hold: Hold, of step: Step) {
+        let busyError = step.busyError
         if let (request, copy) = hold.script.take() {
+            if let busyError { return refuse(request, under: hold, with: busyError) }
             runScript(request, copy.arguments, under: hold, replying: .later)
             return
         }
@@ -129,6 +134,10 @@ extension CoreState {
                 hold === scripting.stepHolder, "shards are held for a script or for an exclusive step")
             return exclusive.stage = .locked(until: nil)
         }
+        if let busyError {
+            transaction.redirect = Refusal.discarded(busyError)
+            endWatches(transaction.watched)
+        }
         let (client, index) = (step.client.socket, step.client.socket.index)
         guard isCurrent(client) else { return letGo(of: hold) }
         if let ticket = transaction.ticket.take() { fulfil(client, ticket: ticket, with: RawSpan()) }
@@ -136,7 +145,7 @@ extension CoreState {
         // Gone before anything was done: nothing is.
         guard !connections[index].isLeaving else { return letGo(of: hold) }
         let start = beginReply(index)
-        if step.stage.outcome == .aborted {
+        if step.stage.outcome != .done {
             transaction.writeAbort(to: &connections[index].reply)
             detachTransaction(index)
             letGo(of: hold)
@@ -166,7 +175,9 @@ extension CoreState {
         }
         // Requests to one core each are executed before it hears that the keys are free. But a block needs all effects.
         let isAnswered = connections[index].order.isEmpty
-        guard isAnswered || connections[index].flags.isDisjoint(with: .spread) && hold.step?.hasBlock != true
+        guard
+            isAnswered
+                || connections[index].flags.isDisjoint(with: .hasDependencies) && hold.step?.hasBlock != true
         else {
             _ = stopUntilAnswered(index)
             return .stopAfter

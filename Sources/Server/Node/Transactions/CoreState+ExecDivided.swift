@@ -6,78 +6,91 @@ import Reactor
 import Service
 import Wire
 
-// EXEC, the short way: each command needs one shard only, so every shard gets those that are its own.
+// EXEC, the short way: each command has one owner or divides by key, so every shard gets its shares at once.
 extension CoreState {
-    /// The cores that execute a transaction that way. Nil if it cannot be: then its commands run as the connection's own.
-    func coresToExecute(_ transaction: Transaction) -> [CoreID]? {
+    /// Whether a transaction can go that way. If not, its commands run as the connection's own.
+    mutating func isDivisible(_ transaction: Transaction) -> Bool {
         // Monitors see commands where their connection is.
-        guard transaction.isDivisible, monitors.isEmpty else { return nil }
-        var cores = [transaction.owners[0]]
-        for owner in transaction.owners where !cores.contains(owner) { cores.append(owner) }
-        for watch in transaction.watched.watches where !cores.contains(watch.core) {
-            cores.append(watch.core)
+        guard let division = transaction.division, division != .indivisible, monitors.isEmpty else {
+            return false
         }
-        return cores
+        guard transaction.storesFirst else { return true }
+        return transaction.watched.isEmpty && sharesSteps && mayStoreFirst(transaction.commands.body)
     }
 
-    /// Whether it may overtake nothing that the connection has under way: a step stays behind its like, and
-    /// what one core executes behind requests to that core.
-    func mayExecute(on cores: [CoreID], _ index: ConnectionIndex) -> Bool {
-        if connections[index].order.isEmpty { return true }
-        let isDirect = cores.count == 1 && connections[index].flags.isDisjoint(with: .spread)
-        return mayAwaitMore(index) && (isDirect || isOrdered(index))
+    /// Whether no other command touches a key ahead of a divided MSET that writes it.
+    private func mayStoreFirst(_ queued: borrowing HopBatch.Body) -> Bool {
+        var (earlier, keys) = (Set<LockKey>(), [LockKey]())
+        for request in queued.requests {
+            let call = queued.call(of: request, at: now, tuning)
+            keys.removeAll(keepingCapacity: true)
+            _ = listKeys(of: call, in: &keys)
+            if request.command != .mset || division(of: call, commands.profile(of: .mset)) != .byKey {
+                earlier.formUnion(keys)
+            } else if keys.contains(where: earlier.contains) {
+                return false
+            }
+        }
+        return true
     }
 
-    /// EXEC on these cores.
-    mutating func execDivided(_ index: ConnectionIndex, _ transaction: Transaction, on cores: [CoreID])
-        -> Progress
-    {
+    /// Appends the keys of a transaction's commands, in order, and then those that it watches.
+    func listKeys(of transaction: Transaction, in keys: inout [LockKey]) {
+        listKeys(of: transaction.commands.body, in: &keys)
+        for watch in transaction.watched.watches {
+            keys += watch.keys.lazy.map { LockKey(hash: $0.hash.rawValue) }
+        }
+    }
+
+    private func listKeys(of queued: borrowing HopBatch.Body, in keys: inout [LockKey]) {
+        for request in queued.requests {
+            _ = listKeys(of: queued.call(of: request, at: now, tuning), in: &keys)
+        }
+    }
+
+    /// When a divisible transaction may leave. It cannot be repeated like a gathering, so it counts as a write.
+    mutating func verdict(on transaction: Transaction, of index: ConnectionIndex) -> Dependencies.Verdict {
+        let flags = connections[index].flags
+        guard !connections[index].order.isEmpty else { return .now }
+        guard mayAwaitMore(index), !flags.contains(.awaitsWatch) || transaction.soleCore != nil else {
+            return .wait
+        }
+        guard flags.contains(.hasDependencies) else { return .now }
+        // A run that only follows steps stays behind them, so its keys need not be compared.
+        let number = connections[index].dependencies
+        if transaction.soleCore == nil, ordering.pairs.isEmpty, ordering.dependencies[number].hasOnlySteps,
+            tuning.ordersMultiShardCalls
+        {
+            return .behindSteps
+        }
+        var keys = ordering.borrowKeys()
+        defer { ordering.giveBack(&keys) }
+        listKeys(of: transaction, in: &keys)
+        let verdict = verdict(on: transaction.wantsAllKeys ? nil : keys, isWrite: true, of: index)
+        return verdict == .behindSteps && !tuning.ordersMultiShardCalls ? .wait : verdict
+    }
+
+    mutating func execDivided(
+        _ index: ConnectionIndex, _ transaction: Transaction, _ verdict: Dependencies.Verdict
+    ) {
         if connections[index].flags.contains(.tracking) {
             beginTrackedExec(index, &transaction.commands.body)
         }
         detachTransaction(index)
-        notePlace(index, cores.count == 1 ? cores[0] : id, isWrite: transaction.writes)
+        let sole = transaction.soleCore
+        notePlace(index, sole ?? id, isWrite: transaction.writes)
         connections[index].lastCommand = StatIndex(.exec)
         let account = replyAccount(index)?.forTransaction()
-        let isOrdered = connections[index].flags.contains(anyOf: .spread)
-        if cores.count == 1, cores[0] != id, !isOrdered, account == nil, transaction.fitsBatch,
-            !isPrimaryLink(index)
-        {
-            hop(index, transaction, to: cores[0])
-            return .goOn
-        }
-        if cores.count == 1, cores[0] == id, !isOrdered, !mustWait(transaction) {
+        if verdict == .now, sole == id, !mustWait(transaction) {
             executeHere(transaction, index, account)
             enforceLimits(index)
+        } else if verdict == .now, let sole, sole != id, account == nil, transaction.fitsBatch,
+            !isPrimaryLink(index)
+        {
+            hop(index, transaction, to: sole)
         } else {
-            let requestBytes = transaction.bytes
-            let parts = divide(transaction, among: cores)
-            for part in parts { part.charge(to: account) }
-            let ticket = awaitPlace(index, requestBytes: requestBytes)
-            let step = Step(
-                .divided(transaction), parts: parts, isWrite: transaction.mayWrite, origin: id, at: now,
-                answering: (connections[index].socket, ticket, connections[index].reply.version))
-            launch(step, isDirect: cores.count == 1 && !isOrdered)
-            if cores.count > 1 { connections[index].flags.insert(.ordering) }
+            joinRun(index, transaction, account, verdict)
         }
-        return .goOn
-    }
-
-    /// Each core's commands. A core that only has keys that are watched gets none.
-    private mutating func divide(_ transaction: Transaction, among cores: [CoreID]) -> [Part] {
-        guard cores.count > 1 else {
-            return [Part(core: cores[0], keyIndices: nil, commands: transaction.commands)]
-        }
-        let parts = cores.map { Part(core: $0, keyIndices: nil, commands: outbox.emptyBatch()) }
-        for (index, owner) in transaction.owners.enumerated() {
-            let request = transaction.commands.body.requests[index]
-            parts.first { $0.core == owner }?.commands?.body.append(request, of: transaction.commands.body)
-        }
-        // In a cluster the owner of the slot still reads the keys there.
-        if !cluster.isOn, transaction.commands.body.bytes.count >= ByteBuffer.mappedMin {
-            transaction.commands.body.bytes.removeAll(keepingCapacity: false)
-        }
-        return parts
     }
 
     // MARK: On the connection's core
@@ -85,7 +98,7 @@ extension CoreState {
     private func mustWait(_ transaction: Transaction) -> Bool {
         guard !ordering.locks.isIdle else { return false }
         var keys: [Locks.Key] = []
-        return !listLockKeys(of: transaction.commands, transaction, in: &keys)
+        return !listLockKeys(of: transaction.commands, transaction.watched, in: &keys)
             || ordering.locks.areLocked(keys)
     }
 
@@ -123,32 +136,7 @@ extension CoreState {
         outbox.recycle(transaction.commands)
     }
 
-    /// Its replies have been taken out.
-    mutating func recycle(_ transaction: Transaction, _ parts: [Part]) {
-        for part in parts { if let batch = part.commands { outbox.recycle(batch) } }
-        if parts.count > 1 { outbox.recycle(transaction.commands) }
-    }
-
     // MARK: On the cores that own the keys
-
-    /// Executes the commands that are here, one behind the other and all at one time.
-    mutating func executeCommands(_ part: Part, at time: UnixMillis) {
-        guard let batch = part.commands else { return }
-        executeAsOne(at: time) { $0.serveAll(&batch.body, of: batch.origin) }
-    }
-
-    @inline(__always)
-    private mutating func executeAsOne(at time: UnixMillis, _ commands: (inout CoreState) -> Void) {
-        let realTime = stopTime(at: time)
-        let isWholeBlock = effects.isOn && !journaling.isCollecting
-        if isWholeBlock {
-            effects.noteRemovals(of: &shard, at: now)
-            effects.beginTransaction()
-        }
-        commands(&self)
-        if isWholeBlock { effects.endTransaction() }
-        letTimePass(from: realTime)
-    }
 
     /// An EXEC among the requests of another core. If a key is locked, it waits with its commands in a batch of their own.
     mutating func serveExec(
@@ -185,8 +173,10 @@ extension CoreState {
     }
 
     /// Lists the keys of the commands that are here, and those watched. False if one of the commands concerns all there are.
-    func listLockKeys(of batch: HopBatch, _ transaction: Transaction, in list: inout [Locks.Key]) -> Bool {
-        listLockKeys(of: batch.body.requests.indices, in: batch.body, transaction.watched, to: &list)
+    func listLockKeys(of batch: HopBatch, _ watched: WatchList, in list: inout [Locks.Key]) -> Bool {
+        list += batch.body.lockKeys
+        let unlisted = batch.body.lockKeys.isEmpty ? batch.body.requests.indices : 0..<0
+        return listLockKeys(of: unlisted, in: batch.body, watched, to: &list)
     }
 
     private func listLockKeys(
@@ -201,8 +191,7 @@ extension CoreState {
                 list.append(.init(hash: request.hash.rawValue))
                 continue
             }
-            guard let some = lockKeys(of: body.call(of: request, at: now, tuning)) else { return false }
-            list += some
+            guard listKeys(of: body.call(of: request, at: now, tuning), in: &list) else { return false }
         }
         return true
     }

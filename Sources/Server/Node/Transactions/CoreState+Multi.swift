@@ -89,7 +89,7 @@ extension CoreState {
             return .stopAfter
         }
         transaction.queue(
-            call, profile, owner: executor(of: call, profile), from: connections[index].socket,
+            call, profile, division(of: call, profile).orWhole(on: id), from: connections[index].socket,
             version: connections[index].reply.version)
         let flags = flags(of: call.command, profile, call.arguments) ?? []
         transaction.flags = transaction.flags.including(flags)

@@ -1,4 +1,5 @@
 import Commands
+import Hooks
 
 extension CommandProfile {
     /// Over several shards it runs as a step, not as a gathering.
@@ -10,4 +11,9 @@ extension CommandProfile {
     var isShardByShard: Bool {
         route == .everyShard(.cursor) || route == .everyShard(.draw)
     }
+}
+
+extension Division {
+    /// A malformed command gets its error on this core.
+    func orWhole(on core: CoreID) -> Division { self == .malformed ? .whole(core: core.index) : self }
 }

@@ -55,6 +55,8 @@ final class HopBatch: @unchecked Sendable {
         var attachments: [Attachment] = []
         /// In place of their replies: what blocking requests wait for, by request.
         var waits: [(request: Int, wait: Wait)] = []
+        /// Of a run's shares: their keys, if the origin has hashed them.
+        var lockKeys: [LockKey] = []
         /// Its one request lies in a connection's buffer, which becomes `bytes` before the batch is posted.
         var isAdopting = false
 
@@ -96,7 +98,7 @@ extension HopBatch.Body {
         attach(.exec(count: queued.count, watched: watched))
         for index in queued {
             var request = other.requests[index]
-            request.isQueued = true
+            request.isServedApart = true
             append(request, of: other)
         }
     }
@@ -199,6 +201,7 @@ extension HopBatch.Body {
         loans.reset()
         isAdopting = false
         if !attachments.isEmpty { attachments.removeAll(keepingCapacity: true) }
+        if !lockKeys.isEmpty { lockKeys.removeAll(keepingCapacity: lockKeys.capacity <= 1 << 12) }
         if !waits.isEmpty { waits.removeAll(keepingCapacity: true) }
         if !charges.isEmpty { charges.removeAll(keepingCapacity: charges.capacity <= 1 << 12) }
         bytes.removeAll(keepingCapacity: bytes.capacity <= 1 << 18)
@@ -218,6 +221,9 @@ extension HopBatch.Body {
         charges.append(contentsOf: repeatElement(nil, count: requests.count - count - charges.count))
         charges.append(contentsOf: repeatElement(next, count: count))
     }
+
+    /// The replies are about to be counted by their connections.
+    func releaseCharges() { for charge in charges { charge?.release() } }
 
     /// What the reply to request `index` counts against.
     @inline(__always)

@@ -22,8 +22,8 @@ struct HopRequest: Sendable {
     var usesOtherPort = false
     /// Set by the owner on a part of a read that may show half of a multi-shard write. It has no reply.
     var isTorn = false
-    /// A command of the transaction whose EXEC stands before it. Its reply is a part of that one's.
-    var isQueued = false
+    /// It does not run in its place, where its reply is empty: a command of the EXEC before it, or pairs that a run stores first.
+    var isServedApart = false
     /// A tracked read: the owner enters its keys into the tracking table.
     var isTracked = false
     /// Of EXEC, WATCH and scripts: its place among the batch's `attachments`.
@@ -65,6 +65,8 @@ enum Asker: Sendable {
     case scanning(SocketID, ticket: UInt32, shard: UInt16, goesOn: Bool, isInSlowLog: Bool)
     /// The same for RANDOMKEY, which asks shard after shard for a key until one has one; so many have none.
     case drawing(SocketID, ticket: UInt32, next: UInt16, empty: UInt16, isInSlowLog: Bool)
+    /// A shard's share of a command of a `Run`, by its place among the divided ones. The shard sets `slowCycles` for the slow log.
+    case share(SocketID, slowCycles: UInt64, command: Int32, isFirst: Bool)
     /// The repeat of a read that waits under `stampede-prefix`.
     case waitingRead(SocketID, number: UInt32)
     /// An empty place for a WATCH, which has no reply of its own.
@@ -81,6 +83,7 @@ extension Asker {
         case .gathering(_, _, _, let part): part == 0
         case .scanning(_, _, _, let goesOn, _): !goesOn
         case .drawing(_, _, _, let empty, _): empty == 0
+        case .share(_, _, _, let isFirst): isFirst
         case .waitingRead: false
         default: true
         }

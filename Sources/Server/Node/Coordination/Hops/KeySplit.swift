@@ -8,7 +8,7 @@ struct KeySplit {
 
     /// One per part, in the order of their first keys.
     private(set) var cores: [CoreID] = []
-    /// For each key, in order: its part. Empty if the command is for whole shards.
+    /// For each key, in order: its part. Empty if the command is not divided.
     private(set) var partOfKey: [UInt16] = []
     /// The keys' positions among the arguments, part after part, and where each part's end.
     private var indices: [Int] = []
@@ -27,6 +27,12 @@ struct KeySplit {
     mutating func assignShards(coreCount: Int) {
         reset(keyCount: 0)
         for core in 0..<coreCount { cores.append(CoreID(core)) }
+    }
+
+    /// One core gets the command as it is.
+    mutating func assignWhole(to core: CoreID) {
+        reset(keyCount: 0)
+        cores.append(core)
     }
 
     /// The command has these keys.

@@ -165,6 +165,16 @@ struct LockTable<Call, Request> {
         }
     }
 
+    /// All calls that have a place, whether they hold their keys or not, and all requests that wait.
+    var visitors: [Grant] {
+        var all = entries.compactMap(\.who)
+        for line in lines {
+            for case .request(let request) in line.waiters[line.passed...] { all.append(.request(request)) }
+        }
+        for case .request(let request, _) in gate { all.append(.request(request)) }
+        return all
+    }
+
     /// The call that holds the whole shard keeps only these keys. Returns what may run now, in order.
     mutating func narrow(_ place: Place, to keys: [Key]) -> [Grant] {
         precondition(

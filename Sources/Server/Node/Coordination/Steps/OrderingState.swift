@@ -21,10 +21,11 @@ struct OrderingState: ~Copyable {
     /// The step of a DEBUG RELOAD, which keeps all shards until the file is loaded. On the first core.
     var reloadStep: Step?
 
-    /// The writes that have been dispatched and not launched yet.
-    var writes = OpenSplitBatch()
-    /// The same for commands whose data flows between keys. At most one of the two is open.
+    /// The commands that have been dispatched and not launched yet. No connection has commands in both that share a key.
+    var run = OpenRun()
     var pairs = OpenPairBatch()
+    /// By `Connection.dependencies`.
+    var dependencies = DependencyTable()
 
     /// The latest small steps that this core began, in a ring. It keeps them until the other cores have let go, so that it is the
     /// one to free them: the allocator is much faster when a thread frees its own memory.
@@ -61,7 +62,7 @@ struct OrderingState: ~Copyable {
         nextRecent = (nextRecent + 1) % Self.recentMax
     }
 
-    /// An empty list.
+    /// An empty list of keys.
     mutating func borrowKeys() -> [Locks.Key] {
         var list: [Locks.Key] = []
         swap(&list, &keys)

@@ -33,6 +33,8 @@ struct OpenPairBatch: ~Copyable {
     private static var pooledMax: (any: Int, small: Int) { (4, 256) }
 
     private(set) var isEmpty = true
+    /// Its commands come from a primary.
+    private(set) var isReplayed = false
     private var next = PairWork()
     private var pool: [PairWork] = []
 
@@ -43,7 +45,9 @@ struct OpenPairBatch: ~Copyable {
         _ call: borrowing Call, version: RESPVersion, on shard: borrowing Shard, coreCount: Int,
         stripeWidth: Int?
     ) -> Bool {
-        next.batch.append(call, version: version, on: shard) {
+        guard isEmpty || isReplayed == call.flags.contains(.replays) else { return false }
+        isReplayed = call.flags.contains(.replays)
+        return next.batch.append(call, version: version, on: shard) {
             Slot.of(key: $0).owner(amongCores: coreCount, stripeWidth: stripeWidth)
         }
     }

@@ -10,6 +10,8 @@ final class Part: @unchecked Sendable {
         case waiting
         case holding
         case released
+        /// It has given up waiting behind a long script. Its place stays in the queues, and passes when its turn comes.
+        case refused
     }
 
     let core: CoreID
@@ -18,14 +20,14 @@ final class Part: @unchecked Sendable {
     /// Where the step stands among those that want its keys. Only this part's core touches these two.
     var place: Locks.Place?
     var state = State.waiting
-    /// Those commands of a transaction that are executed here, and their replies.
-    let commands: HopBatch?
+    /// This shard's shares of a run or of a replica's round, and their replies. The origin takes them back when it replies.
+    var commands: HopBatch?
     /// When it got its keys, by its own clock.
     var looked = UnixMillis(rawValue: 0)
     /// `looked` is in `OrderingState.heldSince`.
     var stopsExpiry = false
-    /// Of a DEL: the deadlines of the keys that it has removed, each with the member of the batch that named it.
-    private(set) var deadlines: [(member: Int, time: UnixMillis)] = []
+    /// Of a DEL: the deadlines of the keys that it has removed, each with the divided command of the run that named it.
+    private(set) var deadlines: [(command: Int, time: UnixMillis)] = []
     private(set) var earliestDeadline = UnixMillis(rawValue: .max)
     /// What a planned command has read, by the index of a key.
     var images: [(index: Int, image: KeyImage)] = []
@@ -33,8 +35,11 @@ final class Part: @unchecked Sendable {
     var writes: [KeyWrite] = []
     /// This shard's reply.
     var reply: [UInt8] = []
-    /// Of a batch that is not reversible: one for each member.
-    var results: [SplitBatch.Result] = []
+    /// The error that it was refused with, or the first one of a replica's round.
+    var error: String?
+    /// Of a run: the MSETs that it had no room for, and the DELs that have changed the shard, among the divided commands.
+    var lacksRoomFor: [Int32] = []
+    var changedBy: [Int] = []
     /// What it counts against.
     private(set) var charge: ReplyCharge?
     /// Processor cycles that this core spent on it.
@@ -43,6 +48,8 @@ final class Part: @unchecked Sendable {
     var stores: Int?
     /// Of an MSET: what its keys held before, until that is settled.
     var replaced: [Replaced] = []
+    /// Its shares of the MSETs, for their keyspace events. Empty if there are no such events.
+    var announced: [(request: RequestCopy, database: DatabaseIndex)] = []
     /// Bytes that came here from another shard, which removes them in the next round.
     var bytesMoved = 0
     /// Who receives this core's writes, as of the moment when it got its keys; empty if they go into no block.
@@ -60,20 +67,15 @@ final class Part: @unchecked Sendable {
         self.commands = commands
     }
 
-    func takeDeadlines(_ noted: inout [UnixMillis]?, of member: Int) {
+    func takeDeadlines(_ noted: inout [UnixMillis]?, of command: Int) {
         guard noted?.isEmpty == false else { return }
         for time in noted ?? [] {
-            deadlines.append((member, time))
+            deadlines.append((command, time))
             earliestDeadline = min(earliestDeadline, time)
         }
         noted?.removeAll(keepingCapacity: true)
     }
 
     /// The part's replies count against an account.
-    func charge(to account: OutputAccount?) {
-        guard let account else { return }
-        guard let commands else { return charge = ReplyCharge(account) }
-        let count = commands.body.requests.count
-        commands.body.charge(last: count, to: account)
-    }
+    func charge(to account: OutputAccount?) { charge = account.map { ReplyCharge($0) } }
 }

@@ -17,10 +17,14 @@ enum Outcome: Comparable, CaseIterable {
     case done
     /// The part has to be read at the step's time, which it did not know.
     case needsTime
+    /// One MSET of a run has found no memory. All parts store again without it.
+    case needsRetry
     /// A write has found no memory.
     case noRoom
     /// A watched key has changed, or the keys have moved to another node.
     case aborted
+    /// The part has waited behind a script that is overdue.
+    case busy
     /// Nobody wants the keys any more.
     case unwanted
 }
@@ -31,7 +35,7 @@ enum Dependence: CaseIterable {
     case alone
     /// Each part is done when it has its keys, and keeps them until all are: DEL, MSET, a read.
     case independent
-    /// The parts write when all have their keys: FLUSHALL, a divided transaction, a task.
+    /// The parts write when all have their keys: FLUSHALL, a mixed run, a task.
     case together
     /// The origin decides what to write from what the parts have read: RENAME, SINTERSTORE.
     case planned
@@ -98,7 +102,8 @@ enum Stage: Equatable {
                 case (.apply, _, _), (.undo, _, _), (_, _, .alone): (.over(outcome), .reply)
                 case (_, .unwanted, _): (.over(outcome), .release)
                 case (_, _, .held): (.holding(outcome), .hold)
-                case (_, .noRoom, _): run(.undo, outcome)
+                case (_, .noRoom, _), (_, .busy, _): run(.undo, outcome)
+                case (_, .needsRetry, _): run(.store)
                 case (_, .needsTime, _): run(.read)
                 case (_, .aborted, _), (_, _, .independent): (.over(outcome), .replyAndRelease)
                 case (.store, _, _), (_, _, .together): run(.apply)

@@ -3,6 +3,7 @@ import Hooks
 import Journal
 import Keyspace
 import Reactor
+import Synchronization
 import Wire
 
 /// What the cores of a step say to each other.
@@ -44,6 +45,8 @@ final class Step: @unchecked Sendable {
     let dependence: Dependence
     /// It changes something, which reads without locks must notice.
     let isWrite: Bool
+    /// While it waits behind an overdue script, its clients get BUSY.
+    let isRefusable: Bool
     let origin: CoreID
     let client: Client
     private(set) var stage: Stage
@@ -56,6 +59,8 @@ final class Step: @unchecked Sendable {
     var audience = Journal.Audience()
     /// The step that holds the keys already, and whose block takes the effects. Set before the first round.
     var parent: Step?
+    /// Set by the first part that does what cannot be taken back, or that refuses.
+    private let fate = Atomic<UInt8>(0)
     /// The cores of the first parts, and the parts of the other cores: a core finds its own without touching another's.
     private let firstCores: SIMD16<UInt16>
     private let laterParts: [CoreID: Int]?
@@ -69,6 +74,7 @@ final class Step: @unchecked Sendable {
         (self.work, self.request, self.flags, self.parts) = (work, request, flags, parts)
         (self.isWrite, self.origin, self.now, self.client) = (isWrite, origin, now, client)
         dependence = work.dependence(partCount: parts.count)
+        isRefusable = !flags.contains(.replays) && work.isRefusable
         // The sides of a pair start by themselves, and only the last one answers.
         stage =
             if case .pairs = work { .running(.apply, awaited: 1, .done) } else {
@@ -98,15 +104,20 @@ final class Step: @unchecked Sendable {
         return next
     }
 
-    /// The commands that the origin has to record, when all parts are done.
-    var verbatimRecords: [RequestCopy] {
-        guard case .split(_, let batch) = work, stage.outcome == .done else { return [] }
-        let isWhole = parts.contains(where: \.needsVerbatimRecord)
-        guard let batch else { return isWhole ? [request] : [] }
-        return batch.members.indices.filter { index in
-            isWhole || parts.contains { $0.results[index].needsRecord }
-        }.map(batch.request)
+    enum Fate: UInt8 {
+        case runs = 1
+        case isRefused
     }
+
+    /// On any of its cores: settles what becomes of the step, unless a part has done so before. Returns what that one has settled.
+    func settle(_ wanted: Fate) -> Fate? {
+        Fate(
+            rawValue: fate.compareExchange(expected: 0, desired: wanted.rawValue, ordering: .relaxed).original
+        )
+    }
+
+    /// The error of a step whose outcome is `busy`.
+    var busyError: String? { stage.outcome == .busy ? parts.lazy.compactMap(\.error).first : nil }
 
     func part(of core: CoreID) -> Part {
         for index in 0..<firstCores.scalarCount where firstCores[index] == core.rawValue {

@@ -1,18 +1,21 @@
 import Commands
 import Hooks
 import Keyspace
+import ReplicationProtocol
 import Scripting
 
 /// What a step does with its keys.
 enum Work {
-    /// Each shard runs the command on its own keys: MSET, DEL, FLUSHALL, a read that needs locks. The command may stand for several.
-    case split(StepCommand, SplitBatch?)
+    /// Each shard runs the command on its own keys: MSET, DEL, FLUSHALL, a read that needs locks.
+    case split(StepCommand)
     /// Data flows between the keys, by way of the origin: SINTERSTORE, SORT.
     case planned(StepCommand, Planning)
     /// Such commands with keys on two shards, which travel from one to the other: LMOVE, RENAME.
     case pairs(PairWork)
-    /// Each shard runs those commands of a transaction that are its own (`Part.commands`).
-    case divided(Transaction)
+    /// Each shard runs its shares of several commands and transactions (`Part.commands`).
+    case run(Run)
+    /// A replica's form of a run: each shard takes its shares out of the primary's frames.
+    case round(ApplyRound)
     /// The origin runs a transaction or scripts while the keys are held.
     case hold(Hold)
     /// Closures of Node: a snapshot point, MIGRATE. With `keepsKeys` the step goes on until the origin lets go.
@@ -23,14 +26,14 @@ enum Work {
 
     var command: StepCommand? {
         switch self {
-        case .split(let command, _), .planned(let command, _): command
+        case .split(let command), .planned(let command, _): command
         default: nil
         }
     }
 
     var transaction: Transaction? {
         switch self {
-        case .divided(let transaction): transaction
+        case .run(let run): run.transaction
         case .hold(let hold): hold.transaction
         default: nil
         }
@@ -39,14 +42,36 @@ enum Work {
     func dependence(partCount: Int) -> Dependence {
         let independent = partCount == 1 ? Dependence.alone : .independent
         switch self {
-        case .split(let command, _): if case .eachKey = command.route { return independent }
-        // Several shards must agree on a time first, except for a primary's commands, which see no key expire.
-        case .divided(let transaction): if partCount == 1 || transaction.isReplayed { return independent }
+        case .split(let command): if case .eachKey = command.route { return independent }
+        case .run(let run):
+            if partCount == 1, run.contents.divided.isEmpty { return .alone }
+            if run.contents.kind != .mixed || run.contents.isReplayed { return .independent }
+        case .round: return independent
         case .planned: return .planned
         case .hold, .task(_, keepsKeys: true): return .held
         case .pairs, .task: break
         }
         return .together
+    }
+
+    /// A client has asked for it, who can be given BUSY instead.
+    var isRefusable: Bool {
+        switch self {
+        case .split, .pairs, .run: true
+        case .planned(_, let planning): planning.retried == nil
+        case .hold(let hold):
+            hold.transaction.map { !$0.isReplayed && !$0.changesNode } ?? (hold.script != nil)
+        case .round, .task: false
+        }
+    }
+
+    /// Its parts remove keys as soon as they have them, which cannot be taken back.
+    var deletesAtOnce: Bool {
+        switch self {
+        case .split(let command): command.id == .del || command.id == .unlink
+        case .run(let run): run.contents.kind == .deletes
+        default: false
+        }
     }
 }
 

@@ -9,18 +9,20 @@ import Wire
 /// What a client has queued since MULTI, and the keys it watches. Lives on the connection's core; once EXEC has been said
 /// the other cores read what is watched, and nobody changes that while they do.
 ///
-/// Where each command needs one shard only, every shard gets those that are its own in one message, and executes them at once
+/// Where each command has one owner or divides by key, every shard gets its shares in one message, and executes them at once
 /// (`execDivided`). Otherwise a step holds all keys of the commands and those that are watched (`Hold`), and the connection executes the
 /// commands like any others, except that they pass their own locks.
 final class Transaction: @unchecked Sendable {
     /// The commands, as they came.
     let commands: HopBatch
-    /// For each of them the core that can execute it by itself. Fewer than there are commands if one needs more than that.
-    private(set) var owners: [CoreID] = []
+    /// How they divide, taken together: `whole` if one core runs them all. Nil while there is none.
+    private(set) var division: Division?
+    /// One of them is an MSET that divides, and that a run would store first.
+    private(set) var storesFirst = false
     /// One was refused: EXEC runs none.
     var hasErrors = false
     var routing = TransactionRouting()
-    /// The error that EXEC gives because its keys are not on this node. Written by the core of their slot.
+    /// The error that EXEC gives because a script keeps its keys, or because they are not on this node, as the core of their slot finds.
     var redirect: String?
     /// One of them may change something.
     private(set) var writes = false
@@ -61,10 +63,7 @@ final class Transaction: @unchecked Sendable {
     var count: Int { commands.body.requests.count }
 
     /// Memory that it takes, about.
-    var bytes: Int {
-        commands.body.capacity + owners.capacity * MemoryLayout<CoreID>.stride
-            + watched.bytes
-    }
+    var bytes: Int { commands.body.capacity + watched.bytes }
 
     /// The part of it that is in use.
     var usedBytes: Int {
@@ -72,8 +71,13 @@ final class Transaction: @unchecked Sendable {
             * MemoryLayout<HopRequest>.stride + watched.bytes
     }
 
-    /// Whether each command can be executed by one core.
-    var isDivisible: Bool { owners.count == count && count > 0 }
+    /// The core that has all its keys, those that are watched included.
+    var soleCore: CoreID? {
+        guard case .whole(let core) = division, watched.watches.allSatisfy({ $0.core.index == core }) else {
+            return nil
+        }
+        return CoreID(core)
+    }
 
     /// Whether it is worth copying into a batch of requests, and needs nothing of this object where it is executed.
     var fitsBatch: Bool {
@@ -81,12 +85,11 @@ final class Transaction: @unchecked Sendable {
     }
 
     /// Its commands come from a primary.
-    var isReplayed: Bool { commands.body.requests[0].flags.contains(.replays) }
+    var isReplayed: Bool { commands.body.requests.first?.flags.contains(.replays) == true }
 
     /// Adds a command.
-    /// - Parameter owner: the core that can execute it by itself; nil if there is none.
     func queue(
-        _ call: borrowing Call, _ profile: CommandProfile, owner: CoreID?, from client: SocketID,
+        _ call: borrowing Call, _ profile: CommandProfile, _ division: Division, from client: SocketID,
         version: RESPVersion
     ) {
         if profile.flags.contains(.write) { writes = true }
@@ -109,33 +112,16 @@ final class Transaction: @unchecked Sendable {
         {
             changesNode = true
         }
-        if let owner, owners.count == count {
-            if owners.isEmpty { owners.reserveCapacity(8) }
-            owners.append(owner)
-        }
+        if division == .byKey, call.command == .mset, !call.flags.contains(.replays) { storesFirst = true }
+        let before = self.division ?? division
+        self.division =
+            before == division
+            ? division : before == .indivisible || division == .indivisible ? .indivisible : .byKey
         commands.body.append(call, from: .connection(client, ticket: 0), version: version)
     }
 
     /// What EXEC answers when nothing was executed.
     func writeAbort(to reply: inout ReplyWriter) {
         if let redirect { reply.error(redirect) } else { reply.nullArray() }
-    }
-
-    /// What EXEC answers when its commands were executed by the cores of `parts`.
-    func write(_ parts: [Part], isAborted: Bool, to reply: inout ReplyWriter) {
-        guard !isAborted else { return writeAbort(to: &reply) }
-        reply.array(count)
-        if parts.count == 1 {
-            parts[0].commands?.body.writeReplies(to: &reply)
-            return
-        }
-        // In the order of the commands.
-        var next = Array(repeating: 0, count: parts.count)
-        for owner in owners {
-            guard let index = parts.firstIndex(where: { $0.core == owner }), let mine = parts[index].commands
-            else { preconditionFailure("a command of a transaction belongs to no part of it") }
-            mine.body.writeReply(next[index], to: &reply)
-            next[index] += 1
-        }
     }
 }

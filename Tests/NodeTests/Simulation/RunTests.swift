@@ -3,8 +3,8 @@ import Testing
 
 @testable import Node
 
-/// MSETs and DELs that several clients send in one turn share a step, and each client sees only its own.
-@Suite struct SplitBatchTests {
+/// Commands and transactions that several clients send in one turn share a step, and each client sees only its own.
+@Suite struct RunTests {
     private let harness: NodeHarness
     private let clients: [SimulatedPeer]
 
@@ -40,6 +40,36 @@ import Testing
         _ = harness.ask(clients[0], ["MSET"] + keys(0).flatMap { [$0, "v"] })
         #expect(
             askAtOnce { _ in ["DEL"] + keys(0) }.replies.sorted() == [":0\r\n", ":0\r\n", ":0\r\n", ":2\r\n"])
+    }
+
+    @Test func transactionsShareAStepWithCommands() {
+        let before = harness.sum { $0.statistics.counters.messagesSent }
+        for (number, client) in clients.enumerated() {
+            let (own, next) = (keys(number), keys(number + 4))
+            let requests = [
+                ["MULTI"], ["MSET", own[0], "1", own[1], "2"], ["INCR", own[1]], ["MGET"] + own, ["EXEC"],
+                ["UNLINK", own[0], next[1]], ["GET", own[0]],
+            ]
+            client.send(requests.flatMap(RequestText.bytes))
+        }
+        harness.wait(millis: 10)
+        let replies = ["+OK", "+QUEUED", "+QUEUED", "+QUEUED", "*3", "+OK", ":3", "*2", "$1", "1", "$1", "3", ":1", "_"]
+        #expect(clients.allSatisfy { $0.lines == replies })
+        #expect(harness.sum { $0.statistics.counters.messagesSent } - before == 4)
+        #expect(harness.leftOvers == [] && harness.node.multiWrites.areDone)
+    }
+
+    /// As in Redis, the element is gone before the next transaction looks.
+    @Test func aBlockedClientIsServedBetweenTwoTransactions() {
+        let (queue, other) = (keys(0)[1], keys(0)[0])
+        #expect(harness.ask(clients[1], ["BLPOP", queue, "0"]) == "")
+        let requests = [
+            ["MULTI"], ["SET", other, "v"], ["RPUSH", queue, "job"], ["EXEC"],
+            ["MULTI"], ["SET", other, "v"], ["LLEN", queue], ["EXEC"],
+        ]
+        clients[0].send(requests.flatMap(RequestText.bytes))
+        harness.settle()
+        #expect(clients[0].lines.last == ":0" && clients[1].lines.last == "job")
     }
 
     @Test(arguments: 0..<4)

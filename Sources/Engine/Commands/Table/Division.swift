@@ -1,0 +1,43 @@
+import Wire
+
+/// How a command divides among the cores that own its keys. Pipelines, transactions and replicas all go by this.
+package enum Division: Equatable {
+    /// One core has all that it needs.
+    case whole(core: Int)
+    /// Each owner runs it on its own keys: MSET, DEL, UNLINK, MGET, EXISTS or TOUCH.
+    case byKey
+    /// It reads on one core and writes on another, or needs more than its keys.
+    case indivisible
+    /// Its keys cannot be told, as of an MSET with a key and no value. Any core gives the error.
+    case malformed
+
+    package init(
+        _ command: CommandID, _ arguments: borrowing Arguments, _ profile: CommandProfile, coreCount: Int,
+        stripeWidth: Int?
+    ) {
+        switch profile.route {
+        case .connection: self = .indivisible
+        case .everyShard: self = coreCount == 1 ? .whole(core: 0) : .indivisible
+        case .firstKey, .eachKey, .multiKey:
+            let keys = command.keyIndices(in: arguments)
+            if keys.isEmpty || !profile.pairsUp(argumentCount: arguments.count) {
+                self = .malformed
+            } else if coreCount == 1 {
+                self = .whole(core: 0)
+            } else if command.readsUndeclaredKeys(arguments) {
+                self = .indivisible
+            } else {
+                let core = Slot.of(key: arguments[keys[0]]).owner(
+                    amongCores: coreCount, stripeWidth: stripeWidth)
+                self = .whole(core: core)
+                for key in keys.dropFirst()
+                where Slot.of(key: arguments[key]).owner(amongCores: coreCount, stripeWidth: stripeWidth)
+                    != core
+                {
+                    self = profile.route == .multiKey ? .indivisible : .byKey
+                    break
+                }
+            }
+        }
+    }
+}
