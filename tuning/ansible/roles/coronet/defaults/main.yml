@@ -1,0 +1,20 @@
+---
+# README.md beside the playbooks describes these. Relative paths start at the inventory's directory.
+coronet_zone: ""
+# Not plain ansible_host, which is the control machine's in a delegated task.
+coronet_address: "{{ hostvars[inventory_hostname].ansible_host | default(inventory_hostname) }}"
+coronet_package: coronet.deb
+coronet_secrets: secrets
+coronet_replicas: 1
+coronet_maxmemory: 48gb
+coronet_settings: {}
+coronet_users:
+  app: "~* &* +@all -@dangerous +info"
+  proxy: "+info +cluster|info +cluster|nodes"
+coronet_tune: true
+coronet_allow_link_reset: false
+coronet_tune_options: []
+coronet_layout_options: []
+coronet_timeout_seconds: 1800
+coronet_rebalance_rate: 100
+coronet_overwrite_config: false

@@ -1,0 +1,100 @@
+"""Makes what is missing in the secrets directory: the CA, certificates, passwords, and the files that the nodes read these from.
+
+Runs on the control machine. Standard input is a JSON object with `directory`, `addresses`, `users` (name: rules) and `dry_run`.
+Prints a JSON object with the names of the files `written`, and the `digests` of the files for the nodes. It prints no secret.
+"""
+
+import hashlib
+import json
+import os
+import secrets
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+#: `coronet cluster check --strict` fails 30 days before a certificate ends.
+RENEWAL_DAYS = 60
+NEW_KEY = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
+
+
+class Secrets:
+    def __init__(self, directory: Path, is_dry_run: bool) -> None:
+        self.directory, self.is_dry_run = directory, is_dry_run
+        self.written: dict[str, str] = {}
+
+    def read(self, name: str) -> str:
+        """Empty if there is no such file."""
+        path = self.directory / name
+        return self.written.get(name) or (path.read_text() if path.exists() else "")
+
+    def write(self, name: str, text: str) -> None:
+        if text == self.read(name):
+            return
+        self.written[name] = text
+        if not self.is_dry_run:
+            self.directory.mkdir(parents=True, exist_ok=True)
+            draft = self.directory / f"{name}.new"
+            draft.write_text(text)
+            draft.replace(self.directory / name)
+
+    def passwords(self, user: str) -> list[str]:
+        """One a line. The first is for logging in, and the nodes accept all."""
+        if not self.read(f"{user}.password").strip():
+            self.write(f"{user}.password", secrets.token_hex(32) + "\n")
+        return [line for line in self.read(f"{user}.password").splitlines() if line]
+
+    def make_certificate(self, name: str, *options: str) -> None:
+        if self.is_dry_run:
+            self.written |= dict.fromkeys([f"{name}.key", f"{name}.crt"], "not made in a dry run")
+            return
+        with tempfile.TemporaryDirectory() as folder:
+            key, certificate = Path(folder, "key"), Path(folder, "crt")
+            command = ["openssl", "req", "-x509", *NEW_KEY, *options, "-keyout", str(key), "-out", str(certificate)]
+            result = subprocess.run(command, capture_output=True, text=True)
+            if result.returncode != 0:
+                sys.exit(f"cannot make {name}.crt in {self.directory}: {result.stderr}")
+            self.write(f"{name}.key", key.read_text())
+            self.write(f"{name}.crt", certificate.read_text())
+
+    def needs_certificate(self, address: str) -> bool:
+        certificate = self.read(f"{address}.crt")
+        if not certificate or not self.read(f"{address}.key") or "ca.crt" in self.written:
+            return True
+        command = ["openssl", "x509", "-noout", "-checkend", str(RENEWAL_DAYS * 86400)]
+        result = subprocess.run(command, input=certificate, capture_output=True, text=True)
+        if result.stderr:
+            sys.exit(f"cannot read {address}.crt in {self.directory}: {result.stderr}")
+        # Without the CA's key, renewal is the operator's task.
+        return result.returncode != 0 and bool(self.read("ca.key"))
+
+
+def digest(text: str) -> str:
+    return hashlib.sha256(text.encode()).hexdigest()
+
+
+def quoted(text: str) -> str:
+    return '"' + text.replace("\\", "\\\\").replace('"', '\\"') + '"'
+
+
+def main() -> None:
+    os.umask(0o077)
+    request = json.load(sys.stdin)
+    store = Secrets(Path(request["directory"]), request["dry_run"])
+    if not store.read("ca.crt"):
+        store.make_certificate("ca", "-days", "3650", "-subj", "/CN=coronet-ca", "-addext", "keyUsage=keyCertSign")
+    for address in filter(store.needs_certificate, request["addresses"]):
+        store.make_certificate(
+            address, "-days", "365", "-subj", f"/CN={address}", "-CA", f"{store.directory}/ca.crt", "-CAkey", f"{store.directory}/ca.key",
+            "-addext", "basicConstraints=CA:FALSE", "-addext", f"subjectAltName=IP:{address}")
+    lines = ["user default off"]
+    for user, rules in sorted(request["users"].items()):
+        lines.append(" ".join(["user", user, "on", *(f"#{digest(password)}" for password in store.passwords(user)), rules]))
+    store.write("users.acl", "\n".join(lines) + "\n")
+    store.write("replication.conf", f"masteruser replication\nmasterauth {quoted(store.passwords('replication')[0])}\n")
+    names = ["ca.crt", "users.acl", "replication.conf", *(f"{host}.{kind}" for host in request["addresses"] for kind in ("crt", "key"))]
+    json.dump({"written": sorted(store.written), "digests": {name: digest(store.read(name)) for name in names}}, sys.stdout)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,92 @@
+---
+- name: Check the inventory
+  ansible.builtin.assert:
+    that:
+      - coronet_zone | string is match('^[A-Za-z0-9_.-]+$')
+      - coronet_address is match('^[0-9]+([.][0-9]+){3}$')
+      - coronet_users | select('in', ['default', 'admin', 'replication']) | list == []
+      - coronet_users | reject('match', '^[A-Za-z0-9_.-]+$') | list == []
+    fail_msg: >-
+      Each host needs a coronet_zone, and an IPv4 address as its name, ansible_host or coronet_address.
+      Zones and users have names of letters, digits, '_', '.' and '-'. The users default, admin and replication are the playbook's own.
+    quiet: true
+
+- name: Read the package and the control machine's tools
+  ansible.builtin.command:
+    argv: [sh, -ec, 'sha256sum <"$0" && coronet --version && redis-cli --version && openssl version', "{{ coronet_package_path }}"]
+  register: coronet_control
+  changed_when: false
+  check_mode: false
+  delegate_to: localhost
+  become: false
+
+- name: Survey the host
+  ansible.builtin.command:
+    cmd: python3 -
+    stdin: "{{ lookup('ansible.builtin.file', 'survey.py') }}"
+  register: coronet_survey
+  changed_when: false
+  check_mode: false
+
+- name: Note the host's state
+  ansible.builtin.set_fact:
+    coronet_host: "{{ coronet_state | combine(coronet_identity) }}"
+    coronet_new_package: "{{ coronet_state.package_digest != coronet_control.stdout.split()[0] }}"
+  vars:
+    coronet_state: "{{ coronet_survey.stdout | from_json }}"
+    coronet_identity:
+      name: "{{ inventory_hostname }}"
+      address: "{{ coronet_address }}"
+      node: "{{ coronet_address }}:6379"
+      zone: "{{ coronet_zone }}"
+      # By the control machine's clock, and rounded up.
+      started: "{{ now().timestamp() | int - coronet_state.uptime_seconds + 1 }}"
+
+- name: Refuse to overwrite somebody else's configuration
+  ansible.builtin.assert:
+    that: not coronet_host.foreign_config or coronet_overwrite_config | bool
+    fail_msg: >-
+      /etc/coronet/coronet.conf has been edited, and not by this playbook.
+      Move its settings to coronet_settings, and set coronet_overwrite_config to true.
+    quiet: true
+
+- name: Refuse to replace a cluster's CA and passwords
+  ansible.builtin.assert:
+    that: not coronet_host.digests['ca.crt'] or (coronet_secrets_path ~ '/ca.crt') is exists
+    fail_msg: This host has a CA, but {{ coronet_secrets_path }} has none. Set coronet_secrets to this cluster's directory.
+    quiet: true
+
+- name: Make the CA, certificates and passwords
+  ansible.builtin.command:
+    argv: ["{{ ansible_playbook_python }}", "{{ role_path }}/files/credentials.py"]
+    stdin: "{{ coronet_request | to_json }}"
+  vars:
+    coronet_request:
+      directory: "{{ coronet_secrets_path }}"
+      addresses: "{{ ansible_play_hosts | map('extract', hostvars, ['coronet_host', 'address']) | list }}"
+      users: "{{ coronet_users | combine(coronet_own_users) }}"
+      dry_run: "{{ ansible_check_mode }}"
+  register: coronet_credentials
+  changed_when: coronet_credentials.rc == 0 and (coronet_credentials.stdout | from_json).written != []
+  check_mode: false
+  run_once: true
+  delegate_to: localhost
+  become: false
+
+- name: Compare the host with the inventory
+  ansible.builtin.import_tasks: compare.yml
+
+# A member that is running waits for its turn in the rolling restart.
+- name: Decide whether to start the node now
+  ansible.builtin.set_fact:
+    coronet_starts: "{{ not coronet_host.running or not coronet_host.member and (coronet_outdated or coronet_reloads) }}"
+
+- name: Install and start the node
+  ansible.builtin.include_tasks: node.yml
+  when: coronet_starts and not ansible_check_mode
+
+- name: Report a node that would be started
+  ansible.builtin.debug:
+    msg: The node would be installed, configured and started.
+  changed_when: true
+  when: coronet_starts and ansible_check_mode
