@@ -1,6 +1,8 @@
 """The files of `tuning/release`, in the directory CORONET_RELEASE, on systems that have never seen Swift. Needs root."""
 
 import os
+import re
+import subprocess
 import tarfile
 import zipfile
 from pathlib import Path
@@ -59,6 +61,36 @@ def test_the_licences_cover_what_is_packed(image):
     assert "lua5.1" in built_using and linked >= built_using | {"swift", "swift-argument-parser", "swift-collections"}
     packed = {name.split("/")[1] for name in entries if name.count("/") == 2 and name.startswith("licences/")}
     assert linked | set(sources.values()) <= packed
+
+
+def test_the_image_and_the_tarball_have_debians_security_updates(image):
+    root = run(ROOT / "tuning/package/clean-root").strip()
+    assert "l=Debian-Security" in run("chroot", root, "apt-cache", "policy")
+    status = image.bundle / "rootfs/var/lib/dpkg"
+    in_image = run("dpkg-query", f"--admindir={status}", "-W", "-f", "${source:Package} ${source:Version}\n").splitlines()
+    with tarfile.open(file("*-linux-*.tar.gz")) as archive:
+        [listing] = [name for name in archive.getnames() if name.endswith("/licences/README")]
+        in_tarball = [line.partition(": ")[2] for line in archive.extractfile(listing).read().decode().split("\n\n")[1].splitlines()]
+    assert outdated(root, in_image) == outdated(root, in_tarball) == []
+
+
+def outdated(root, packed):
+    """Of these lines with a source package and its version, those for which apt in `root` knows a newer version."""
+    versions = dict(map(str.split, packed))
+    assert "openssl" in versions
+    found = set()
+    for record in run("chroot", root, "apt-cache", "dumpavail").strip().split("\n\n"):
+        fields = dict(re.findall(r"^(Package|Source|Version): (.*)", record, re.MULTILINE))
+        source, _, version = fields.get("Source", fields["Package"]).partition(" ")
+        if source in versions:
+            found.add((source, versions[source], version.strip("()") or fields["Version"]))
+    return [entry for entry in sorted(found) if subprocess.run(["dpkg", "--compare-versions", entry[1], "lt", entry[2]]).returncode == 0]
+
+
+def test_the_tarball_has_the_playbooks():
+    with tarfile.open(file("*-linux-*.tar.gz")) as archive:
+        packed = {name.partition("/")[2] for name in archive.getnames()}
+    assert {"tuning/ansible/cluster.yml", *run("git", "ls-files", "tuning/ansible", cwd=ROOT).split()} <= packed
 
 
 def test_the_wheel_and_the_gem_hold_their_sources(tmp_path):
