@@ -13,7 +13,7 @@
   rescue:
     - name: Stop the rolling restart
       ansible.builtin.command:
-        argv: "{{ coronet_turns + ['answer', coronet_restart_directory.path, coronet_address, '1'] }}"
+        argv: "{{ coronet_turns + ['fail', coronet_restart_directory.path, coronet_address] }}"
       changed_when: false
       delegate_to: localhost
       become: false
@@ -24,7 +24,7 @@
 
 - name: Let the rolling restart go on
   ansible.builtin.command:
-    argv: "{{ coronet_turns + ['answer', coronet_restart_directory.path, coronet_address, '0'] }}"
+    argv: "{{ coronet_turns + ['finish', coronet_restart_directory.path, coronet_address] }}"
   changed_when: false
   delegate_to: localhost
   become: false
