@@ -4,7 +4,7 @@ import Testing
 /// A shard whose memory is used up answers OOM and changes nothing.
 @Suite struct ExhaustionTests {
     static let refusal =
-        "-OOM no room in the shard of this key: 'shard-reserve' says how much a core may hold"
+        "-OOM no room in the shard of this key: 'shard-reserve' says how much a core may hold, and a key group's 'max' how large its values may be"
 
     /// A shard with the keys a, b and n, filled with big and small values until nothing fits.
     private func fullShard() throws -> TestShard {

@@ -156,16 +156,17 @@ private struct Bench: ~Copyable {
         #expect(!waitsWhenFull && waitsForBacklog && !waitsAfterwards)
     }
 
-    @Test func readsTakeNoRoomNearTheLimit() {
+    @Test(arguments: [(true, 40, 100), (true, 100, 99), (false, 100, 100)])
+    func nearTheLimitOnlyTheHottestValuesTakeRoom(mayEvict: Bool, reads: Int, compressed: Int) {
         var bench = Bench(idleSeconds: 1)
         bench.store(0..<100)
         for _ in 0..<2 { bench.run(after: 2) }
-        (bench.limit, bench.mayEvict) = (bench.shard.usedBytes * 100 / 95, true)
+        (bench.limit, bench.mayEvict) = (bench.shard.usedBytes * 100 / 95, mayEvict)
         bench.run()
-        bench.read(0, times: 100)
+        bench.read(0, times: reads)
         bench.run()
         let count = bench.count
-        #expect(count == 100)
+        #expect(count == compressed)
     }
 
     @Test func failedTrainingsComeEverMoreRarely() {

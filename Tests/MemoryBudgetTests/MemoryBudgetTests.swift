@@ -79,7 +79,7 @@ struct MemoryBudgetTests {
         var (writer, holder) = (core(0, of: node, limit: limit), core(1, of: node, limit: limit))
         writer.publish(empty)
         holder.publish(full)
-        holder.surveyIfDue(&full, isEvicting: false, at: moment)
+        holder.whole.surveyIfDue(&full, isEvicting: false, at: moment)
         writer.readTotals()
         let first = writer.makeRoom(100_000, on: &empty, locks: NoLocks(), at: moment)
         #expect(first == .later && Set(writer.debtors) == [CoreID(1)])
@@ -110,12 +110,12 @@ struct MemoryBudgetTests {
         var writer = core(0, of: node, limit: limit, policy: .allKeysLRU)
         var holder = core(1, of: node, limit: limit, policy: .allKeysLRU)
         holder.publish(idle)
-        holder.surveyIfDue(&idle, isEvicting: false, at: later)
+        holder.whole.surveyIfDue(&idle, isEvicting: false, at: later)
         writer.readTotals()
         let first = writer.makeRoom(100, on: &fresh, locks: NoLocks(), at: later)
         let kept = fresh.keyCount
         let impatient = Moment(now: later.now, instant: later.instant.advanced(byMillis: 101))
-        writer.eviction.cyclesThisTurn = 0
+        writer.whole.work.cyclesThisTurn = 0
         let second = writer.makeRoom(100, on: &fresh, locks: NoLocks(), at: impatient)
         #expect(first == .later && kept == 100 && second == .made)
     }

@@ -26,6 +26,7 @@ final class ModelNode {
     }
 
     let limit: Int
+    private let scope: KeyScope
     private let cores: [Core]
     private let shared: NodeMemory
     private var millis: Int64 = 1000
@@ -33,13 +34,20 @@ final class ModelNode {
     private(set) var refusals = 0
     private(set) var usedBytesMax = 0
 
-    init(cores count: Int, limit: Int, policy: EvictionPolicy) {
+    /// - Parameter isGroup: the limit is the `max` of a key group that has all keys.
+    init(cores count: Int, limit: Int, policy: EvictionPolicy, isGroup: Bool = false) {
         let shared = NodeMemory(coreCount: count)
-        (self.limit, self.shared) = (limit, shared)
+        (self.limit, self.shared, scope) = (limit, shared, isGroup ? .group(1) : .all)
         cores = (0..<count).map { index in
             let core = Core(CoreMemory(id: CoreID(index), node: shared))
-            core.memory.start(with: MemorySettings(limit: limit, policy: policy))
+            core.memory.start(with: MemorySettings(limit: isGroup ? 0 : limit, policy: policy))
             core.shard.setEvictionRules(EvictionRules(policy: policy))
+            if isGroup {
+                core.shard.setKeyGroups([
+                    .other, KeyGroupRule(name: "all", prefix: Array("k".utf8), maxBytes: limit),
+                ])
+            }
+            core.memory.followGroups(of: &core.shard, isEnforcing: true, at: .past)
             return core
         }
     }
@@ -69,7 +77,9 @@ final class ModelNode {
                 isBusy = true
             }
         }
-        usedBytesMax = max(usedBytesMax, shared.usedBytes)
+        usedBytesMax = max(
+            usedBytesMax,
+            scope == .all ? shared.usedBytes : cores.reduce(0) { $0 + $1.shard.usedBytes(of: scope) })
         return hits
     }
 
@@ -81,13 +91,13 @@ final class ModelNode {
 
     /// Nil if the request has to wait.
     private func serve(_ request: Request, on core: Core) -> Bool? {
-        let (key, database, value) = (Array("\(request.key)".utf8), DatabaseIndex(number: 0), value)
+        let (key, database, value) = (Array("k\(request.key)".utf8), DatabaseIndex(number: 0), value)
         let (hash, now) = (core.shard.hash(key.span.raw), moment.now)
         if core.shard.find(key.span.raw, hash, in: database, at: now, request.isWrite ? .write : .read) != nil
         {
             return true
         }
-        switch core.memory.makeRoom(request.bytes, on: &core.shard, locks: NoLocks(), at: moment) {
+        switch core.memory.makeRoom(request.bytes, in: scope, on: &core.shard, locks: NoLocks(), at: moment) {
         case .later: return nil
         case .none: refusals += 1
         case .made:
@@ -102,7 +112,11 @@ final class ModelNode {
 
     private func endTurn(of core: Core) {
         core.memory.readTotals()
-        core.memory.evictAhead(on: &core.shard, locks: NoLocks(), at: moment)
+        if scope == .all {
+            core.memory.evictAhead(on: &core.shard, locks: NoLocks(), at: moment)
+        } else {
+            core.memory.tendGroups(on: &core.shard, locks: NoLocks(), pace: .ahead, at: moment)
+        }
         core.memory.publish(core.shard)
         while core.memory.actions.next() != nil {}
         let round = moment.instant.advanced(byMillis: 1000)

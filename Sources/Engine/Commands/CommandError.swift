@@ -49,7 +49,7 @@ enum CommandError: Error, BitwiseCopyable {
         case .notInteger: "ERR value is not an integer or out of range"
         case .notFloat: "ERR value is not a valid float"
         case .outOfMemory:
-            "OOM no room in the shard of this key: 'shard-reserve' says how much a core may hold"
+            "OOM no room in the shard of this key: 'shard-reserve' says how much a core may hold, and a key group's 'max' how large its values may be"
         case .noSuchKey: "ERR no such key"
         case .sameObject: "ERR source and destination objects are the same"
         case .overflow: "ERR increment or decrement would overflow"

@@ -27,7 +27,7 @@ extension CoreCompression {
     mutating func runSlice(on shard: inout Shard, at instant: Instant) -> UInt64 {
         let (began, reads) = (SystemClock.threadNanos, (decoding.count, decoding.cycles))
         var budget = SliceBudget()
-        promoteHotValues(on: &shard, &budget, at: instant)
+        promoteHotValues(on: &shard, &budget)
         if sampling?.survey != nil {
             continueSurvey(on: &shard, &budget)
         } else if maySweep {
@@ -42,7 +42,7 @@ extension CoreCompression {
     }
 
     private mutating func promoteHotValues(
-        on shard: inout Shard, _ budget: inout SliceBudget, at instant: Instant
+        on shard: inout Shard, _ budget: inout SliceBudget
     ) {
         while !budget.isOver, let place = shard.takeHotValue() {
             guard let id = shard.entry(at: place), shard.isCompressed(id), schedule.urgency != .total else {
@@ -50,9 +50,9 @@ extension CoreCompression {
             }
             let length = shard.valueLength(of: id)
             let hasRoom =
-                situation.hasRoomForHotValues(of: budget.grownBytes + length)
-                && shard.hasRoomInGroup(toDecompress: id)
-            guard hasRoom || isEvicting(at: instant), shard.decompress(id) != nil else { continue }
+                situation.mayUnpack(budget.grownBytes + length)
+                && shard.hasRoomInGroup(toDecompress: id, percent: situation.hotPercentMax)
+            guard hasRoom, shard.decompress(id) != nil else { continue }
             budget.hasWorked = true
             budget.grownBytes += length
             counts.promotions += 1

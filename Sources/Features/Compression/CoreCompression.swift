@@ -26,6 +26,8 @@ package struct CoreCompression {
     /// False after a sweep that began above the limit and freed little: the node is really full.
     private var isWorthWaiting = true
     private var beganAboveLimit = false
+    private var load = LoadPace()
+    private var unsweptBytes = 0
 
     private let isFirstCore: Bool
     /// Compression has been turned off, and values may still have its marks.
@@ -38,7 +40,7 @@ package struct CoreCompression {
     private var decodedAtTrim: UInt64 = 0
     /// The shard's counters when a write last had a key evicted, and until when that counts as going on.
     private var eviction = (evicted: UInt64(0), changes: UInt64(0), until: Instant.past)
-    private var fullestGroup = (percent: 0, nextLook: Instant.past)
+    private var fullestGroup = (percent: 0, maxBytes: 0, nextLook: Instant.past)
     private var countsAsFreeing = false
 
     package init(_ settings: CompressionSettings, id: CoreID, coreCount: Int, node: NodeDictionaries) {
@@ -60,12 +62,12 @@ package struct CoreCompression {
 
     /// Once a turn while it is in use.
     package mutating func run(on shard: inout Shard, in situation: MemorySituation, at instant: Instant) {
-        if instant >= fullestGroup.nextLook {
-            let percent = shard.keyGroupRules.indices.reduce(0) { max($0, shard.fillPercent(ofGroup: $1)) }
-            fullestGroup = (percent, instant.advanced(byNanoseconds: 5_000_000))
-        }
+        if instant >= fullestGroup.nextLook { lookAtGroups(of: shard, at: instant) }
         self.situation = situation
-        self.situation.fullestGroupPercent = fullestGroup.percent
+        (self.situation.fullestGroupPercent, self.situation.fullestGroupBytes) = (
+            fullestGroup.percent, fullestGroup.maxBytes
+        )
+        load.follow(isLoading: situation.isLoading && settings.isOn, used: shard.usedBytes)
         followMemory(of: &shard, at: instant)
         if settings.isOn { followDictionaries(on: shard, at: instant) }
         if sweep == nil, let due = nextSweep(of: shard), due <= instant { beginSweep(on: shard, at: instant) }
@@ -76,6 +78,7 @@ package struct CoreCompression {
             nextSlice = schedule.urgency == .calm ? instant.advanced(byNanoseconds: 4 * nanos) : .past
         }
         if instant >= nextTrim { trim(&shard, at: instant) }
+        unsweptBytes = load.unsweptBytes(used: shard.usedBytes)
         publishFreeing(shard)
         isInUse =
             settings.isOn || sweep != nil || shard.compressedTotals.count > 0 || decoding.decompressor != nil
@@ -88,15 +91,39 @@ package struct CoreCompression {
         }
     }
 
-    /// A load waits for its values to be compressed, so that data which fitted before fits again.
-    package var holdsLoad: Bool {
-        settings.isOn && situation.isLoading && (sweep != nil || schedule.wantsRetry || node.isMakingFirst)
+    /// The more groups there are, the more rarely.
+    private mutating func lookAtGroups(of shard: borrowing Shard, at instant: Instant) {
+        let rules = shard.keyGroupRules
+        fullestGroup = (
+            0, 0, instant.advanced(byNanoseconds: rules.isEmpty ? 5_000_000 : 5000 * UInt64(rules.count))
+        )
+        for group in rules.indices where shard.fillPercent(ofGroup: group) > fullestGroup.percent {
+            (fullestGroup.percent, fullestGroup.maxBytes) = (
+                shard.fillPercent(ofGroup: group), rules[group].maxBytes
+            )
+        }
     }
 
-    /// Whether a write that finds the node full should wait instead of failing. Not for longer than one sweep that frees little.
+    /// A load waits for its values to be compressed, so that data which fitted before fits again.
+    package var holdsLoad: Bool {
+        guard settings.isOn, situation.isLoading else { return false }
+        let isTight = situation.needsRoom(hasBeen: false) || unsweptBytes > LoadPace.unsweptBytesMax
+        return isTight ? sweep != nil || schedule.wantsRetry || node.isMakingFirst : sweep != nil && maySweep
+    }
+
+    /// A primary's writes wait likewise.
+    package func holdsStream(into shard: borrowing Shard) -> Bool {
+        !situation.isLoading && situation.isFarAboveLimit && isFreeingMemory(of: shard)
+    }
+
+    /// The end of a load has yet to be compressed.
+    package var isFinishingLoad: Bool { settings.isOn && load.needsLastSweep }
+
+    /// Whether a write that finds a limit passed gains by waiting. Not for longer than one sweep that frees little.
     package func isFreeingMemory(of shard: borrowing Shard) -> Bool {
         guard settings.isOn else { return false }
-        return schedule.urgency != .total || hasMemoryToFree(in: shard) || node.isMakingFirst
+        let hasYetToNotice = schedule.urgency < (situation.mayEvict ? .pressed : .total)
+        return hasYetToNotice || hasMemoryToFree(in: shard) || node.isMakingFirst
             || node.freeingCores.value.load(ordering: .relaxed) > 0
     }
 
@@ -106,7 +133,7 @@ package struct CoreCompression {
     }
 
     private mutating func publishFreeing(_ shard: borrowing Shard) {
-        let isFreeing = situation.isPressed && hasMemoryToFree(in: shard)
+        let isFreeing = situation.needsRoom(hasBeen: false) && hasMemoryToFree(in: shard)
         guard isFreeing != countsAsFreeing else { return }
         countsAsFreeing = isFreeing
         node.freeingCores.value.wrappingAdd(isFreeing ? 1 : .max, ordering: .relaxed)
@@ -115,7 +142,9 @@ package struct CoreCompression {
     /// Unless memory is short, waiting for the first dictionary saves compressing values twice.
     var awaitsDictionary: Bool { settings.isOn && node.isMakingFirst }
 
-    var maySweep: Bool { !awaitsDictionary || situation.isPressed && !situation.isLoading }
+    var maySweep: Bool {
+        !awaitsDictionary || situation.isPressed && !isFinishingLoad && !situation.isCopying
+    }
 
     private var hasSliceWork: Bool { sampling?.survey != nil || sweep != nil && maySweep }
 
@@ -124,7 +153,7 @@ package struct CoreCompression {
         if settings.isOn {
             let isExhausted = situation.isExhausted(hasBeen: schedule.urgency == .total)
             if situation.needsRoom(hasBeen: schedule.urgency == .pressed) { urgency = .pressed }
-            if isExhausted || situation.isLoading || settings.idleSeconds == 0 { urgency = .total }
+            if isExhausted || isFinishingLoad || settings.idleSeconds == 0 { urgency = .total }
         }
         if urgency > schedule.urgency { isWorthWaiting = true }
         schedule.follow(urgency)
@@ -132,12 +161,15 @@ package struct CoreCompression {
             eviction = (shard.evicted, shard.changes, instant.advanced(byNanoseconds: 1_000_000_000))
         }
         let reads = schedule.readsOfHot(hasMemoryToSpare: situation.hasMemoryToSpare)
-        shard.setReadsOfHotValue(
-            situation.hasRoomForHotValues(of: 0) || isEvicting(at: instant) ? reads : nil)
+        // Reads alone have keys evicted only for a value that is read all the time.
+        let isFree =
+            situation.hasRoomForHotValues(of: 0) && situation.fullestGroupPercent < 90
+            || isEvicting(at: instant)
+        shard.setReadsOfHotValue(isFree ? reads : situation.mayEvict ? reads.map { 4 * $0 } : nil)
     }
 
-    /// Writes have keys evicted. Only then may a hot value take the room of others.
-    func isEvicting(at instant: Instant) -> Bool { instant < eviction.until }
+    /// Writes have keys evicted.
+    private func isEvicting(at instant: Instant) -> Bool { instant < eviction.until }
 
     // MARK: Sweeps
 
@@ -147,12 +179,15 @@ package struct CoreCompression {
             return needsCleaning || mayRestore ? nextRestoring : nil
         }
         let activity = ShardActivity(shard)
-        // Writes wait for it.
-        if isWorthWaiting, !situation.isLoading, situation.isExhausted(hasBeen: false),
-            schedule.hasBacklog(activity)
-        {
-            return .past
+        if situation.isLoading {
+            return schedule.wantsRetry
+                || load.isDue(used: shard.usedBytes, isPressed: situation.needsRoom(hasBeen: false))
+                ? .past : nil
         }
+        let isAwaited =
+            situation.isAboveLimit && (!situation.mayEvict || situation.isCopying)
+            || situation.isFarAboveLimit
+        if isFinishingLoad || isAwaited && isWorthWaiting && schedule.hasBacklog(activity) { return .past }
         return schedule.due(activity, idleSeconds: settings.idleSeconds)
     }
 
@@ -162,6 +197,7 @@ package struct CoreCompression {
             return sweep = StringSweep([.cleaning, .compressed], lengths: settings.lengths)
         }
         lookUpDictionaries(on: shard)
+        load.beginSweep(isLoading: situation.isLoading)
         if schedule.wantsRetry { groups.beginRetry() }
         let goals = schedule.begin(ShardActivity(shard), idleSeconds: settings.idleSeconds, at: instant)
         sweep = StringSweep(goals, lengths: settings.lengths)
@@ -170,7 +206,11 @@ package struct CoreCompression {
     mutating func endSweep(on shard: borrowing Shard, at instant: Instant) {
         guard let ended = sweep.take() else { return }
         schedule.end(ended, at: instant)
-        isWorthWaiting = !beganAboveLimit || freedBytes > shard.usedBytes / 256 || schedule.wantsRetry
+        load.endSweep(used: shard.usedBytes, freed: freedBytes)
+        let room =
+            situation.fullestGroupPercent > 85
+            ? min(shard.usedBytes, situation.fullestGroupBytes / coreCount) : shard.usedBytes
+        isWorthWaiting = !beganAboveLimit || freedBytes > room / 256 || schedule.wantsRetry
         nextRestoring = instant.advanced(byNanoseconds: 1_000_000_000 + 5000 * UInt64(shard.keyCount))
         if !schedule.wantsRetry { groups.letGo() }
     }

@@ -1,9 +1,9 @@
-/// How near the node is to `maxmemory`, and what follows for compression. Pure.
+/// How near the node is to `maxmemory`, or a key group to its `max`, and what follows for compression. Pure.
 ///
 /// ```
 ///  used   0 ---------- 85 % ---------------------- 94 % ------- 100 %
 ///         idle values  | new ones too, and the unused sooner     | all, unless keys can be evicted
-///         hot values become plain ------------------| only while writes evict keys anyway
+///         hot values become plain ------------------| only where keys can be evicted for them
 ///         off: all do  |
 /// ```
 /// Eviction begins at 95 %, and counts up to 6 % for the gaps that values leave when they all become plain.
@@ -11,20 +11,30 @@ package struct MemorySituation {
     let used: Int
     /// 0 for none.
     let limit: Int
+    /// The policy has keys to evict: here, or on the primary.
     let mayEvict: Bool
     let isLoading: Bool
-    /// Of its `max`, in the key group that is nearest to it.
+    /// A copy from another node waits for compression once a limit is passed.
+    let isCopying: Bool
+    /// Of the key group that is nearest to its `max`: the percent of that, and the `max`.
     var fullestGroupPercent = 0
+    var fullestGroupBytes = 0
 
-    package init(used: Int = 0, limit: Int = 0, mayEvict: Bool = false, isLoading: Bool = false) {
-        (self.used, self.limit, self.mayEvict, self.isLoading) = (used, limit, mayEvict, isLoading)
+    package init(
+        used: Int = 0, limit: Int = 0, mayEvict: Bool = false, isLoading: Bool = false,
+        isCopying: Bool = false
+    ) {
+        (self.used, self.limit, self.mayEvict) = (used, limit, mayEvict)
+        (self.isLoading, self.isCopying) = (isLoading, isCopying)
     }
 
     private func exceeds(percent: Int, with more: Int = 0) -> Bool {
         limit > 0 && used + more > limit / 100 * percent
     }
 
-    var isAboveLimit: Bool { limit > 0 && used > limit }
+    var isAboveLimit: Bool { limit > 0 && used > limit || fullestGroupPercent >= 100 }
+    /// A replica follows its primary's eviction, so it is often a little above.
+    package var isFarAboveLimit: Bool { exceeds(percent: 103) || fullestGroupPercent >= 103 }
     var isPressed: Bool { exceeds(percent: 85) }
 
     /// Whether the node or a group needs room. Each onset costs a sweep, so it ends only well below where it begins.
@@ -37,10 +47,15 @@ package struct MemorySituation {
 
     /// Having been so makes it last a little longer, so that a node at the limit does not change its mind with every write.
     func isExhausted(hasBeen: Bool) -> Bool {
-        !mayEvict && (isAboveLimit || hasBeen && exceeds(percent: 97))
+        !mayEvict && (isAboveLimit || hasBeen && (exceeds(percent: 97) || fullestGroupPercent >= 97))
     }
 
     func hasRoomForHotValues(of bytes: Int) -> Bool { !exceeds(percent: 94, with: bytes) }
+
+    /// How full a limit may get by hot values that become plain. Where keys are evicted for them, it is passed only on a replica.
+    var hotPercentMax: Int { mayEvict ? 110 : 94 }
+
+    func mayUnpack(_ bytes: Int) -> Bool { !exceeds(percent: hotPercentMax, with: bytes) }
 
     func hasRoomToRestore(_ bytes: Int) -> Bool { !exceeds(percent: 85, with: bytes) }
 }

@@ -9,8 +9,8 @@ extension Shard {
         return Int(100 * min(2, max(0, 1 - (Double(room(inGroup: group)) - Double(bytes)) / Double(most))))
     }
 
-    /// Whether a value can become plain without its group losing a key for it.
-    func hasRoomInGroup(toDecompress id: EntryID) -> Bool {
-        fillPercent(ofGroup: keyGroup(of: key(of: id)), adding: valueLength(of: id)) < 90
+    /// Whether a value's group stays below so many percent of its `max` if the value becomes plain.
+    func hasRoomInGroup(toDecompress id: EntryID, percent: Int = 90) -> Bool {
+        fillPercent(ofGroup: keyGroup(of: key(of: id)), adding: valueLength(of: id)) < percent
     }
 }

@@ -11,6 +11,7 @@ struct GroupFigures: Sendable {
 
     mutating func add(_ other: GroupFigures) {
         held.keys += other.held.keys
+        held.expiring += other.held.expiring
         held.bytes += other.held.bytes
         events.hits += other.events.hits
         events.misses += other.events.misses
@@ -58,6 +59,18 @@ package struct KeyGroupReport {
             return .failure(.tooLittleTraffic)
         }
         return .success(curve)
+    }
+
+    /// Of the groups with a `max` and without a key that may go, the one that is nearest to it.
+    package func fullestGroup(unableToEvictBy policy: EvictionPolicy) -> (
+        name: String, bytes: Int, maxBytes: Int
+    )? {
+        groups.filter { $0.rule.maxBytes > 0 && $0.held.evictable(by: policy) == 0 }
+            .max {
+                Double($0.held.bytes) / Double($0.rule.maxBytes) < Double($1.held.bytes)
+                    / Double($1.rule.maxBytes)
+            }
+            .map { ($0.rule.name, $0.held.bytes, $0.rule.maxBytes) }
     }
 
     // MARK: INFO

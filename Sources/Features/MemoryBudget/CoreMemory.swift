@@ -2,7 +2,7 @@ import Hooks
 import Keyspace
 import Reactor
 
-/// One core's part in keeping the node within `maxmemory`. Lives on that core.
+/// One core's part in keeping the node within `maxmemory`, and each key group within its limits. Lives on that core.
 package struct CoreMemory {
     /// What the memory budget asks of Node.
     package enum Request: Equatable {
@@ -32,8 +32,9 @@ package struct CoreMemory {
 
     package var actions = Actions<Never, Request>()
     package private(set) var settings = MemorySettings()
-    /// Bytes used by the other cores, as of the start of the turn.
-    package private(set) var usedBytesOfOthers = 0
+    /// For `maxmemory`.
+    package internal(set) var whole: Evictor
+    package internal(set) var groups = GroupLimits()
     /// Bytes of the connections and their buffers, as of the last count.
     package private(set) var clientBytes = 0
     /// Bytes besides them of a large request that is still arriving. No key goes for it before it is admitted.
@@ -51,10 +52,7 @@ package struct CoreMemory {
     let coreCount: Int
     let node: NodeMemory
     let panel: MemoryPanel
-    var eviction = EvictionWork()
     var compaction = CompactionWork()
-    /// This core's part of the node's totals.
-    private var partOfTotals = MemoryUse()
     /// When `clientBytes` was counted; nil if connections have closed since.
     private var clientsCountedAt: Instant? = Instant(nanoseconds: 0)
     /// `publishedBytes` when the peak was last updated.
@@ -69,12 +67,12 @@ package struct CoreMemory {
     package init(id: CoreID, node: NodeMemory) {
         (self.id, self.node) = (id, node)
         (coreCount, panel) = (node.panels.count, node.panels[id.index])
-        eviction.place = UInt32(truncatingIfNeeded: (id.index << 32) / coreCount)
+        whole = Evictor(id: id, scope: .all, shared: node.eviction)
     }
 
     // MARK: The loop
 
-    package var isInUse: Bool { settings.residentLimit > 0 || compaction.effort > 0 }
+    package var isInUse: Bool { settings.residentLimit > 0 || compaction.effort > 0 || groups.isInUse }
 
     /// - Parameter isPaused: CLIENT PAUSE is in force, so no key may be evicted.
     package func mayEvict(isPaused: Bool) -> Bool {
@@ -82,41 +80,113 @@ package struct CoreMemory {
     }
 
     package func deadline(at instant: Instant, isPaused: Bool) -> Instant? {
-        let nextSlice = compaction.effort > 0 ? compaction.nextSlice : nil
+        let nextSlice = earlier(
+            compaction.effort > 0 ? compaction.nextSlice : nil, isPaused ? nil : groupsDeadline(at: instant))
         // Debts are ignored once eviction is off: a core that has not heard of that yet may still hand some over.
         guard mayEvict(isPaused: isPaused) else { return nextSlice }
-        if eviction.isBehind || node.eviction.debt(of: id) >= debtWorthWaking { return .past }
-        let looksAgain = eviction.exceededSince != nil || coreCount > 1 && eviction.surveyed.at == nil
+        if whole.work.isBehind || node.eviction.debt(of: id) >= whole.debtWorthWaking { return .past }
+        let looksAgain = whole.work.exceededSince != nil || coreCount > 1 && whole.work.surveyed.at == nil
         return earlier(looksAgain ? instant.advanced(byMillis: EvictionWork.lookMillis) : nil, nextSlice)
     }
 
     /// The settings of a core that has not run yet.
-    package mutating func start(with settings: MemorySettings) { self.settings = settings }
+    package mutating func start(with settings: MemorySettings) {
+        self.settings = settings
+        whole.start(with: settings)
+    }
 
     package mutating func apply(_ new: MemorySettings, on shard: inout Shard, at instant: Instant) {
-        if new.limit != settings.limit { eviction.forgetWaits() }
-        if new.limit != settings.limit || new.policy != settings.policy { eviction.lackedRoomAt = nil }
-        if settings.limit == 0 { eviction.usedBytesBefore = shard.usedBytes }
-        settings = new
-        eviction.surveyed = SurveyStamp()
-        if new.limit > 0 {
-            readTotals()
-        } else {
-            eviction.noteExceeding(false, at: instant)
-            dropDebts()
-        }
+        let old = exchange(&settings, with: new)
+        whole.apply(new, on: shard, at: instant)
+        if new.limited(to: 0) != old.limited(to: 0) { applyToGroups(on: &shard, at: instant) }
         if new.residentLimit == 0, !new.compaction.isActive { shard.limitSpare(to: .max, ahead: .max) }
         reconsiderCompaction(on: &shard, at: instant)
     }
 
-    /// A client pause begins or ends. No core gets nearer to the limit during one, which is no reason to refuse a write.
-    package mutating func restartEviction() { eviction.forgetWaits() }
+    /// A client pause begins or ends. No core gets nearer to a limit during one, which is no reason to refuse a write.
+    package mutating func restartEviction() {
+        whole.work.forgetWaits()
+        for group in groups.limited { groups.evictors[group]?.work.forgetWaits() }
+    }
+
+    // MARK: Evicting
+
+    /// See `Evictor.makeRoom`.
+    package mutating func makeRoom(
+        _ bytes: Int, in scope: KeyScope = .all, on shard: inout Shard, locks: some KeyLocks,
+        at moment: Moment
+    ) -> Room {
+        withEvictor(of: scope) { $0.makeRoom(bytes, on: &shard, locks: locks, at: moment) } ?? .made
+    }
+
+    /// Whether any core has a key that may go for a limit.
+    package func hasKeysToEvict(in scope: KeyScope, with shard: borrowing Shard) -> Bool {
+        guard case .group(let group) = scope else { return whole.hasKeysToEvict(with: shard) }
+        return groups.evictors[group]?.hasKeysToEvict(with: shard) == true
+    }
+
+    /// The turn's slice of eviction for `maxmemory`. Called once a turn while there is a limit.
+    package mutating func evictAhead(
+        on shard: inout Shard, locks: some KeyLocks, pace: EvictionPace = .ahead, at moment: Moment
+    ) {
+        whole.keepAddressSpace(of: &shard, locks: locks, at: moment.now)
+        whole.evictAhead(
+            on: &shard, locks: locks, pace: pace, committed: committedBytesOfAll(with: shard), at: moment)
+        Self.take(&whole.output, &debtors, &actions)
+    }
+
+    /// A slice at the moment a call releases the whole shard.
+    package mutating func evictBetweenCalls(on shard: inout Shard, at now: UnixMillis) {
+        withEvictor(of: .all) { $0.evictBetweenCalls(on: &shard, at: now) }
+    }
+
+    /// Nil for a group without limits. Any other gets a slice in this turn.
+    @discardableResult
+    mutating func withEvictor<Result>(of scope: KeyScope, _ body: (inout Evictor) -> Result) -> Result? {
+        guard case .group(let group) = scope else {
+            defer { Self.take(&whole.output, &debtors, &actions) }
+            return body(&whole)
+        }
+        guard var evictor = groups.evictors[group].take() else { return nil }
+        let result = body(&evictor)
+        Self.take(&evictor.output, &debtors, &actions)
+        groups.evictors[group] = evictor
+        groups.enqueue(group)
+        return result
+    }
+
+    @inline(__always)
+    static func take(
+        _ output: inout Evictor.Output, _ debtors: inout [CoreID], _ actions: inout Actions<Never, Request>
+    ) {
+        while let core = output.debtors.popLast() { debtors.append(core) }
+        while let request = output.requests.popLast() { actions.request(request) }
+    }
+
+    // MARK: Loads and copies
+
+    /// Data comes that has fitted on a node before.
+    package func noteCopy(at instant: Instant) {
+        guard instant.nanoseconds > node.copiedAt.load(ordering: .relaxed) + Self.copyNanos / 16 else {
+            return
+        }
+        node.copiedAt.store(instant.nanoseconds, ordering: .relaxed)
+    }
+
+    /// Whether such data has come lately, on any core.
+    package func isCopying(at instant: Instant) -> Bool {
+        let last = node.copiedAt.load(ordering: .relaxed)
+        return last > 0 && instant.nanoseconds < last + Self.copyNanos
+    }
+
+    private static var copyNanos: UInt64 { 1_000_000_000 }
 
     // MARK: Clients
 
     package mutating func setClientBytes(_ bytes: Int, arriving: Int = 0, spare: Int, at instant: Instant) {
         arrivingBytes = arriving >= Self.arrivingBytesMin ? arriving : 0
         (clientBytes, spareBufferBytes, clientsCountedAt) = (bytes - arrivingBytes, spare, instant)
+        whole.bytesBesideKeys = clientBytes
     }
 
     package mutating func clientClosed() { clientsCountedAt = nil }
@@ -129,61 +199,37 @@ package struct CoreMemory {
 
     // MARK: Other cores
 
-    /// How near the node is to the limit. The other cores' part is as of the start of the turn.
-    @inline(__always)
-    func pressure(of shard: borrowing Shard) -> MemoryPressure {
-        MemoryPressure(limit: settings.limit, used: usedBytesOfOthers + shard.usedBytes + clientBytes)
-    }
-
-    /// The other cores' memory, as far as they have added it to the totals.
-    @inline(__always)
-    var others: MemoryUse { node.totals(besides: partOfTotals) }
-
-    /// Reads what the other cores use. A value that two cores hold during a RENAME counts once.
-    package mutating func readTotals() {
-        usedBytesOfOthers = others.used - node.movingBytes.load(ordering: .relaxed)
-    }
+    /// Reads what the other cores use.
+    package mutating func readTotals() { whole.readTotals() }
 
     /// Before a turn under a limit: what the other cores have done since the last one.
     package mutating func beginTurn(of shard: inout Shard) {
         readTotals()
-        if sharesHistory {
-            shard.exchangeHistory(with: node.eviction.history, keysElsewhere: others.evictable)
-        }
+        whole.followHistory(on: &shard)
+        if groups.isInUse { followStrain(on: &shard) }
     }
 
     /// A value has come from another shard, which still has it: the node holds no more than before, and nothing has to be evicted.
     package mutating func beginMove(of bytes: Int) {
-        node.movingBytes.add(bytes, ordering: .relaxed)
-        eviction.usedBytesBefore += bytes
+        node.eviction.movingBytes.add(bytes, ordering: .relaxed)
+        whole.work.usedBytesBefore += bytes
     }
 
-    /// Publishes this core's memory. Under a limit each value also changes alone: a key that gets a TTL becomes evictable, and pages
-    /// are returned long after their keys.
+    /// Publishes this core's memory.
     package mutating func publish(_ shard: borrowing Shard) {
-        var actual = MemoryUse(used: shard.usedBytes + clientBytes)
-        if actual.used != publishedBytes {
-            publishedBytes = actual.used
-            panel.usedBytes.store(actual.used, ordering: .relaxed)
-            if actual.used > bytesAtPeakUpdate + Self.growthWorthNoting { updatePeak() }
+        let used = shard.usedBytes + clientBytes
+        if used != publishedBytes {
+            publishedBytes = used
+            panel.usedBytes.store(used, ordering: .relaxed)
+            if used > bytesAtPeakUpdate + Self.growthWorthNoting { updatePeak() }
         }
-        guard coreCount > 1 else { return }
-        var step = NodeMemory.stepWithoutLimit
-        if settings.residentLimit > 0 { actual.committed = shard.committedBytes }
-        if settings.limit > 0 {
-            actual.evictable = shard.evictableCount
-            step = NodeMemory.step(at: pressure(of: shard), coreCount: coreCount)
-        }
-        let next = partOfTotals.following(actual, step: step)
-        guard next != partOfTotals else { return }
-        node.replace(partOfTotals, with: next)
-        partOfTotals = next
+        whole.publish(shard)
     }
 
     /// Raises the node's peak to what has been published.
     package mutating func updatePeak() {
         bytesAtPeakUpdate = publishedBytes
-        node.raisePeak(to: others.used + publishedBytes)
+        node.raisePeak(to: whole.others.used + publishedBytes)
     }
 
     // MARK: Statistics
@@ -192,13 +238,13 @@ package struct CoreMemory {
         let passMillis =
             compaction.effort > 0 ? (instant.nanoseconds &- compaction.beganAt.nanoseconds) / 1_000_000 : 0
         return Report(
-            exceededMillis: eviction.exceededMillis(at: instant),
-            exceededMillisNow: eviction.exceededMillisNow(at: instant),
-            lackedRoomMillisAgo: eviction.lackedRoomAt.map { instant.nanoseconds(since: $0) / 1_000_000 },
+            exceededMillis: whole.work.exceededMillis(at: instant),
+            exceededMillisNow: whole.work.exceededMillisNow(at: instant),
+            lackedRoomMillisAgo: whole.work.lackedRoomAt.map { instant.nanoseconds(since: $0) / 1_000_000 },
             compactionEffort: compaction.effort,
             compactionMillis: compaction.nanos / 1_000_000 + passMillis, compactionMillisNow: passMillis)
     }
 
     /// CONFIG RESETSTAT
-    package mutating func resetStatistics() { (eviction.exceededNanos, compaction.nanos) = (0, 0) }
+    package mutating func resetStatistics() { (whole.work.exceededNanos, compaction.nanos) = (0, 0) }
 }

@@ -22,6 +22,12 @@ package struct MemorySettings: Equatable, Sendable {
         self.residentLimit = residentLimit ?? limit
         (self.evictionCycles, self.latencyCycles) = (evictionCycles, latencyCycles)
     }
+
+    /// The same for the keys under another limit.
+    func limited(to bytes: Int) -> MemorySettings {
+        MemorySettings(
+            limit: bytes, policy: policy, evictionCycles: evictionCycles, latencyCycles: latencyCycles)
+    }
 }
 
 /// `maxmemory-eviction-tenacity`: how long a slice of eviction may take. Pure.

@@ -1,6 +1,6 @@
 import Synchronization
 
-/// One core's memory, or the sum over several. The last two are kept only under `maxmemory`.
+/// One core's memory, or the sum over several. The last two are kept only under a limit.
 struct MemoryUse: Equatable {
     /// Bytes used by the shard and the clients.
     var used = 0
@@ -32,21 +32,15 @@ final class MemoryPanel: Sendable {
 }
 
 /// The memory of all cores. Shared.
-///
-/// The totals lie on one cache line, so a turn reads three words however many cores there are. Each core adds its changes in
-/// steps, so the line is rarely written.
 package final class NodeMemory: Sendable {
     let panels: [MemoryPanel]
     let eviction: NodeEviction
+    let groups: NodeGroupLimits
     private let paddingBefore = SIMD8<UInt64>()
-    private let used = Atomic<Int>(0)
-    private let committed = Atomic<Int>(0)
-    private let evictable = Atomic<Int>(0)
-    private let paddingBetween = SIMD8<UInt64>()
     private let startup = Atomic<Int>(0)
     private let peak = Atomic<Int>(0)
-    /// Bytes of values on their way between two cores (RENAME), which both hold for a moment.
-    let movingBytes = Atomic<Int>(0)
+    /// When a load or a copy last brought data, in nanoseconds of `Instant`.
+    let copiedAt = Atomic<UInt64>(0)
     private let paddingAfter = SIMD8<UInt64>()
 
     /// Under a limit, all cores together hold back at most one part in so many of it.
@@ -57,6 +51,7 @@ package final class NodeMemory: Sendable {
     package init(coreCount: Int) {
         panels = (0..<coreCount).map { _ in MemoryPanel() }
         eviction = NodeEviction(coreCount: coreCount)
+        groups = NodeGroupLimits(coreCount: coreCount)
     }
 
     /// Bytes used by all cores, as of their last turns. Reads every core's panel: not for the data path.
@@ -71,7 +66,7 @@ package final class NodeMemory: Sendable {
     package func updatePeak() -> Int { peak.max(usedBytes, ordering: .relaxed).newValue }
 
     /// The source shard of a move has freed its copy of the value. See `CoreMemory.beginMove`.
-    package func endMove(of bytes: Int) { movingBytes.subtract(bytes, ordering: .relaxed) }
+    package func endMove(of bytes: Int) { eviction.movingBytes.subtract(bytes, ordering: .relaxed) }
 
     func raisePeak(to bytes: Int) {
         if bytes > peak.load(ordering: .relaxed) { peak.max(bytes, ordering: .relaxed) }
@@ -82,21 +77,5 @@ package final class NodeMemory: Sendable {
     static func step(at pressure: MemoryPressure, coreCount: Int) -> Int {
         let heldBackMax = pressure.limit / precision
         return pressure.used >= pressure.limit - 2 * heldBackMax ? 0 : heldBackMax / coreCount
-    }
-
-    /// The totals without one core's part.
-    @inline(__always)
-    func totals(besides part: MemoryUse) -> MemoryUse {
-        MemoryUse(
-            used: used.load(ordering: .relaxed) - part.used,
-            committed: committed.load(ordering: .relaxed) - part.committed,
-            evictable: evictable.load(ordering: .relaxed) - part.evictable)
-    }
-
-    /// Replaces one core's part of the totals.
-    func replace(_ old: MemoryUse, with new: MemoryUse) {
-        if new.used != old.used { used.add(new.used - old.used, ordering: .relaxed) }
-        if new.committed != old.committed { committed.add(new.committed - old.committed, ordering: .relaxed) }
-        if new.evictable != old.evictable { evictable.add(new.evictable - old.evictable, ordering: .relaxed) }
     }
 }

@@ -40,6 +40,8 @@ package struct ReplicationInputs: Sendable {
     package var conditions: Conditions
     package var pause: Pause
     package var isStopping: Bool
+    /// The primary's writes wait until compression has made room.
+    package var awaitsRoom = false
     /// No snapshot is being saved or loaded. Needed only while `ReplicationState.awaitsSnapshots`, like `usedBytes`.
     package var isPersistenceIdle = false
     /// The memory of all shards.

@@ -43,9 +43,12 @@ package final class Source: Sendable {
     package let text: [UInt8]
     /// Where the Lua code begins: at the end of the shebang line, so that line numbers stay right.
     let start: Int
+    /// PUBLISH or SPUBLISH stands somewhere in it.
+    let namesPublish: Bool
 
     init(_ text: [UInt8]) {
         self.text = text
+        namesPublish = text.indices.contains { text[$0...].starts(with: "publish".utf8) { $0 | 32 == $1 } }
         start = text.starts(with: "#!".utf8) ? text.firstIndex(of: 10) ?? text.count : 0
     }
 
@@ -68,6 +71,8 @@ package final class Script: Sendable {
     package let isFunction: Bool
     package let description: [UInt8]?
     let source: Source
+
+    package var mayPublish: Bool { source.namesPublish }
 
     /// Reads the shebang line and analyses the code. Does not compile it.
     package init(_ text: RawSpan, digest: SHA1) throws(ScriptError) {

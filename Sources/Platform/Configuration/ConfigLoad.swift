@@ -25,6 +25,7 @@ public struct ConfigLoad {
     private var store: SettingsStore
     /// The first `save` line of a load replaces the default; later ones add to it.
     private var sawSave = false
+    private var keyGroups = KeyGroupText.List()
     private var userLines = UserLines()
     /// What `dir` has said so far. As with Redis, relative paths behind it begin there.
     private var folder: String?
@@ -181,14 +182,19 @@ public struct ConfigLoad {
         }
         let directive = Directive[id]
         do throws(Complaint) {
-            var text = try directive.read(
-                Self.unquoted(values, for: directive), current: store[id],
-                adding: sawSave || directive.accumulates)
-            if case .folder = directive.kind { text = resolved(text) }
-            try directive.check(text, files: files)
-            if case .folder = directive.kind { (folder, folderError) = (text, nil) }
-            if case .savePoints = directive.kind { sawSave = true }
-            store.take(id, text, from: place)
+            if case .keyGroups = directive.kind, !values.isEmpty {
+                try keyGroups.add(Self.unquoted(values, for: directive))
+                store.take(id, keyGroups, from: place)
+            } else {
+                var text = try directive.read(
+                    Self.unquoted(values, for: directive), current: store[id],
+                    adding: sawSave || directive.accumulates)
+                if case .folder = directive.kind { text = resolved(text) }
+                try directive.check(text, files: files)
+                if case .folder = directive.kind { (folder, folderError) = (text, nil) }
+                if case .savePoints = directive.kind { sawSave = true }
+                store.take(id, text, from: place)
+            }
             if depth > 0 {
                 everIncluded.insert(id)
                 lastIncluded.insert(id)

@@ -24,32 +24,62 @@ package enum KeyGroupText {
     /// Beyond what any machine has, and with room for sums.
     private static var sizeMax: UInt64 { 1 << 50 }
 
-    /// The text to keep for the words of a line or of `CONFIG SET`. As `save ""` does, an empty line takes back the earlier ones.
+    /// The groups of the lines so far. A line costs time by its own length.
+    struct List {
+        private(set) var rules: [KeyGroupRule] = []
+        private(set) var text = ""
+        private var names = Set<String>()
+        private var namesByPrefix: [[UInt8]: String] = [:]
+
+        /// Takes the words of a line or of `CONFIG SET`. As `save ""` does, an empty line takes back the earlier ones.
+        mutating func add(_ words: [String]) throws(Complaint) {
+            let added =
+                try words.count == 1 ? KeyGroupText.rules(of: words[0]) : KeyGroupText.rules(of: words)
+            guard !added.isEmpty else { return self = List() }
+            // A mistyped option would otherwise begin another group, and leave the one before it without its limit.
+            for rule in added.dropFirst()
+            where looksLikeSize(rule.prefix) && rule.prefix.last.map({ $0 | 32 }) == UInt8(ascii: "b") {
+                throw Complaint("'\(rule.name)' is no option of a key group: use 'max' or 'reserved'")
+            }
+            guard rules.count + added.count <= KeyGroupRule.countMax else {
+                throw Complaint("there can be at most \(KeyGroupRule.countMax) key groups")
+            }
+            for rule in added {
+                guard names.insert(rule.name).inserted else {
+                    throw Complaint("key group '\(rule.name)' is defined twice")
+                }
+                if let other = namesByPrefix.updateValue(rule.name, forKey: rule.prefix) {
+                    throw Complaint("key groups '\(other)' and '\(rule.name)' have the same prefix")
+                }
+                text += (rules.isEmpty ? "" : " ") + KeyGroupText.text(of: rule, size: String.init)
+                rules.append(rule)
+            }
+        }
+    }
+
+    /// The text to keep for some words.
     static func read(_ words: [String], after earlier: String) throws(Complaint) -> String {
-        let added = try words.count == 1 ? rules(of: words[0]) : rules(of: words)
-        guard !added.isEmpty else { return "" }
-        // A mistyped option would otherwise begin another group, and leave the one before it without its limit.
-        for rule in added.dropFirst() {
-            let prefix = String(decoding: rule.prefix, as: UTF8.self)
-            guard prefix.lowercased().hasSuffix("b"), prefix.first?.isNumber == true,
-                MemoryText.parse(prefix) != nil
-            else { continue }
-            throw Complaint("'\(rule.name)' is no option of a key group: use 'max' or 'reserved'")
+        var list = List()
+        try list.add([earlier])
+        try list.add(words)
+        return list.text
+    }
+
+    private static func looksLikeSize(_ prefix: [UInt8]) -> Bool {
+        let text = String(decoding: prefix, as: UTF8.self)
+        return text.first?.isNumber == true && MemoryText.parse(text) != nil
+    }
+
+    /// What is probably a slip in a group that is valid as it stands.
+    static func warning(about rule: KeyGroupRule) -> String? {
+        let prefix = ConfigLine.quoted(String(decoding: rule.prefix, as: UTF8.self))
+        if rule.prefix.contains(UInt8(ascii: "*")) {
+            return
+                "key group '\(rule.name)' has only keys that begin with \(prefix), including the '*': a prefix is not a pattern"
         }
-        let all = try rules(of: earlier) + added
-        guard all.count <= KeyGroupRule.countMax else {
-            throw Complaint("there can be at most \(KeyGroupRule.countMax) key groups")
-        }
-        var (names, prefixes) = (Set<String>(), [[UInt8]: String]())
-        for rule in all {
-            guard names.insert(rule.name).inserted else {
-                throw Complaint("key group '\(rule.name)' is defined twice")
-            }
-            if let other = prefixes.updateValue(rule.name, forKey: rule.prefix) {
-                throw Complaint("key groups '\(other)' and '\(rule.name)' have the same prefix")
-            }
-        }
-        return all.map { text(of: $0, size: String.init) }.joined(separator: " ")
+        guard looksLikeSize(rule.prefix), !rule.isLimited else { return nil }
+        return
+            "'\(rule.name) \(prefix)' is read as a key group with that prefix: the options of a key group are 'max' and 'reserved'"
     }
 
     static func rules(of text: String) throws(Complaint) -> [KeyGroupRule] {
@@ -121,6 +151,9 @@ package enum KeyGroupText {
 }
 
 extension SettingsStore {
+    /// Sentences about values that are accepted, and are probably not what was meant.
+    package func warnings() -> [String] { keyGroups.rules.compactMap(KeyGroupText.warning) }
+
     /// Why the reserves of the key groups cannot be kept; nil if they can.
     var reserveProblem: String? {
         let limit: UInt64 = integer("maxmemory")

@@ -56,6 +56,12 @@ public struct SettingsStore: Sendable {
         places[id.index] = place
     }
 
+    /// The same for `key-group`, without reading all groups again.
+    mutating func take(_ id: DirectiveID, _ list: KeyGroupText.List, from place: String) {
+        keyGroups = (list.text, list.rules)
+        take(id, list.text, from: place)
+    }
+
     /// Takes some directives back to what they were.
     package mutating func restore(_ names: [String], from before: SettingsStore) {
         if names.contains(where: { $0.lowercased() == "requirepass" }) {

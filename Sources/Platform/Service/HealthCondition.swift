@@ -11,6 +11,7 @@ package enum HealthCondition: String, CaseIterable, Sendable {
     case diskLow = "disk_low"
     case directoryUnusable = "directory_unusable"
     case memoryFull = "memory_full"
+    case keyGroupFull = "key_group_full"
     case memoryOvercommitted = "memory_overcommitted"
     case clientsFull = "clients_full"
     case tooFewReplicas = "too_few_replicas"
@@ -29,12 +30,18 @@ package enum HealthCondition: String, CaseIterable, Sendable {
     case functionsDiffer = "functions_differ"
 
     /// The directives that the members of a cluster should agree on.
-    package static let sharedDirectives = [
-        "maxmemory-policy", "appendonly", "cluster-node-timeout", "cluster-require-full-coverage",
-        "cluster-allow-reads-when-down", "min-replicas-to-write", "min-replicas-max-lag", "sync-replicas",
-        "tls-cluster",
-        "tls-replication", "tls-auth-clients", "notify-keyspace-events", "proto-max-bulk-len",
-        "stampede-prefix",
+    package static let sharedDirectives =
+        [
+            "maxmemory-policy", "appendonly", "cluster-node-timeout", "cluster-require-full-coverage",
+            "cluster-allow-reads-when-down", "min-replicas-to-write", "min-replicas-max-lag", "sync-replicas",
+            "tls-cluster",
+            "tls-replication", "tls-auth-clients", "notify-keyspace-events", "proto-max-bulk-len",
+            "stampede-prefix",
+        ] + laterSharedDirectives.map(\.name)
+
+    /// Those that earlier versions leave out of their digest. At its default such a directive is left out too, so that they still agree.
+    package static let laterSharedDirectives = [
+        (name: "key-group", standard: ""), (name: "value-compression", standard: "no"),
     ]
 
     /// The conditions that show as different values of one INFO field.
@@ -70,6 +77,8 @@ package enum HealthCondition: String, CaseIterable, Sendable {
         case .diskLow: "free some space, or enlarge the disk"
         case .directoryUnusable: "restore the directory, its permissions or its mount"
         case .memoryFull: "raise maxmemory, delete keys, or choose an allkeys maxmemory-policy"
+        case .keyGroupFull:
+            "raise the group's max, delete some of its keys, or choose an allkeys maxmemory-policy"
         case .memoryOvercommitted: "lower maxmemory, or add memory"
         case .clientsFull: "raise maxclients, or find the clients that leak connections with CLIENT LIST"
         case .tooFewReplicas: "start or add replicas, or lower that setting"

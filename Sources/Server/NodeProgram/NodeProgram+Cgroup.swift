@@ -25,13 +25,25 @@ extension NodeProgram {
                 "cgroup CPU quota: using \(coreCount) of \(allowed) CPUs\(placement); set cpus to override")
         }
         if let limit = ControlGroups.current.memoryBytes, limit < MachineMemory.bytes,
-            settings.maxMemoryBytes == 0 || settings.maxMemoryBytes >= limit
+            case let most = maxMemory(within: limit, settings, coreCount: coreCount),
+            settings.maxMemoryBytes == 0 || settings.maxMemoryBytes > most
         {
             let found = settings.maxMemoryBytes == 0 ? "not set" : Banner.size(settings.maxMemoryBytes)
-            let remedy = "set maxmemory \((limit / 4 * 3) >> 20)mb or the kernel may kill the node"
+            let advised = min(limit / 4 * 3, most) >> 20
+            let remedy = advised > 0 ? "set maxmemory \(advised)mb" : "raise the limit or use fewer cores,"
             logger.warning(
-                "the cgroup memory limit is \(Banner.size(limit)) and maxmemory is \(found): \(remedy)")
+                "the cgroup memory limit is \(Banner.size(limit)) and maxmemory is \(found): \(remedy) or the kernel may kill the node"
+            )
         }
         return settings
+    }
+
+    /// The largest `maxmemory` that leaves room for the program, its cores and features, and the gaps between values.
+    private static func maxMemory(within limit: UInt64, _ settings: Settings, coreCount: Int) -> UInt64 {
+        let cores = UInt64(coreCount)
+        var megabytes = 30 + 2 * cores
+        if settings.values.compression.isOn { megabytes += 8 + cores }
+        if settings.log.isOn { megabytes += 16 }
+        return (limit - min(limit, megabytes << 20)) / 11 * 10
     }
 }

@@ -38,7 +38,7 @@ struct NodeCommand: ParsableCommand {
         }
         if isCheck {
             let check = ConfigCheck(store)
-            for note in store.notes() + check.notes { Terminal.say(note) }
+            for note in store.notes() + store.warnings() + check.notes { Terminal.say(note) }
             guard check.problems.isEmpty else {
                 Terminal.fail(check.problems.joined(separator: "\ncoronet: "))
             }
@@ -53,6 +53,7 @@ struct NodeCommand: ParsableCommand {
         }
         let logger = sink.logger()
         for note in store.notes() { logger.notice("\(note)") }
+        for warning in store.warnings() { logger.warning("\(warning)") }
         let code = NodeProgram.run(store, sink: sink)
         sink.flush()
         throw ExitCode(code)

@@ -1,6 +1,7 @@
 """Publish/subscribe: the same bytes as redis-server, and delivery across cores, replicas and a cluster."""
 
 import contextlib
+import random
 
 import pytest
 import redis as redis_py
@@ -144,3 +145,23 @@ def test_redis_py_hears_of_expired_and_evicted_keys(start, cores):
             client.set(n, b"x" * 100_000)
         message = listener.get_message(timeout=20)
         assert message["channel"] == b"__keyevent@0__:evicted" and not client.exists(message["data"])
+
+
+def test_a_pipelines_messages_keep_their_order_on_a_primary_and_its_replica(start):
+    primary = start(with_cores(8, **{"repl-diskless-sync-delay": 0}))
+    replica = follow(start(with_cores(3)), primary)
+    script = "redis.call('SET', KEYS[1], 1) redis.call('PUBLISH', 'news', ARGV[1])"
+    forms = [
+        lambda n: [("SET", n, 1), ("PUBLISH", "news", n)], lambda n: [("EVAL", script, 1, n, n)],
+        lambda n: [("MULTI",), ("MSET", n, 1, -n, 1), ("PUBLISH", "news", n), ("EXEC",)], lambda n: [("FLUSHDB",), ("PUBLISH", "news", n)],
+    ]
+    chosen = random.Random(1).choices(forms, weights=(10, 5, 2, 1), k=2000)
+    with contextlib.ExitStack() as stack:
+        subscribers = [stack.enter_context(node.connect(timeout=60)) for node in (primary, replica) for _ in range(4)]
+        for subscriber in subscribers:
+            subscriber.ask("SUBSCRIBE", "news")
+        for first in range(0, len(chosen), 40):
+            with primary.connect(timeout=60) as publisher:
+                publisher.pipeline([command for n in range(first, first + 40) for command in chosen[n](n)])
+            for subscriber in subscribers:
+                assert [int(subscriber.read().split()[-1]) for _ in range(40)] == list(range(first, first + 40))

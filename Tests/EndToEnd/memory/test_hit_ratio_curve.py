@@ -55,3 +55,14 @@ def test_evenly_read_keys_hit_in_proportion_to_the_memory(start):
         assert node.info("keygroups")["curve_size_200"].startswith(f"bytes={32 * MIB},hit_ratio=")
         client.run("CONFIG", "SET", "maxmemory", "32mb")
         assert "too little traffic" in client.ask("MEMORY", "CURVE")
+
+
+def test_a_larger_cache_loses_invalidated_keys_too(start):
+    """Each key is invalidated before it is read again, so no size has a hit."""
+    with Client(start({**ON, "maxmemory": "4mb"})) as client:
+        for _ in range(8):
+            for first in range(0, 2000, 20):
+                client.run_all([command for key in range(first, first + 20) for command in [
+                    ("STRLEN", key), ("TAG.SET", key, VALUE, "TAGS", f"part{key % 2}:{key % 10}")]])
+            client.run_all([("TAG.INVALIDATE", *[f"part0:{n}" for n in range(10)]), ("TAG.INVALIDATEPREFIX", "part1:")])
+        assert max(curve(client).values()) < 0.02

@@ -106,6 +106,14 @@ def test_a_thousand_groups_with_any_text_in_their_prefixes(start):
 # Settings
 
 
+@pytest.mark.parametrize("line, warning", [("a a:* max 1mb", "not a pattern"), ("a a: limit 1m", "'max' and 'reserved'")])
+def test_a_likely_slip_is_accepted_with_a_warning(start, line, warning):
+    start({"key-group": line}).wait_for_log(warning)
+    node = start()
+    assert ask(node, "CONFIG", "SET", "key-group", line) == b"OK"
+    node.wait_for_log(warning)
+
+
 def test_bad_settings_are_explained_and_change_nothing(start):
     node = start({"maxmemory": "10mb", "key-group": ["a", "a:", "reserved", "6mb"]})
     before = ask(node, "CONFIG", "GET", "key-group", "maxmemory")

@@ -206,6 +206,17 @@ def test_memory_that_writes_have_filled(start, policy):
         reports(node, "memory_overcommitted", 1)
 
 
+def test_a_key_group_that_writes_have_filled(start):
+    node = start({"key-group": "jobs job: max 1mb"}, cores=2)
+    with node.connect() as connection:
+        assert any(connection.ask("SET", f"job:{number}", "x" * 5000) != b"OK" for number in range(2000))
+        reports(node, "key_group_full", 2, "jobs")
+        connection.ask("CONFIG", "SET", "key-group", "jobs job: max 1100kb")
+        reports(node, "key_group_full", 1)
+        connection.ask("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+        reports(node, "key_group_full", 0)
+
+
 def test_too_many_clients(start):
     node = start({"maxclients": 10})
     with contextlib.ExitStack() as stack:

@@ -47,17 +47,17 @@ def test_a_mixed_pipeline_reaches_the_nodes_in_batches(nodes, proxy):
     def turns():
         return sum(int(node.info("stats")["eventloop_cycles"]) for node in nodes)
 
+    def is_batched(connection, lines):
+        before = turns()
+        assert not [reply for reply in connection.pipeline([line.split() for line in lines]) if reply.startswith(b"-")]
+        return turns() - before < pairs
+
     with proxy.connect() as connection:
         for mix in itertools.combinations_with_replacement(forms, 2):
             lines = ",".join(mix[number % 2].replace("#", str(number)) for number in range(2 * pairs)).split(",")
 
-            def is_batched(commands=[line.split() for line in lines]):
-                before = turns()
-                assert not [reply for reply in connection.pipeline(commands) if reply.startswith(b"-")]
-                return turns() - before < pairs
-
             # With a round trip for each request, every attempt takes twice as many. A slow host adds idle turns to some.
-            if not any(is_batched() for _ in range(10)):
+            if not any(is_batched(connection, lines) for _ in range(10)):
                 waiting.append(mix)
     assert waiting == []
 

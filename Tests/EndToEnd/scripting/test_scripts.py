@@ -317,9 +317,9 @@ def test_commands_that_wait_behind_a_script_are_told_when_it_turns_busy(start, c
         caller.send(encode("EVAL", "while true do end", len(keys), *keys))
         before = node.cpu_seconds()
         wait_for(lambda: node.cpu_seconds() > before + 0.05)
-        for connection, commands in zip(waiters, waiting):
+        for connection, commands in zip(waiters, waiting, strict=True):
             connection.send(b"".join(encode(*command) for command in commands))
-        for connection, commands in zip(waiters, waiting):
+        for connection, commands in zip(waiters, waiting, strict=True):
             assert b"BUSY" in b"".join(connection.read() for _ in commands), commands
         assert other.ask("SCRIPT", "KILL") == b"OK"
         assert caller.read().startswith(b"-ERR Script killed by user")

@@ -225,8 +225,9 @@ struct ArenaTests {
     @Test func sparseSlabsAreFoundBehindFullOnes() throws {
         var arena = makeArena(2 << 30)
         var blocks: [Handle] = []
-        // 256 blocks a slab, none of them touched.
-        for _ in 0..<(4_700 * 256) { blocks.append(try present(arena.allocate(1024))) }
+        // 256 blocks a slab, none of them touched. The first ones are in shared slabs.
+        for _ in 0..<2048 { _ = try present(arena.allocate(256)) }
+        for _ in 0..<(4_700 * 256) { blocks.append(try present(arena.allocate(256))) }
         for index in 0..<(200 * 256) where index % 256 > 3 { arena.free(blocks[index]) }
         // They come to the head of the list.
         for slab in 300..<4_650 { arena.free(blocks[slab * 256]) }
@@ -261,10 +262,9 @@ struct ArenaTests {
                 for handle in handles { arena.free(handle) }
             }
         }
-        #expect(arena.usedBytes == 0 && arena.heldBytes > 16 << 20)
+        #expect(arena.usedBytes == 0 && (1 << 20..<4 << 20).contains(arena.heldBytes))
         let one = arena.allocate(100, heap: 3)
-        #expect(
-            arena.returnEmptySlabs() == 2 * BlockSize.classCount - 1, "those of heap 0, and the shared ones")
+        #expect(arena.returnEmptySlabs() > 80, "one for each coarse size")
         #expect(one != nil && arena.heldBytes <= 64 << 10 && arena.checkInvariants() == [])
     }
 
@@ -281,10 +281,10 @@ struct ArenaTests {
         let blocks = try (0..<2000).map { _ in try present(arena.allocate(1000, heap: 7)) }
         #expect(
             blocks.count { arena.heap(of: $0) == 7 } == 2000
-                && arena.usedBytes(ofHeap: 7) == small + 2000 * 1024)
+                && arena.usedBytes(ofHeap: 7) == small + 2000 * 1000)
         for (number, block) in blocks.enumerated() where number % 100 != 99 { arena.free(block) }
         let moving = arena.markLeaving(heap: 7)
-        #expect(moving == 18, "all that are not in shared slabs go back there")
+        #expect(moving == 15, "all that are not in shared slabs go back there")
         arena.unmarkLeaving(heap: 7)
         #expect(arena.checkInvariants() == [])
         let before = arena.usedBytes
@@ -292,6 +292,36 @@ struct ArenaTests {
         #expect(arena.usedBytes == before - small && arena.usedBytes(ofHeap: 9) == small)
         for heap in 0..<500 { arena.reset(heap: heap) }
         #expect(arena.usedBytes == 0 && arena.heldBytes == 0 && arena.checkInvariants() == [])
+    }
+
+    @Test(arguments: [
+        1000...1000, 1060...1060, 4130...4130, 16_420...16_420, 40_000...40_000, 500...1500, 2000...30_000,
+    ])
+    func pagesHoldLittleButData(sizes: ClosedRange<Int>) throws {
+        var arena = makeArena(4 << 30)
+        var (dice, bytes) = (Dice(seed: 1), 0)
+        while bytes < min(2 << 30, sizes.upperBound << 17) {
+            let size = sizes.lowerBound + dice.below(sizes.count)
+            _ = try present(arena.allocate(size))
+            bytes += size
+        }
+        #expect(arena.heldBytes < bytes + bytes / 25, "\(arena.heldBytes) for \(bytes)")
+    }
+
+    /// Only pages beyond the frontier become huge ones.
+    @Test func theFrontierGoesBackAfterAFlush() throws {
+        guard var arena = Arena(byteCount: 256 << 20) else {
+            preconditionFailure("no address space for a test's arena")
+        }
+        arena.prepare(atMost: 0)
+        let untouched = arena.untouchedBytes
+        for _ in 0..<2 {
+            for _ in 0..<100 { _ = try present(arena.allocate(1 << 20)) }
+            arena.reset(heap: 0)
+            while arena.giveBack(atMost: 1024, keeping: 1024) > 0 {}
+            arena.giveBackUnused()
+            #expect(arena.untouchedBytes >= untouched - 4 << 20 && arena.checkInvariants() == [])
+        }
     }
 
     /// Pages of empty slabs are no reason to refuse a block.

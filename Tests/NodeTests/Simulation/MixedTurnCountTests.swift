@@ -123,6 +123,21 @@ import Testing
         #expect(network.ask(0, "DEBUG", "DIGEST") == network.ask(1, "DEBUG", "DIGEST"))
     }
 
+    @Test func aScriptDoesNotWaitForStepsOnOtherKeys() throws {
+        let node = try NodeHarness(seed: 1, cores: 2, bufferSize: 1 << 16, cutsStreams: false)
+        let (client, locker) = (warmClient(of: node), node.connect(core: 0))
+        locker.send(RequestText.bytes(["MSET", node.tag(of: 0) + "a", "1", node.tag(of: 1) + "a", "1"]))
+        for _ in 0..<50 { node.step(except: 1) }
+        let count = client.replies.count
+        for key in ["b", "a"] {
+            client.send(["EVAL", "return redis.call('incr', KEYS[1])", "1", node.tag(of: 0) + key])
+        }
+        for _ in 0..<50 { node.step(except: 1) }
+        #expect(client.replies[count...] == [":1\r\n"])
+        node.settle()
+        #expect(client.replies[count...] == [":1\r\n", ":2\r\n"] && node.leftOvers == [])
+    }
+
     /// The message enters the stream behind the write, which another core makes later.
     @Test(arguments: TestTier.seeds(6))
     func aReplicasSubscriberFindsWhatWasWrittenBefore(seed: UInt64) throws {

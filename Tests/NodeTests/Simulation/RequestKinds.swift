@@ -20,6 +20,7 @@ enum RequestKinds {
         "MULTI; SET a n; PUBLISH news n; EXEC": "the connection's core runs one of the commands",
         "WATCH a b; MULTI; SET a n; SET b n; EXEC": "no read may overtake a watch",
         "EVAL return(redis.call('mget',KEYS[1],KEYS[2])) 2 a b": "the script needs whole shards",
+        "EVAL return(redis.call('publish','news',1)) 1 a": "the script's messages keep their place",
         "DBSIZE": "it uses whole shards, and may have to be repeated",
         "SCAN 0 MATCH none COUNT 1000": "it asks one shard after the other",
         "CLIENT GETNAME": "it uses the connection's state",

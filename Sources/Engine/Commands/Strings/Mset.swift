@@ -75,6 +75,7 @@ extension Shard {
     package func hasRoom(for arguments: borrowing Arguments) -> Bool {
         arguments.count <= 3
             || 2 * arguments.bytes.byteCount + (64 << 10) * arguments.count + usedBytes / 16 <= untouchedBytes
+                && arguments.bytes.byteCount <= entryBytesSure
     }
 }
 

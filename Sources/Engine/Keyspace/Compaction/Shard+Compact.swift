@@ -7,8 +7,11 @@ extension Shard {
     /// Bytes of waste between the blocks of its pages, in percent of the blocks.
     public var fragmentationPercent: Int {
         let used = usedBytes
-        return used == 0 ? 0 : (heldBytes - used) * 100 / used
+        return used == 0 ? 0 : wastedBytes * 100 / used
     }
+
+    /// Bytes between the blocks.
+    package var wastedBytes: Int { heldBytes - usedBytes - arena.slackBytes }
 
     /// What compaction has done.
     public var compactionCounts: CompactionCounts { compaction.counts }

@@ -39,6 +39,7 @@ extension Shard {
             simulateWrite(
                 hash, in: seeding.database, ledger.tree.group(of: entry.keyRun), bytes: bytes(of: entry),
                 expiry: entry.header.isExpiring ? entry.expiry : nil, touching: false)
+            simulateTags(of: entry, in: seeding.database, areNew: false)
         }
         let next = goesOn ? seeding.database : (seeding.database + 1..<databasesUsed).first
         ledger.curves[0].seeding = next.map { ($0, cursor) }
@@ -90,6 +91,7 @@ extension Shard {
         let real = (bytes(of: entry), entry.header.isExpiring ? entry.expiry.rawValue : .max)
         ledger.curves[0].read(
             SimulatedCaches.id(hash, heap: heap), heap: heap, group: group, real: real, at: now)
+        simulateTags(of: entry, in: Int(databaseOfHeap[heap]), areNew: false)
         limitSample()
     }
 
@@ -130,6 +132,12 @@ extension Shard {
         if isSampled(hash) {
             ledger.curves[0].remove(SimulatedCaches.id(hash, heap: databases[database].heap))
         }
+    }
+
+    mutating func simulateTags(of entry: Entry, in database: Int, areNew: Bool) {
+        guard entry.header.hasTagList, case let hash = hash(of: entry), isSampled(hash) else { return }
+        let id = SimulatedCaches.id(hash, heap: databases[database].heap)
+        ledger.curves[0].setTags(tags(of: entry), of: id, replacing: areNew)
     }
 
     mutating func simulateFlush(of database: Int) {

@@ -1,3 +1,4 @@
+import CacheTables
 import Memory
 
 /// Small caches of several sizes, which all get the requests for a sample of one shard's keys. Lives in that shard.
@@ -27,6 +28,7 @@ struct SimulatedCaches: ~Copyable {
     /// By group: this shard's part of its limits.
     let limits: Cells<(max: Int, reserved: Int)>
     var hasReserves = false
+    private var tags = SampledTags()
     var counts = CurveCounts()
     /// Where the scan is that brings in the keys which were there before; nil when it is over.
     var seeding: (database: Int, cursor: UInt64)?
@@ -119,6 +121,20 @@ struct SimulatedCaches: ~Copyable {
         release(key)
     }
 
+    /// - Parameter replacing: they are new; otherwise those that are known stay.
+    mutating func setTags(_ names: TagList, of id: UInt64, replacing: Bool) {
+        guard let key = find(id), replacing || !tags.has(key) else { return }
+        tags.set(names, of: key, heap: Int(keys[key].heap))
+    }
+
+    mutating func invalidate(_ invalidation: TagInvalidation, heap: Int) {
+        guard !invalidation.isSoft, !tags.isEmpty else { return }
+        for key in tags.keys(coveredBy: invalidation, heap: heap) {
+            remove(key, from: .max)
+            release(key)
+        }
+    }
+
     mutating func removeAll(where goes: (SampledKey) -> Bool) {
         for key in 0..<keys.count where keyCount > 0 && keys[key].holders != 0 && goes(keys[key]) {
             remove(key, from: .max)
@@ -194,6 +210,7 @@ struct SimulatedCaches: ~Copyable {
 
     /// Takes a key that no cache holds out of the sample.
     mutating func release(_ key: Int) {
+        if !tags.isEmpty { tags.remove(key) }
         let (chain, next) = (Self.chain(keys[key].id), keys[key].next)
         if chains[chain] == key {
             chains[chain] = next

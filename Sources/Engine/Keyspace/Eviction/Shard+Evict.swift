@@ -36,7 +36,7 @@ extension Shard {
         return nil
     }
 
-    private static var roundsMax: Int { 24 }
+    static var roundsMax: Int { 24 }
 
     var holdsInternalKeys: Bool { reservesKeys || !transfers.receiving.isEmpty }
 

@@ -12,6 +12,8 @@ struct GroupLedger: ~Copyable {
         var floor = -1
         /// With more bytes than this, writes have to ask first.
         var ceiling = Int.max
+        /// Its bytes on the other shards.
+        var elsewhere = 0
         var isLimited = false
         var isProtected = false
         /// It is in `changed`.
@@ -28,8 +30,10 @@ struct GroupLedger: ~Copyable {
 
     /// While this is false nothing else here is used.
     var isOn = false
-    /// A group may be too far above its `max`, so a write has to be admitted.
+    /// A group may be above its `max`, so a write has to be admitted.
     var isStrained = false
+    /// An entry of no more bytes than this fits into every group.
+    var entryBytesSure = Int.max
     /// A key whose hash has none of these bits is in the curve's sample.
     var sampleMask = UInt64.max
     var tree = PrefixTree([])

@@ -11,8 +11,22 @@ struct GroupSearch {
         var seen = 0
         /// As `AccessHistory` has it for the shard.
         var newcomerShare = 0
+        /// Choices in a row in which no key was bad enough.
+        var misses = 0
+        /// The keys that were offered last, as a ring; how many have been offered; and how many by the last survey.
+        var latest: [SurveyedKey] = []
+        var offered = 0
+        var surveyed = 0
 
-        mutating func note(_ clock: UInt32, samples: Int) {
+        private static var latestMax: Int { 32 }
+
+        mutating func note(_ key: SurveyedKey, clock: UInt32, samples: Int) {
+            if latest.count < Self.latestMax {
+                latest.append(key)
+            } else {
+                latest[offered % Self.latestMax] = key
+            }
+            offered += 1
             seen = min(seen + 1, samples * EvictionPool.capacity)
             newcomerShare = AccessHistory.share(newcomerShare, after: clock)
         }
@@ -23,26 +37,57 @@ struct GroupSearch {
     var cursor: UInt64 = 0
     /// Room for what one step of a scan finds.
     var ids: [EntryID] = []
+    /// Keys that the node's eviction has drawn in vain, since it last found one outside the reserves.
+    var fruitlessLooks = 0
 
     init(groups: Int) { self.groups = Array(repeating: Candidates(), count: groups) }
 }
 
 extension Shard {
-    /// The key that a group is to lose next by the rules in force. Nil if this call has found none: it looks at a few hundred keys at
-    /// most, and the next call goes on.
-    package mutating func chooseVictim(inGroup group: Int, at now: UnixMillis) -> Victim? {
+    /// The key that a group is to lose next by the rules in force. It looks at a few hundred keys at most, and the next call goes on.
+    mutating func searchVictim(inGroup group: Int, scoring least: UInt64, at now: UnixMillis) -> VictimSearch
+    {
         latest = now
-        let wanted = min(eviction.samples, footprint(ofGroup: group).evictable(by: eviction.rules.policy))
-        guard wanted > 0 else { return nil }
+        let keys = evictableCount(of: .group(group))
+        let wanted = min(eviction.samples, keys)
+        guard wanted > 0 else { return .exhausted }
         for _ in 0..<16 {
-            if ledger.search.groups[group].seen >= wanted {
-                ledger.search.groups[group].seen -= wanted
-                if let victim = bestCandidate(ofGroup: group, at: now) { return victim }
-                ledger.search.groups[group].seen = 0
+            guard ledger.search.groups[group].seen >= wanted else {
+                offerNextKeys(at: now)
+                continue
             }
-            offerNextKeys(at: now)
+            ledger.search.groups[group].seen -= wanted
+            guard let (victim, candidate) = bestCandidate(ofGroup: group, at: now) else {
+                ledger.search.groups[group].seen = 0
+                continue
+            }
+            if candidate.score >= least {
+                ledger.search.groups[group].misses = 0
+                return .found(victim)
+            }
+            ledger.search.groups[group].pool.insert(candidate)
+            ledger.search.groups[group].misses += 1
+            if ledger.search.groups[group].misses >= min(Self.roundsMax, keys / wanted) {
+                ledger.search.groups[group].misses = 0
+                return .exhausted
+            }
         }
-        return nil
+        return .unfinished
+    }
+
+    /// The group's keys that the search has come by last. Without any, one stands in that looks as bad as can be: the debt that it
+    /// draws makes this shard search.
+    mutating func survey(group: Int, searches: Bool, into keys: inout [SurveyedKey], at now: UnixMillis) {
+        keys.removeAll(keepingCapacity: true)
+        let count = evictableCount(of: .group(group))
+        guard count > 0 else { return }
+        let end = ledger.search.groups[group].surveyed + min(16, count)
+        for _ in 0..<32 where searches && ledger.search.groups[group].offered < end { offerNextKeys(at: now) }
+        ledger.search.groups[group].surveyed = ledger.search.groups[group].offered
+        keys += ledger.search.groups[group].latest
+        guard keys.isEmpty else { return }
+        let held = footprint(ofGroup: group)
+        keys.append(SurveyedKey(mark: EvictionMark(rawValue: 0), bytes: held.bytes / held.keys))
     }
 
     private mutating func offerNextKeys(at now: UnixMillis) {
@@ -53,8 +98,9 @@ extension Shard {
             let entry = Entry(handle, arena.addresses)
             let group = ledger.tree.group(of: entry.keyRun)
             guard ledger.accounts[group].isLimited, isCandidate(handle, ofGroup: group) else { continue }
-            ledger.search.groups[group].note(entry.header.clock, samples: eviction.samples)
-            let score = score(of: entry, inGroup: group, at: now)
+            let key = SurveyedKey(mark: mark(of: entry), bytes: bytes(of: entry))
+            ledger.search.groups[group].note(key, clock: entry.header.clock, samples: eviction.samples)
+            let score = score(of: key.mark, in: .group(group), at: now)
             guard ledger.search.groups[group].pool.admits(score) else { continue }
             let candidate = EvictionPool.Candidate(
                 score: score, hash: hash(of: entry), handle: handle, database: UInt16(database))
@@ -67,22 +113,20 @@ extension Shard {
     }
 
     /// Those that have gone or have been used since they were offered are dropped.
-    private mutating func bestCandidate(ofGroup group: Int, at now: UnixMillis) -> Victim? {
-        while let candidate = ledger.search.groups[group].pool.takeBest() {
+    private mutating func bestCandidate(ofGroup group: Int, at now: UnixMillis) -> (
+        Victim, EvictionPool.Candidate
+    )? {
+        while var candidate = ledger.search.groups[group].pool.takeBest() {
             guard let victim = victim(candidate.handle, candidate.hash, Int(candidate.database)),
                 case let entry = entry(victim.id), isCandidate(candidate.handle, ofGroup: group),
                 ledger.tree.group(of: entry.keyRun) == group,
-                score(of: entry, inGroup: group, at: now) >= candidate.score
+                case let score = score(of: mark(of: entry), in: .group(group), at: now),
+                score >= candidate.score
             else { continue }
-            return victim
+            candidate.score = score
+            return (victim, candidate)
         }
         return nil
-    }
-
-    private func score(of entry: Entry, inGroup group: Int, at now: UnixMillis) -> UInt64 {
-        guard eviction.clock == .history else { return score(of: mark(of: entry), at: now) }
-        let share = ledger.search.groups[group].newcomerShare
-        return eviction.history.score(entry.header.clock, newcomerShare: share)
     }
 
     /// The key that was written last stays while the group has others here: its writer may read it at once.
@@ -103,12 +147,14 @@ extension Shard {
         ledger.mayProtect && ledger.accounts[ledger.tree.group(of: entry.keyRun)].isProtected
     }
 
-    /// `take` while some keys are protected. It gives up after some thousand looks.
+    static var unprotectedLooksMax: Int { 4096 }
+
+    /// `take` while some keys are protected. It gives up after `unprotectedLooksMax` keys.
     @inline(never)
     mutating func takeUnprotected(_ wanted: Int, from database: Int, into sample: inout EntrySample) {
         var some = EntrySample()
         let full = min(sample.count + wanted, EntrySample.capacity)
-        for _ in 0..<256 where sample.count < full {
+        for _ in 0..<Self.unprotectedLooksMax / 16 where sample.count < full {
             some.removeAll()
             takeAny(16, from: database, into: &some)
             some.prefetch(arena.addresses)

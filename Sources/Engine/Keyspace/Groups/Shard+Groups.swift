@@ -35,6 +35,8 @@ extension Shard {
         }
         (ledger.rules, ledger.isOn, ledger.isStrained) = (rules, !rules.isEmpty, false)
         (ledger.protected, ledger.changed) = (Footprint(), [])
+        ledger.entryBytesSure =
+            rules.filter { $0.maxBytes > 0 }.map { $0.maxBytes / 4 * 3 - 512 }.min() ?? .max
         ledger.changed.reserveCapacity(rules.count)
         ledger.search = GroupSearch(groups: rules.count)
         ledger.generation += 1
@@ -95,9 +97,9 @@ extension Shard {
 
     // MARK: Limits
 
-    /// Set by the shard when a group passes its ceiling, and by the core for what it knows of other shards.
+    /// Set by the shard when a group passes its ceiling, and by the core for what it knows of other shards. A replica only counts.
     package var isGroupStrained: Bool {
-        @inline(__always) get { ledger.isStrained }
+        @inline(__always) get { ledger.isStrained && !isReplaying }
         set { ledger.isStrained = newValue }
     }
 
@@ -114,9 +116,29 @@ extension Shard {
     }
 
     /// This shard's part of a group's limits: see `GroupLedger.Account`.
-    package mutating func setBounds(ofGroup group: Int, floor: Int, ceiling: Int) {
+    package mutating func setBounds(ofGroup group: Int, floor: Int, ceiling: Int, elsewhere: Int = 0) {
+        ledger.accounts[group].elsewhere = elsewhere
         (ledger.accounts[group].floor, ledger.accounts[group].ceiling) = (floor, ceiling)
         ledger.updateProtection(of: group)
+    }
+
+    /// A group's bytes on all shards, as far as `setBounds` has said.
+    package func nodeBytes(ofGroup group: Int) -> Int {
+        ledger.accounts[group].held.bytes + ledger.accounts[group].elsewhere
+    }
+
+    /// An entry of no more bytes than this fits into every group.
+    @inline(__always) package var entryBytesSure: Int { ledger.entryBytesSure }
+
+    /// Whether an entry of so many bytes is larger than the `max` of its key's group. It would cost the group every other key, and then
+    /// go itself. What is loaded or replayed is never refused.
+    @inline(__always) package func isOversized(_ length: Int, treeBytes: Int = 0, key: RawSpan) -> Bool {
+        length &+ treeBytes > ledger.entryBytesSure && exceedsMax(bytes(ofBlock: length) + treeBytes, key)
+    }
+
+    @inline(never) private func exceedsMax(_ bytes: Int, _ key: RawSpan) -> Bool {
+        let most = ledger.rules[keyGroup(of: key)].maxBytes
+        return most > 0 && bytes > most && !arena.exceedsLimit
     }
 
     // MARK: Checking

@@ -12,6 +12,9 @@ extension Shard {
         in target: DatabaseIndex, at now: UnixMillis
     ) -> EntryID? {
         latest = now
+        if isOversized(entry(id).byteCount(named: key), treeBytes: entry(id).treeBytes, key: key) {
+            return nil
+        }
         // The shard may be full: what is there stays, and needs another place at most.
         arena.exceedsLimit = true
         defer { arena.exceedsLimit = isReplaying }

@@ -178,6 +178,7 @@ extension Shard {
         case .string(let block, let filled):
             precondition(
                 filled == Entry(block, arena.addresses).valueLength, "a string is stored when it is complete")
+            if isOversized(Entry(block, arena.addresses).valueRange.upperBound, key: key) { return .noRoom }
             if !isLoad, let old = locateToReplace(key, hash, in: index, at: now) {
                 discard(old, index.number)
             }

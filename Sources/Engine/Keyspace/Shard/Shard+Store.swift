@@ -99,6 +99,9 @@ extension Shard {
         let valueOffset = EntryHeader.valueOffset(
             flags: flags, keyLength: key.byteCount, valueLength: value.byteCount)
         let length = valueOffset + value.byteCount + tagging.newListBytes
+        if ledger.isOn, isOversized(length, treeBytes: Self.treeBytes(of: value, encoding), key: key) {
+            return nil
+        }
         guard let block = arena.allocate(length, heap: databases[database].heap) else { return nil }
         let entry = Entry(block, arena.addresses)
         let header = EntryHeader(
@@ -124,6 +127,9 @@ extension Shard {
             flags: flags, keyLength: key.byteCount, valueLength: value.byteCount)
         let length = valueOffset + value.byteCount + tagging.newListBytes
         let fits = arena.blockBytes(for: length) == arena.blockBytes(for: old.byteCount)
+        if ledger.isOn, isOversized(length, treeBytes: Self.treeBytes(of: value, encoding), key: key) {
+            return nil
+        }
         var block = id.handle
         if oldHeader.isLong, arena.isPinned(block) {
             guard let moved = allocate(length, insteadOfLent: block) else { return nil }
@@ -198,6 +204,7 @@ extension Shard {
         let valueOffset = EntryHeader.valueOffset(
             flags: flags, keyLength: keyLength, valueLength: valueLength)
         let length = valueOffset + valueLength + old.tagListBytes
+        if valueLength > oldValue.count, isOversized(length, key: self.key(of: id)) { return nil }
         var block = id.handle
         let fits = arena.blockBytes(for: length) == arena.blockBytes(for: old.byteCount)
         let keepsValue = valueOffset == oldValue.lowerBound && valueLength == oldValue.count

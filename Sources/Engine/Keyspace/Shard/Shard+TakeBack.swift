@@ -22,6 +22,9 @@ extension Shard {
         at now: UnixMillis, touching: Bool = true
     ) -> Replaced? {
         latest = now
+        let offset = EntryHeader.valueOffset(
+            flags: flagsOfNew(key, value), keyLength: key.byteCount, valueLength: value.byteCount)
+        if isOversized(offset + value.byteCount, key: key) { return nil }
         let database = index.number
         let found = locateToReplace(key, hash, in: index, at: now)
         arena.exceedsLimit =

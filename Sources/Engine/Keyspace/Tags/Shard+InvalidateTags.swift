@@ -8,6 +8,7 @@ extension Shard {
         let database = index.number
         tagging.counts.invalidations += 1
         if observation.leases.hasLoaders { fenceLeases(invalidation, in: database) }
+        if hasCurve { ledger.curves[0].invalidate(invalidation, heap: databases[database].heap) }
         guard databases[database].tags.names.count > 0 else { return }
         var hasMatched = false
         if invalidation.isByPrefix {

@@ -124,6 +124,7 @@ extension Shard {
             return nil
         }
         Entry(block, arena.addresses).tagRecords = records
+        if hasCurve { simulateTags(of: Entry(block, arena.addresses), in: database, areNew: true) }
         databases[database].tags.taggedKeyCount += 1
         return block
     }

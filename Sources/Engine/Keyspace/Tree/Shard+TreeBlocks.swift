@@ -52,7 +52,8 @@ extension Shard {
 
     /// An empty node with room for so much payload.
     mutating func makeNode(level: Int, payload: Int, in tree: inout Tree) -> TreeNode? {
-        let bytes = arena.blockBytes(for: TreeNode.headerBytes + payload)
+        // Nodes grow a record at a time, so each gets room to spare.
+        let bytes = arena.blockBytes(for: BlockSize.roundingCoarsely(TreeNode.headerBytes + payload))
         guard let block = allocateBlock(bytes, heap: tree.heap) else { return nil }
         let node = TreeNode(block, arena.addresses)
         node.base.store(0 as UInt64)

@@ -11,11 +11,18 @@ extension Arena {
         let size = blockBytes(for: byteCount)
         if size > BlockSize.slabMax { return allocateRun(size, heap: heap) }
         let sizeClass = BlockSize.sizeClass(ofRounded: size)
-        let list = listIndex(heap, sizeClass)
+        if unsafe lists[layout.slabs(heap, sizeClass)] == Span.none, mayShare(1, of: sizeClass, heap: heap) {
+            return allocateShared(size, sizeClass, heap: heap)
+        }
+        return allocateInSlab(size, sizeClass, heap: heap)
+    }
+
+    @inline(__always)
+    mutating func allocateInSlab(_ size: Int, _ sizeClass: Int, heap: Int) -> Handle? {
+        let list = layout.slabs(heap, sizeClass)
         // Unsafe: span numbers in lists are numbers of live spans (checkInvariants holds them to it).
         var index = unsafe lists[list]
         if index == Span.none {
-            if mayShare(1, of: sizeClass, heap: heap) { return allocateShared(size, sizeClass, heap: heap) }
             guard let opened = openSlab(sizeClass, heap: heap) else { return nil }
             index = opened
         }
@@ -35,7 +42,7 @@ extension Arena {
         unsafe span.pointee.blocksUsed &+= 1
         if unsafe span.pointee.freeHead == 0 && span.pointee.blocksFresh == 0 {
             unlink(index, from: list)
-            link(index, into: list + BlockSize.classCount)
+            link(index, into: list &+ 1)
         }
         count(size, blocks: 1)
         return Handle(rawValue: granule)
@@ -49,7 +56,7 @@ extension Arena {
         unsafe spans[Int(index)].role = .run
         unsafe spans[Int(index)].pins = 0
         unsafe spans[Int(index)].heap = UInt16(truncatingIfNeeded: heap)
-        link(index, into: runList(heap))
+        link(index, into: layout.runs(heap))
         heldPages += Int(pages)
         count(size, blocks: 1)
         return unsafe Handle(rawValue: spans[Int(index)].firstPage << pageGranuleShift)
@@ -57,30 +64,30 @@ extension Arena {
 
     /// A fresh slab, linked as the one with room.
     private mutating func openSlab(_ sizeClass: Int, heap: Int) -> UInt32? {
-        let pages = BlockSize.spanPages(ofClass: sizeClass)
+        let pages = slabPages(sizeClass, heap: heap)
         guard let index = findPages(UInt32(pages)) else { return nil }
         let span = unsafe spans + Int(index)
         unsafe span.pointee.role = .slab
-        unsafe span.pointee.sizeClass = UInt8(truncatingIfNeeded: sizeClass)
+        unsafe span.pointee.sizeClass = sizeClass
         unsafe span.pointee.isLeaving = false
         unsafe span.pointee.heap = UInt16(truncatingIfNeeded: heap)
         unsafe span.pointee.freeHead = 0
         unsafe span.pointee.blocksUsed = 0
         unsafe span.pointee.blocksFresh = UInt16(slabCapacity(sizeClass, heap: heap))
-        unsafe lists[hasHadSlabs(heap)] = 1
+        unsafe lists[layout.hasHadSlabs(heap)] = 1
         let first = unsafe Int(span.pointee.firstPage)
         for page in first..<first + pages { unsafe pageMap[page] = index }
-        link(index, into: listIndex(heap, sizeClass))
+        link(index, into: layout.slabs(heap, sizeClass))
         heldPages += pages
         return index
     }
 
-    func slabCapacity(_ sizeClass: Int, heap: Int) -> Int {
-        let bytes = BlockSize.size(ofClass: sizeClass) &+ (heap == sharedHeap ? Arena.linkBytes : 0)
-        return BlockSize.spanPages(ofClass: sizeClass) &<< Arena.pageShift / bytes
+    /// Shared slabs are small: most of them are the only one of their size, and partly filled.
+    func slabPages(_ sizeClass: Int, heap: Int) -> Int {
+        BlockSize.spanPages(ofClass: sizeClass, bytesMin: heap == sharedHeap ? 16 << 10 : 64 << 10)
     }
 
-    func listIndex(_ heap: Int, _ sizeClass: Int) -> Int {
-        Arena.binCount &+ heap &* Arena.heapStride &+ sizeClass
+    func slabCapacity(_ sizeClass: Int, heap: Int) -> Int {
+        slabPages(sizeClass, heap: heap) << Arena.pageShift / BlockSize.size(ofClass: sizeClass)
     }
 }

@@ -37,7 +37,7 @@ extension Arena {
                 blocks += 1
             case .slab:
                 held += Int(span.pageCount)
-                used += Int(span.blocksUsed) * BlockSize.size(ofClass: Int(span.sizeClass))
+                used += Int(span.blocksUsed) * BlockSize.size(ofClass: span.sizeClass)
                 blocks += Int(span.blocksUsed)
                 checkSlab(index, span, into: &faults)
             }
@@ -52,6 +52,7 @@ extension Arena {
         if dirty != dirtyPages {
             faults.append("the free runs have \(dirty) dirty pages, but \(dirtyPages) are counted")
         }
+        used -= slackBytes
         if used != usedBytes {
             faults.append("the blocks take \(used) bytes, but \(usedBytes) are counted as used")
         }
@@ -63,7 +64,7 @@ extension Arena {
 
     /// A slab's used, fresh and freed blocks make up all of its blocks.
     private func checkSlab(_ index: UInt32, _ span: Span, into faults: inout [String]) {
-        let sizeClass = Int(span.sizeClass)
+        let sizeClass = span.sizeClass
         let capacity = slabCapacity(sizeClass, heap: Int(span.heap))
         let first = span.firstPage << pageGranuleShift
         var freed = 0
@@ -89,31 +90,26 @@ extension Arena {
 
     /// Every list holds spans of its kind, doubly linked.
     private func checkLists(into faults: inout [String]) {
-        for list in 0..<Arena.binCount + heapCount * Arena.heapStride
-        where (list - Arena.binCount) % Arena.heapStride < Arena.listCount {
-            var previous = Span.none
-            var index = unsafe lists[list]
-            while index != Span.none {
-                let span = unsafe spans[Int(index)]
-                if span.previous != previous {
-                    faults.append("span \(index) in list \(list) is not linked back")
-                }
-                if list < Arena.binCount {
-                    if span.role != .free || Arena.bin(forLength: span.pageCount) != list {
-                        faults.append(
-                            "span \(index) lies in bin \(list) of free runs, where it does not belong")
-                    }
-                } else if (list - Arena.binCount) / Arena.heapStride != Int(span.heap) {
-                    faults.append("span \(index) lies in a list of another heap")
-                }
-                if list >= Arena.binCount,
-                    span.isLeaving != ((list - Arena.binCount) % Arena.heapStride == Arena.runList + 1)
-                {
-                    faults.append("span \(index) lies in list \(list), but leaving is \(span.isLeaving)")
-                }
-                previous = index
-                index = span.next
+        for bin in 0..<Arena.binCount {
+            checkList(bin, into: &faults) { $0.role == .free && Arena.bin(forLength: $0.pageCount) == bin }
+        }
+        for heap in 0..<heapCount {
+            for list in listsOfSpans(heap) where unsafe lists[list] != Span.none {
+                let isLeaving = list == layout.leaving(heap)
+                checkList(list, into: &faults) { Int($0.heap) == heap && $0.isLeaving == isLeaving }
             }
+        }
+    }
+
+    private func checkList(_ list: Int, into faults: inout [String], belongs: (Span) -> Bool) {
+        var (previous, index) = unsafe (Span.none, lists[list])
+        while index != Span.none {
+            let span = unsafe spans[Int(index)]
+            if span.previous != previous { faults.append("span \(index) in list \(list) is not linked back") }
+            if !belongs(span) {
+                faults.append("span \(index) lies in list \(list), where it does not belong")
+            }
+            (previous, index) = (index, span.next)
         }
     }
 }

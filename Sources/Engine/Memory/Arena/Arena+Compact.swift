@@ -16,9 +16,12 @@ extension Arena {
     /// have to move. Looks at 4096 slabs of each class at most: the next plan begins behind them.
     public mutating func markLeaving(heap: Int) -> Int {
         precondition(heap < heapCount, "compacting a heap that does not exist")
-        guard unsafe lists[hasHadSlabs(heap)] != 0 else { return 0 }
+        guard unsafe lists[layout.hasHadSlabs(heap)] != 0 else { return 0 }
         var blocks = 0
-        for sizeClass in 0..<BlockSize.classCount { blocks += markLeaving(sizeClass, heap: heap) }
+        for sizeClass in 0..<ListLayout.classCount
+        where unsafe lists[layout.slabs(heap, sizeClass)] != Span.none {
+            blocks += markLeaving(sizeClass, heap: heap)
+        }
         return blocks
     }
 
@@ -33,7 +36,7 @@ extension Arena {
 
     /// Takes the marks off the slabs that are not empty yet.
     public mutating func unmarkLeaving(heap: Int) {
-        let leaving = leavingList(heap)
+        let leaving = layout.leaving(heap)
         while true {
             let index = unsafe lists[leaving]
             if index == Span.none { return }
@@ -41,20 +44,16 @@ extension Arena {
             let span = unsafe spans + Int(index)
             unsafe span.pointee.isLeaving = false
             // A slab was not full when it was marked, and nothing has come into it since.
-            link(index, into: listIndex(heap, unsafe Int(span.pointee.sizeClass)))
+            link(index, into: layout.slabs(heap, unsafe span.pointee.sizeClass))
         }
     }
-
-    /// Where a heap's runs hang, and its slabs that are to be emptied.
-    func runList(_ heap: Int) -> Int { Arena.binCount &+ heap &* Arena.heapStride &+ Arena.runList }
-    func leavingList(_ heap: Int) -> Int { runList(heap) &+ 1 }
 
     private static var slabsPerPlan: Int { 4096 }
     /// A slab that is fuller than seven eighths is not worth emptying.
     private static var gradeMax: Int { 28 }
 
     private mutating func markLeaving(_ sizeClass: Int, heap: Int) -> Int {
-        let list = listIndex(heap, sizeClass)
+        let list = layout.slabs(heap, sizeClass)
         let capacity = slabCapacity(sizeClass, heap: heap)
         let first = whereToBegin(list, sizeClass, heap: heap)
         let survey = survey(from: first, capacity)
@@ -68,9 +67,7 @@ extension Arena {
             }
             return left
         }
-        let blockBytes = BlockSize.size(ofClass: sizeClass)
-        let spanBytes = BlockSize.spanPages(ofClass: sizeClass) << Arena.pageShift
-        guard survey.slabs > 1, survey.free * blockBytes >= 2 * spanBytes else { return 0 }
+        guard survey.slabs > 1, survey.free >= 2 * capacity else { return 0 }
         // All slabs of the lower grades leave, and of the grade where room runs out as many as there is room for.
         var (moving, room, grade) = (0, survey.free, 0)
         while grade < Arena.gradeMax {
@@ -102,7 +99,7 @@ extension Arena {
         if unsafe spans[Int(index)].blocksUsed == 0 { return returnSlab(index, from: list) }
         unlink(index, from: list)
         unsafe spans[Int(index)].isLeaving = true
-        link(index, into: leavingList(heap))
+        link(index, into: layout.leaving(heap))
     }
 
     /// How full a slab is, in 32nds.
@@ -114,7 +111,7 @@ extension Arena {
         let span = unsafe spans[Int(index)]
         // Every slab with room that does not leave is in the list of its heap and class.
         let isThere =
-            span.role == .slab && Int(span.heap) == heap && Int(span.sizeClass) == sizeClass
+            span.role == .slab && Int(span.heap) == heap && span.sizeClass == sizeClass
             && !span.isLeaving && (span.freeHead != 0 || span.blocksFresh != 0)
         return unsafe isThere ? index : lists[list]
     }

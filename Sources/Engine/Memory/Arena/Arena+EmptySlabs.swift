@@ -1,5 +1,5 @@
-// `free` keeps the last slab with room of each heap and size, empty or not. Where values of all sizes have come and gone that is some
-// 13 MB a heap, so what stays empty goes back after a while, or when pages are wanted.
+// `free` keeps the last slab with room of each heap and size, empty or not. Where values of all sizes have come and gone that is
+// many megabytes, so what stays empty goes back after a while, or when pages are wanted.
 
 extension Arena {
     /// Gives back the pages of slabs that nothing is in. Looks at the first slab with room of each heap and size. Answers how many went.
@@ -12,12 +12,12 @@ extension Arena {
 
     @discardableResult
     mutating func returnEmptySlabs(of heap: Int) -> Int {
-        guard unsafe lists[hasHadSlabs(heap)] != 0 else { return 0 }
+        guard unsafe lists[layout.hasHadSlabs(heap)] != 0 else { return 0 }
         var count = 0
-        for sizeClass in 0..<BlockSize.classCount {
-            let index = unsafe lists[listIndex(heap, sizeClass)]
+        for sizeClass in 0..<ListLayout.classCount {
+            let index = unsafe lists[layout.slabs(heap, sizeClass)]
             guard index != Span.none, unsafe spans[Int(index)].blocksUsed == 0 else { continue }
-            returnSlab(index, from: listIndex(heap, sizeClass))
+            returnSlab(index, from: layout.slabs(heap, sizeClass))
             count += 1
         }
         return count

@@ -16,7 +16,7 @@ extension Arena {
             "freeing a handle into the middle of a large block")
         let heap = unsafe Int(span.pointee.heap)
         let pages = unsafe Int(span.pointee.pageCount)
-        unlink(index, from: runList(heap))
+        unlink(index, from: layout.runs(heap))
         heldPages -= pages
         count(-pages << Arena.pageShift, blocks: -1)
         returnPagesUnlessPinned(index)
@@ -24,9 +24,9 @@ extension Arena {
 
     private mutating func freeInSlab(_ handle: Handle, _ index: UInt32) {
         let span = unsafe spans + Int(index)
-        let sizeClass = unsafe Int(span.pointee.sizeClass)
+        let sizeClass = unsafe span.pointee.sizeClass
         let heap = unsafe Int(span.pointee.heap)
-        let list = listIndex(heap, sizeClass)
+        let list = layout.slabs(heap, sizeClass)
         let wasFull =
             unsafe span.pointee.freeHead == 0
             && span.pointee.blocksFresh == 0
@@ -41,10 +41,10 @@ extension Arena {
         if unsafe span.pointee.isLeaving {
             if unsafe span.pointee.blocksUsed > 0 { return }
             unsafe span.pointee.isLeaving = false
-            return returnSlab(index, from: leavingList(heap))
+            return returnSlab(index, from: layout.leaving(heap))
         }
         if wasFull {
-            unlink(index, from: list + BlockSize.classCount)
+            unlink(index, from: list &+ 1)
             link(index, into: list)
         }
         // An empty slab goes back unless it is the class's last one with room: a class that hovers around empty
@@ -70,9 +70,9 @@ extension Arena {
         let index = unsafe pageMap[Int(page)]
         let span = unsafe spans + Int(index)
         precondition(unsafe span.pointee.role == .run, "giving away a block that shares its pages")
-        unlink(index, from: runList(unsafe Int(span.pointee.heap)))
+        unlink(index, from: layout.runs(unsafe Int(span.pointee.heap)))
         unsafe span.pointee.heap = UInt16(truncatingIfNeeded: heap)
-        link(index, into: runList(heap))
+        link(index, into: layout.runs(heap))
     }
 
     /// Gives up every block of a heap at once, in time by the span.
@@ -108,8 +108,10 @@ extension Arena {
     }
 
     /// Slabs by their class, with room and full; runs; slabs that are leaving.
-    private func listsOfSpans(_ heap: Int) -> ClosedRange<Int> {
-        let first = Arena.binCount + heap * Arena.heapStride
-        return first...first + Arena.runList + 1
+    func listsOfSpans(_ heap: Int) -> some Sequence<Int> {
+        let classes = unsafe lists[layout.hasHadSlabs(heap)] == 0 ? 0 : ListLayout.classCount
+        return [
+            layout.slabs(heap, 0)..<layout.slabs(heap, classes), layout.runs(heap)..<layout.leaving(heap) + 1,
+        ].joined()
     }
 }

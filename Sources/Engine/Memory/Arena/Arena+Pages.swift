@@ -159,12 +159,36 @@ extension Arena {
 
     /// Gives back pages that were made ready for a growth that has ended. For once a second.
     public mutating func giveBackUnused() {
-        guard let unused = feeder.look(at: Int(frontier) << Arena.pageShift) else { return }
+        guard let unused = retreat() ?? feeder.look(at: Int(frontier) << Arena.pageShift) else { return }
         // A region may end within its last piece.
         let end = min(unused.upperBound, region.byteCount)
         if unused.lowerBound < end {
             region.giveBack(offset: unused.lowerBound, byteCount: end - unused.lowerBound)
         }
+    }
+
+    /// Moves the frontier back over the pages that have been given back, because only pages beyond it become huge ones again.
+    /// Answers what the feeder has made ready beyond the old frontier.
+    private mutating func retreat() -> Range<Int>? {
+        guard frontier > 1, aside == Span.none else { return nil }
+        let index = unsafe pageMap[Int(frontier) - 1]
+        let run = unsafe spans[Int(index)]
+        guard run.role == .free,
+            Int(run.pageCount - run.dirtyPages) << Arena.pageShift >= 4 * Region.hugePageBytes,
+            case let end = run.firstPage + run.dirtyPages,
+            let unused = feeder.retreat(
+                from: Int(frontier) << Arena.pageShift, to: Int(end) << Arena.pageShift)
+        else { return nil }
+        unlinkFree(index, Arena.bin(forLength: run.pageCount))
+        frontier = end
+        guard run.dirtyPages > 0 else {
+            dropSpan(index)
+            return unused
+        }
+        unsafe spans[Int(index)].pageCount = run.dirtyPages
+        mark(index)
+        linkFree(index)
+        return unused
     }
 
     static func bin(forLength pages: UInt32) -> Int {

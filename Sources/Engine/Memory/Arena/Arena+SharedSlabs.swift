@@ -1,73 +1,91 @@
-// A heap with few blocks of a size has them in slabs that all such heaps share. With slabs of their own, a thousand small databases
-// would each hold a nearly empty page of every size. Heap 0 never shares.
+// A heap with few blocks of a size has them in small slabs of coarse sizes, which all heaps share. With slabs of their own, each core
+// and database would hold a nearly empty slab for each of 512 sizes. A size gets its own once it would fill several.
 //
-//     shared slab   | block 0 | block 1 | ...... | block n-1 | .. | link n-1 | ... | link 1 | link 0 |
-//     link          | heap | previous | next |      12 bytes
+//     shared block   | the block's own bytes | slack | heap | class | previous | next |
+//                                                     \________ link, 12 bytes _______/
 //
 // The links chain the shared blocks of each heap, so that a heap can still be given up without a walk through its keys.
+// `usedBytes` counts a block at its own size wherever it lies, so that the same data counts the same on every node.
 
 extension Arena {
-    static var linkBytes: Int { 12 }
-    /// A heap gets slabs of its own for a size once its shared blocks would fill so many.
-    private static var sharedSlabsMax: Int { 4 }
-
     /// Whether a heap may put so many more blocks of a class into shared slabs.
     func mayShare(_ blocks: Int, of sizeClass: Int, heap: Int) -> Bool {
-        guard heap != 0, heap != sharedHeap, sharedHeap < heapCount else { return false }
-        // Unsafe: both words belong to the heap's part of `lists`.
-        return unsafe lists[listIndex(heap, sizeClass) + BlockSize.classCount] == Span.none
-            && Int(lists[sharedCount(heap, sizeClass)]) + blocks
-                <= Arena.sharedSlabsMax * slabCapacity(sizeClass, heap: heap)
+        // Unsafe: the word belongs to the heap's part of `lists`.
+        guard heap != sharedHeap, sharedHeap < heapCount,
+            unsafe lists[layout.slabs(heap, sizeClass) + 1] == Span.none
+        else { return false }
+        let count = sharedCount(heap, sizeClass) + blocks
+        return count <= 64 || count <= 4096 && count * BlockSize.size(ofClass: sizeClass) <= 512 << 10
     }
 
-    mutating func allocateShared(_ size: Int, _ sizeClass: Int, heap: Int) -> Handle? {
-        guard let block = allocate(size, heap: sharedHeap) else { return nil }
-        let next = unsafe lists[firstShared(heap)]
-        unsafe link(of: block).pointee = Link(heap: UInt32(heap), previous: 0, next: next)
+    @inline(never) mutating func allocateShared(_ size: Int, _ sizeClass: Int, heap: Int) -> Handle? {
+        let granule = granuleBytes
+        let coarse = BlockSize.roundingCoarsely(
+            (size + MemoryLayout<Link>.size + granule - 1) & ~(granule - 1))
+        guard let block = allocateInSlab(coarse, BlockSize.sizeClass(ofRounded: coarse), heap: sharedHeap)
+        else {
+            return nil
+        }
+        let next = unsafe lists[layout.firstShared(heap)]
+        unsafe link(of: block).pointee = Link(
+            heap: UInt16(heap), sizeClass: UInt16(sizeClass), previous: 0, next: next)
         if next != 0 { unsafe link(of: Handle(rawValue: next)).pointee.previous = block.rawValue }
-        unsafe lists[firstShared(heap)] = block.rawValue
-        unsafe lists[sharedCount(heap, sizeClass)] += 1
+        unsafe lists[layout.firstShared(heap)] = block.rawValue
+        let (word, shift) = layout.sharedCount(heap, sizeClass)
+        unsafe lists[word] += 1 << shift
+        countSlack(coarse - size)
         return block
     }
 
     /// Takes a shared block that is being freed out of its heap's chain.
-    @inline(never) mutating func unlinkShared(_ block: Handle, _ sizeClass: Int) {
+    @inline(never) mutating func unlinkShared(_ block: Handle, _ coarseClass: Int) {
         let own = unsafe link(of: block).pointee
         if own.next != 0 { unsafe link(of: Handle(rawValue: own.next)).pointee.previous = own.previous }
         if own.previous != 0 {
             unsafe link(of: Handle(rawValue: own.previous)).pointee.next = own.next
         } else {
-            unsafe lists[firstShared(Int(own.heap))] = own.next
+            unsafe lists[layout.firstShared(Int(own.heap))] = own.next
         }
-        unsafe lists[sharedCount(Int(own.heap), sizeClass)] -= 1
+        let (word, shift) = layout.sharedCount(Int(own.heap), Int(own.sizeClass))
+        unsafe lists[word] -= 1 << shift
+        countSlack(BlockSize.size(ofClass: Int(own.sizeClass)) - BlockSize.size(ofClass: coarseClass))
+    }
+
+    private mutating func countSlack(_ bytes: Int) {
+        slackBytes += bytes
+        count(-bytes, blocks: 0)
     }
 
     @inline(never) func heap(ofShared block: Handle) -> Int { unsafe Int(link(of: block).pointee.heap) }
 
-    /// Bound: `sharedSlabsMax` slabs of each class, a few milliseconds.
+    /// Bound: 400,000 blocks if all sizes have as many as `mayShare` allows, about ten milliseconds.
     mutating func freeSharedBlocks(of heap: Int) {
-        while case let block = unsafe lists[firstShared(heap)], block != 0 { free(Handle(rawValue: block)) }
-        if sharedHeap < heapCount { returnEmptySlabs(of: sharedHeap) }
+        guard unsafe lists[layout.firstShared(heap)] != 0 else { return }
+        while case let block = unsafe lists[layout.firstShared(heap)], block != 0 {
+            free(Handle(rawValue: block))
+        }
+        returnEmptySlabs(of: sharedHeap)
     }
 
     func sharedBytes(of heap: Int) -> Int {
-        (0..<BlockSize.classCount).reduce(0) {
-            unsafe $0 + Int(lists[sharedCount(heap, $1)]) * BlockSize.size(ofClass: $1)
+        guard unsafe lists[layout.firstShared(heap)] != 0 else { return 0 }
+        return (0..<BlockSize.classCount).reduce(0) {
+            $0 + sharedCount(heap, $1) * BlockSize.size(ofClass: $1)
         }
     }
 
     /// Every shared block is in the chain of its heap, and counted there.
     func checkSharedBlocks(into faults: inout [String]) {
         guard sharedHeap < heapCount else { return }
-        var all = 0
-        for heap in 0..<sharedHeap where unsafe lists[firstShared(heap)] != 0 {
-            var (previous, block, bytes) = unsafe (UInt32(0), lists[firstShared(heap)], 0)
+        var all = slackBytes
+        for heap in 0..<sharedHeap {
+            var (previous, block, bytes) = unsafe (UInt32(0), lists[layout.firstShared(heap)], 0)
             while block != 0 {
                 let own = unsafe link(of: Handle(rawValue: block)).pointee
                 guard own.previous == previous, own.heap == heap else {
                     return faults.append("a shared block of heap \(heap) is not linked back to it")
                 }
-                bytes += BlockSize.size(ofClass: Int(slab(of: Handle(rawValue: block)).sizeClass))
+                bytes += BlockSize.size(ofClass: Int(own.sizeClass))
                 (previous, block) = (block, own.next)
             }
             if bytes != sharedBytes(of: heap) { faults.append("heap \(heap) miscounts its shared blocks") }
@@ -78,28 +96,21 @@ extension Arena {
 
     /// `previous` and `next` are handles; 0 is none.
     private struct Link {
-        var heap: UInt32
+        var heap: UInt16
+        var sizeClass: UInt16
         var previous: UInt32
         var next: UInt32
     }
 
-    private func slab(of block: Handle) -> Span {
-        unsafe spans[Int(pageMap[Int(block.rawValue >> pageGranuleShift)])]
-    }
-
     private func link(of block: Handle) -> UnsafeMutablePointer<Link> {
-        let slab = slab(of: block)
-        let first = slab.firstPage << pageGranuleShift
-        let number =
-            Int(block.rawValue - first) << granuleShift / BlockSize.size(ofClass: Int(slab.sizeClass))
-        let offset = Int(slab.pageCount) << Arena.pageShift - (number + 1) * Arena.linkBytes
-        // Unsafe: `slabCapacity` leaves room for a link of each block at the end of a shared slab.
-        return unsafe (addresses.address(of: Handle(rawValue: first)) + offset)
-            .assumingMemoryBound(to: Link.self)
+        let sizeClass = unsafe spans[Int(pageMap[Int(block.rawValue >> pageGranuleShift)])].sizeClass
+        let offset = BlockSize.size(ofClass: sizeClass) - MemoryLayout<Link>.size
+        // Unsafe: `allocateShared` leaves room for the link at the end of each block.
+        return unsafe (addresses.address(of: block) + offset).assumingMemoryBound(to: Link.self)
     }
 
-    private func firstShared(_ heap: Int) -> Int { listIndex(heap, Arena.listCount) }
-    private func sharedCount(_ heap: Int, _ sizeClass: Int) -> Int { firstShared(heap) + 2 + sizeClass }
-    /// A word that is 0 until the heap opens a slab.
-    func hasHadSlabs(_ heap: Int) -> Int { firstShared(heap) + 1 }
+    private func sharedCount(_ heap: Int, _ sizeClass: Int) -> Int {
+        let (word, shift) = layout.sharedCount(heap, sizeClass)
+        return unsafe Int(lists[word] >> shift & 0xFFFF)
+    }
 }

@@ -8,7 +8,7 @@ import Synchronization
 ///  pageMap  | one UInt32 for each page: the index of its span (exact at a span's first and last page,
 ///  |          and at every page of a slab)
 ///  spans    | 32 bytes for each span: free run, slab of one size class, or run of pages for one large block
-///  heaps    | for each heap: lists of its slabs with room, its full slabs by class, its runs, and its blocks in shared slabs
+///  lists    | the bins of free runs; then, each for all heaps: a few words, the counts of shared blocks, and the lists of slabs
 /// ```
 /// A *heap* is a set of blocks that can be given up together (one heap per database): flushing costs time by the
 /// span, not by the block. Freed pages stay dirty for reuse until `giveBack` returns them to the kernel, in
@@ -52,6 +52,8 @@ import Synchronization
     public private(set) var usedBytes = 0
     /// How many blocks are allocated.
     public private(set) var blockCount = 0
+    /// What blocks in shared slabs take beyond their sizes. Moving them does not win it back.
+    package internal(set) var slackBytes = 0
     /// Pages in slabs and runs.
     var heldPages = 0
     /// By list of slabs with room: where the next plan of compaction begins, if not at its head.
@@ -72,6 +74,7 @@ import Synchronization
         let bytes = (byteCount + Arena.pageBytes - 1) & ~(Arena.pageBytes - 1)
         let pages = bytes / Arena.pageBytes
         let heapCount = min(heaps + 1, 32768)
+        let layout = ListLayout(heapCount: heapCount)
         var shift = 3
         while bytes >> shift > 1 << 32 { shift += 1 }
         precondition(shift <= 6, "an arena is at most 256 GiB")
@@ -80,15 +83,14 @@ import Synchronization
             let spanRegion = Region(
                 byteCount: (pages + 2) * MemoryLayout<Span>.stride, alignment: 4096, numaNode: numaNode),
             let listRegion = Region(
-                byteCount: (Arena.binCount + heapCount * Arena.heapStride) * 4, alignment: 4096,
-                numaNode: numaNode)
+                byteCount: layout.wordCount * 4, alignment: 4096, numaNode: numaNode)
         else { return nil }
         // Unsafe: fresh mappings are zero, which is a valid UInt32 and a valid unused Span.
         unsafe self.addresses = AddressMap(base: region.base, granuleShift: shift)
         unsafe self.pageMap = pageMapRegion.base.bindMemory(to: UInt32.self, capacity: pages + 1)
         unsafe self.spans = spanRegion.base.bindMemory(to: Span.self, capacity: pages + 2)
         unsafe self.lists = listRegion.base.bindMemory(
-            to: UInt32.self, capacity: Arena.binCount + heapCount * Arena.heapStride)
+            to: UInt32.self, capacity: layout.wordCount)
         unsafe feeder = PageFeeder(base: region.base, byteCount: bytes, enabled: hugePages)
         self.region = region
         self.pageMapRegion = pageMapRegion
@@ -97,12 +99,13 @@ import Synchronization
         self.granuleShift = shift
         pageCount = UInt32(pages)
         pageLimit = UInt32(min(pages, (limit ?? bytes) / Arena.pageBytes))
-        self.heapCount = heapCount
+        (self.heapCount, self.layout) = (heapCount, layout)
         sharedHeap = heaps
     }
 
     /// Includes `sharedHeap`, if a span can name that.
     let heapCount: Int
+    let layout: ListLayout
     /// The heap that the shared slabs hang in: see `Arena+SharedSlabs`.
     let sharedHeap: Int
     /// By how many bits the number of a page is shorter than that of its first granule.
@@ -133,10 +136,6 @@ import Synchronization
     static var pageBytes: Int { 4096 }
     static var pageShift: Int { 12 }
     static var binCount: Int { 128 }
-    static var heapStride: Int { 256 }
-    /// A heap's first so many words are lists of spans.
-    static var listCount: Int { runList + 2 }
-    static var runList: Int { 2 * BlockSize.classCount }
 
     mutating func count(_ bytes: Int, blocks: Int) {
         usedBytes &+= bytes

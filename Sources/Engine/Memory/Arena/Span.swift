@@ -2,7 +2,7 @@
 ///
 /// ```
 ///  0         4         8         12        16        20        24    26    28   29   30   31   32
-///  | first   | pages   | next    | previous| freeHead| dirty   | used|fresh|role|clas|heap,leav|
+///  | first   | pages   | next    | previous| freeHead| dirty   | used|fresh|role|    |heap,leav|
 /// ```
 /// `next` and `previous` thread a span into one list: of free runs of its length, or of its heap and class, or of the
 /// slabs of its heap that are leaving.
@@ -25,13 +25,18 @@ struct Span {
     /// Blocks never handed out yet: the first so many of the slab, untouched, taken from the highest down.
     var blocksFresh: UInt16 = 0
     var role: Role = .unused
-    var sizeClass: UInt8 = 0
     /// `heap` in the upper 15 bits, `isLeaving` in the lowest.
     var heapAndLeaving: UInt16 = 0
 
     var heap: UInt16 {
         get { heapAndLeaving >> 1 }
         set { heapAndLeaving = newValue << 1 | heapAndLeaving & 1 }
+    }
+
+    /// Of a slab, which has no dirty pages to count.
+    var sizeClass: Int {
+        get { Int(dirtyPages) }
+        set { dirtyPages = UInt32(truncatingIfNeeded: newValue) }
     }
 
     /// Of a run or an orphan, which have no free blocks: how often it is pinned.
@@ -50,7 +55,7 @@ struct Span {
     var usedBlocks: Int { role == .run ? 1 : Int(blocksUsed) }
     var usedBytes: Int {
         role == .run
-            ? Int(pageCount) << Arena.pageShift : Int(blocksUsed) * BlockSize.size(ofClass: Int(sizeClass))
+            ? Int(pageCount) << Arena.pageShift : Int(blocksUsed) * BlockSize.size(ofClass: sizeClass)
     }
 
     /// No span: numbers begin at 1.

@@ -111,6 +111,19 @@ import Synchronization
         return start..<asked
     }
 
+    /// The core goes back, and grows from there again. Answers what may have been made ready for it where it was; nil if it has to
+    /// stay for now, or has no feeder.
+    mutating func retreat(from old: Int, to frontier: Int) -> Range<Int>? {
+        let start = frontier & ~(Region.hugePageBytes - 1)
+        guard let work = unsafe work, unsafe work.pointee.order.withdraw(to: start) else { return nil }
+        unsafe work.pointee.order.reach(frontier)
+        defer { (asked, restedAt) = (start, frontier) }
+        // The huge page that the old frontier lies in goes as a whole.
+        return old
+            & ~(Region.hugePageBytes - 1)..<max(
+                asked, (old + Region.hugePageBytes - 1) & ~(Region.hugePageBytes - 1))
+    }
+
     /// At one look.
     private static var givenBackBytes: Int { 16 << 20 }
 

@@ -26,10 +26,13 @@ struct PageOrder: ~Copyable {
     func want(_ offset: Int) { wanted.store(offset, ordering: .releasing) }
 
     /// What lies behind an offset is not wanted any more: the core gives it back. False while a piece is under way, and then
-    /// nothing has changed. A piece that the feeder begins just now may be left over: it counts as resident, and does no harm.
+    /// nothing has changed.
     func withdraw(to offset: Int) -> Bool {
-        guard working.load(ordering: .sequentiallyConsistent) == Self.idle else { return false }
-        want(offset)
+        let before = wanted.exchange(offset, ordering: .sequentiallyConsistent)
+        guard working.load(ordering: .sequentiallyConsistent) == Self.idle else {
+            want(before)
+            return false
+        }
         if made.load(ordering: .relaxed) > offset { made.store(offset, ordering: .relaxed) }
         return true
     }
@@ -57,7 +60,7 @@ struct PageOrder: ~Copyable {
             piece = max(piece, clear)
             if piece + Region.hugePageBytes > min(wanted.load(ordering: .acquiring), byteCount) { return nil }
             working.store(piece, ordering: .sequentiallyConsistent)
-            if clear <= piece { return piece }
+            if clear <= piece, piece < wanted.load(ordering: .sequentiallyConsistent) { return piece }
             working.store(Self.idle, ordering: .releasing)
         }
     }

@@ -83,7 +83,8 @@ package struct ConfigChange: Sendable {
     package func log(to logger: Logger, usedBytes: Int) {
         let names = names.map { $0.lowercased() }
         logger.notice("CONFIG SET changed \(names.joined(separator: ", "))")
-        let known = Set(before.notes())
+        let known = Set(before.notes() + before.warnings())
+        for warning in after.warnings() where !known.contains(warning) { logger.warning("\(warning)") }
         for note in after.notes() where !known.contains(note) { logger.notice("\(note)") }
         let limit = Int(clamping: new.maxMemoryBytes)
         if names.contains("maxmemory"), limit > 0, usedBytes > limit {

@@ -24,7 +24,10 @@ struct NodeHealth {
 
     /// Equal on nodes that agree on `HealthCondition.sharedDirectives`. FNV-1a, since it must be the same in every process.
     var sharedSettingsDigest: UInt32 {
-        let values = HealthCondition.sharedDirectives.map { report.facts.store?[$0] ?? "" }
+        let values = HealthCondition.sharedDirectives.compactMap { name in
+            let value = report.facts.store?[name] ?? ""
+            return HealthCondition.laterSharedDirectives.contains { $0 == (name, value) } ? nil : value
+        }
         return values.joined(separator: "\n").utf8.reduce(0x811C_9DC5) { ($0 ^ UInt32($1)) &* 0x100_0193 }
     }
 
@@ -47,6 +50,7 @@ struct NodeHealth {
             writesFiles
                 ? probe.directoryRefusal.map { (false, "it cannot create files in dir (\($0))") } : nil
         case .memoryFull: memoryShortage
+        case .keyGroupFull: groupShortage
         case .memoryOvercommitted: overcommitment
         case .clientsFull: clientShortage
         case .tooFewReplicas: replicaShortage
@@ -111,6 +115,16 @@ struct NodeHealth {
             "it uses \(FixedText.size(used)) of maxmemory \(FixedText.size(limit)) and can evict nothing"
         let refuses = isPrimary && (used >= limit || hasRefused)
         return (refuses, cause + (refuses ? ", so it refuses writes with OOM" : ""))
+    }
+
+    private var groupShortage: Outcome {
+        guard let (name, used, limit) = report.features.fullestKeyGroup(), Self.isNear(used, limit) else {
+            return nil
+        }
+        let cause =
+            "its key group \(name) uses \(FixedText.size(used)) of its max of \(FixedText.size(limit)) and can evict nothing"
+        let refuses = isPrimary && used > limit
+        return (refuses, cause + (refuses ? ", so it refuses the group's writes with OOM" : ""))
     }
 
     private var overcommitment: Outcome {

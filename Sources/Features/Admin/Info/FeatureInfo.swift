@@ -41,6 +41,8 @@ package struct FeatureInfo: Sendable {
     package var compressionBytes = 0
     /// The section `keygroups`; empty without key groups and the hit-ratio curve. It may be long, so it is made only if it is shown.
     package var keyGroups: @Sendable () -> InfoLines = { InfoLines() }
+    /// Of the key groups that can evict nothing, the one that is nearest to its `max`.
+    package var fullestKeyGroup: @Sendable () -> (name: String, bytes: Int, maxBytes: Int)? = { nil }
 
     package var subscribedNames = (channels: 0, patterns: 0, shardChannels: 0)
     package var clusterLinks = (count: 0, bytes: 0)

@@ -81,9 +81,9 @@ extension CoreMemory {
             let spare = max(1 << 20, shard.usedBytes / 64)
             return shard.limitSpare(to: spare, ahead: CompactionWork.bytesAhead)
         }
-        compaction.committedBytesOfOthers = others.committed
+        compaction.committedBytesOfOthers = whole.others.committed
         let left = max(0, limit - committedBytesOfAll(with: shard)) / coreCount
-        shard.limitSpare(to: max(1 << 20, limit / 64 / coreCount), ahead: left)
+        shard.limitSpare(to: max(256 << 10, limit / 64 / coreCount), ahead: left)
     }
 
     // MARK: Log lines about a long pass
@@ -109,9 +109,4 @@ extension CoreMemory {
     }
 
     private func megabytes(_ bytes: Int) -> String { "\(FixedText.decimals(Double(bytes) / 1e6, 1)) MB" }
-}
-
-extension Shard {
-    /// Bytes between the blocks.
-    fileprivate var wastedBytes: Int { heldBytes - usedBytes }
 }

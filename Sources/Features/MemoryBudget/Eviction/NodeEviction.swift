@@ -2,7 +2,10 @@ import Hooks
 import Keyspace
 import Synchronization
 
-/// How the cores divide the eviction between them. Shared.
+/// What the cores have under one limit, and how they divide the eviction between them. Shared.
+///
+/// The totals lie on one cache line, so a turn reads three words however many cores there are. Each core adds its changes in
+/// steps, so the line is rarely written.
 ///
 /// Whoever stores data deals the debt for it out to the cores, at random by their shares, and each core evicts its own keys for
 /// what it owes. The shares come from `EvictionSurvey`.
@@ -28,13 +31,42 @@ final class NodeEviction: Sendable {
     private let portion = Atomic<Int>(1)
     private let paddingBefore = SIMD8<UInt64>()
     private let debts = Atomic<Int>(0)
+    private let paddingBetween = SIMD8<UInt64>()
+    private let used = Atomic<Int>(0)
+    private let committed = Atomic<Int>(0)
+    private let evictable = Atomic<Int>(0)
+    /// Bytes of values on their way between two cores (RENAME), which both hold for a moment.
+    let movingBytes = Atomic<Int>(0)
     private let paddingAfter = SIMD8<UInt64>()
+    /// A core looks at its debt under `maxmemory` in every turn, and at that of a key group when it has been told.
+    private let bell: (bells: DebtBells, group: Int)?
+
+    var coreCount: Int { accounts.count }
 
     private static var whole: Int { 1 << 30 }
 
-    init(coreCount: Int) {
+    init(coreCount: Int, bell: (bells: DebtBells, group: Int)? = nil) {
+        self.bell = bell
         survey = Mutex(EvictionSurvey(coreCount: coreCount))
         accounts = (0..<coreCount).map { _ in Account() }
+    }
+
+    // MARK: Totals
+
+    /// The totals without one core's part.
+    @inline(__always)
+    func totals(besides part: MemoryUse) -> MemoryUse {
+        MemoryUse(
+            used: used.load(ordering: .relaxed) - part.used,
+            committed: committed.load(ordering: .relaxed) - part.committed,
+            evictable: evictable.load(ordering: .relaxed) - part.evictable)
+    }
+
+    /// Replaces one core's part of the totals.
+    func replace(_ old: MemoryUse, with new: MemoryUse) {
+        if new.used != old.used { used.add(new.used - old.used, ordering: .relaxed) }
+        if new.committed != old.committed { committed.add(new.committed - old.committed, ordering: .relaxed) }
+        if new.evictable != old.evictable { evictable.add(new.evictable - old.evictable, ordering: .relaxed) }
     }
 
     // MARK: Shares
@@ -98,7 +130,8 @@ final class NodeEviction: Sendable {
 
     /// Returns the core's debt before.
     func charge(_ core: CoreID, _ bytes: Int) -> Int {
-        accounts[core.index].debt.add(bytes, ordering: .relaxed).oldValue
+        defer { if let bell { bell.bells.ring(core, for: bell.group) } }
+        return accounts[core.index].debt.add(bytes, ordering: .relaxed).oldValue
     }
 
     /// A core has freed so much of its debt, or has given it up.

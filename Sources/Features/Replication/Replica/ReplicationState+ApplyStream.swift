@@ -30,7 +30,8 @@ extension ReplicationState {
             return false
         }
         // What a closed link has brought is applied in any case: a promotion may be waiting for it.
-        return session.link.isClosed || inputs.pause == .none && !inputs.conditions.contains(.cannotLog)
+        return session.link.isClosed
+            || inputs.pause == .none && !inputs.awaitsRoom && !inputs.conditions.contains(.cannotLog)
     }
 
     private mutating func beginBatch(

@@ -57,12 +57,14 @@ package final class Frame: Sendable {
     let steps: [Step]
     let shares: [Share]
     let lastDatabase: Int?
+    let hasMessages: Bool
 
     package static var headerBytes: Int { 16 }
     package static var bytesMax: Int { 4 << 30 }
 
     init(offset: Int64, bytes: [UInt8], flow: Int, core: Int, plan: FramePlan, batch: StreamScanner.Batch) {
         (self.offset, self.bytes, self.flow, self.core) = (offset, bytes, flow, core)
+        hasMessages = plan.hasMessages
         (wantsAck, lastWriteEnd, shares) = (batch.wantsAck, batch.lastWriteEnd, plan.shares)
         (records, arguments, steps, lastDatabase) = (plan.records, plan.arguments, plan.steps, plan.database)
     }

@@ -88,7 +88,11 @@ package struct FrameMerger {
         }
         let last = rounds.count - 1
         rounds[last].parts.append(part)
-        guard !isSerial else { return }
+        guard !isSerial else {
+            // Messages keep their order because all leave from the first core.
+            if part.frame.hasMessages { rounds[last].cores = [0] }
+            return
+        }
         if isOrdered || part.step.isAtomic { rounds[last].isAtomic = true }
         if rounds[last].cores.count < part.step.firstShares.count {
             rounds[last].cores.formUnion(part.step.cores)

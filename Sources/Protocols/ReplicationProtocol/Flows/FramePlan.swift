@@ -12,6 +12,7 @@ struct FramePlan {
     private(set) var shares: [Frame.Share] = []
     private(set) var steps: [Frame.Step] = []
     private(set) var database: Int?
+    private(set) var hasMessages = false
     /// By record: its reach, which is nil for MULTI and EXEC, and where its cores end in `owners`.
     private var places: [(reach: Frame.Reach?, ownersEnd: Int)] = []
     private var owners: [Int] = []
@@ -43,6 +44,7 @@ struct FramePlan {
             for index in start..<places.count { places[index].reach = .serial }
         } else {
             let found = reach(command, &owners)
+            if found == .message { hasMessages = true }
             places.append((found, owners.count))
         }
     }

@@ -32,8 +32,9 @@ extension Core where Ring: ~Copyable {
         state.nowCycles = cyclesAtBegin
         if state.pacing.isOver(at: state.instant) { pace() }
         if state.awaitsStart { state.beginStartIfPrepared() }
-        if state.tuning.maxMemory > 0 { state.memory.beginTurn(of: &state.shard) }
-        if state.keyGroups.hasLimits { state.keyGroups.beginTurn(of: &state.shard) }
+        if state.tuning.maxMemory > 0 || state.memory.groups.isInUse {
+            state.memory.beginTurn(of: &state.shard)
+        }
 
         state.takeUpPostponed()
         if state.coreCount > 1 {

@@ -69,6 +69,13 @@ extension CoreState {
         _ = shard.expire(at: timeToExpire, atMost: BackgroundState.expiriesPerSlice)
     }
 
+    /// A slice of expiry for a write that needs room. Returns whether there is more.
+    mutating func reclaimExpired() -> Bool {
+        guard expiresActively, ordering.locks.isIdle, shard.isDue(at: now) else { return false }
+        return shard.expire(at: now, atMost: BackgroundState.expiriesPerSlice)
+            >= BackgroundState.expiriesPerSlice
+    }
+
     /// Before the journal ends. Redis, which may read it next, knows an invalidation only by the DELs of its keys.
     mutating func reclaimInvalidatedKeys() {
         guard effects.isOn, !shard.isReplaying, !shard.keepsExpired, ordering.locks.isIdle else { return }

@@ -161,7 +161,7 @@ struct CoreState: ~Copyable {
             tuning.values.compression, id: id, coreCount: node.coreCount, node: node.dictionaries)
         caching = CoreCaching(
             id: id, coreCount: node.coreCount, shared: node.caching, settings: tuning.caching)
-        keyGroups = CoreKeyGroups(id: id, node: node.keyGroups)
+        keyGroups = CoreKeyGroups(coreCount: node.coreCount)
         pubsub = CorePubSub(id: id, directory: node.subscriptions)
         snapshots = Snapshots(
             core: id, coreCount: node.coreCount, status: node.persistence, settings: tuning.snapshots,

@@ -9,7 +9,6 @@ import Durability
 import Glibc
 import Hooks
 import Journal
-import KeyGroups
 import Keyspace
 import Links
 import Logging
@@ -34,7 +33,6 @@ final class NodeContext: Sendable {
     let multiWrites: MultiWrites
     let memory: NodeMemory
     let dictionaries = NodeDictionaries()
-    let keyGroups: NodeKeyGroups
     let placement: NodePlacement
     let clientMemory = ClientMemory()
     let journal = Journal()
@@ -98,7 +96,6 @@ final class NodeContext: Sendable {
         renames = store.renames
         mail = MailGrid(coreCount: coreCount)
         memory = NodeMemory(coreCount: coreCount)
-        keyGroups = NodeKeyGroups(coreCount: coreCount)
         placement = NodePlacement(coreCount: coreCount)
         multiWrites = MultiWrites(coreCount: coreCount)
         cores = (0..<coreCount).map { _ in CorePanel() }

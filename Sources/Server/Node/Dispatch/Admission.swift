@@ -1,5 +1,7 @@
 import Commands
 import Hooks
+import Keyspace
+import MemoryBudget
 import Persistence
 import Reactor
 import Service
@@ -15,15 +17,15 @@ extension CoreState {
         if let flags = demand.pausesAs, pause.holds(flags) { return .paused }
         // Nothing is evicted during CLIENT PAUSE.
         guard let bytes = demand.bytesOverLimit, !pause.isTimed else { return .admitted }
-        if keyGroups.room(in: demand.groups, on: shard) == .later { return .later }
-        switch makeRoom(for: bytes) {
-        case .made: return .admitted
-        case .later: return .later
-        case .none:
-            let room = keyGroups.evictOwnKeys(
-                of: demand.soleGroup, for: bytes, excess: pressure.used - tuning.maxMemory)
-            return room == nil ? .lacksMemory : room == .made ? .admitted : .later
+        for group in demand.groups {
+            let room = makeRoom(for: bytes, in: .group(group), isCopy: demand.isCopy)
+            guard room == .made else { return room == .later ? .later : .groupIsFull(group) }
         }
+        var room = makeRoom(for: bytes, isCopy: demand.isCopy)
+        if room == .none, let group = demand.soleGroup {
+            room = memory.evictOwnKeys(of: group, for: bytes, on: &shard, at: moment)
+        }
+        return room == .made ? .admitted : room == .later ? .later : .lacksMemory
     }
 
     /// The demand of work with these flags, which a passive region refuses if it writes.
@@ -43,6 +45,8 @@ extension CoreState {
         case .paused: return waitForEndOfPause(index, command)
         case .later: return postpone(index)
         case .lacksMemory: return refuse(index, StatIndex(command), with: "\(Refusal.outOfMemory)")
+        case .groupIsFull(let group):
+            return refuse(index, name ?? StatIndex(command), with: memory.groups.refusalOfFull(group))
         }
     }
 

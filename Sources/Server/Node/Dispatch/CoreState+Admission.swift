@@ -16,6 +16,7 @@ extension CoreState {
         let isOverLimit =
             profile.flags.contains(.denyOOM)
             ? isOverMemory(with: command, arguments) : isQueued && isOverMemory
+        if isCopy(index, command) { memory.noteCopy(at: instant) }
         guard
             isOverLimit || !conditions.isEmpty || pause.isActive || snapshots.isWalking
                 || connections[index].flags.intersection([.authenticated, .monitor]) != .authenticated
@@ -66,11 +67,12 @@ extension CoreState {
             let keys = (isQueued ? .set : command).keyIndices(in: arguments).count
             let bytes = arguments.byteCount + command.unpackedBytes(in: arguments)
             demand.bytesOverLimit = WriteCost.bytesBrought(byteCount: bytes, keys: keys)
-            if keyGroups.hasLimits, !isPrimaryLink(index) {
-                demand.groups = groupsWritten(by: command, arguments).groups
-                demand.soleGroup = keyGroups.soleGroup(
+            demand.isCopy = isCopy(index, command)
+            if memory.groups.areEnforced, !isPrimaryLink(index) {
+                demand.groups = groupsWritten(by: command, arguments)
+                demand.soleGroup = memory.groups.soleGroup(
                     of: command.grownKeyIndices(in: arguments), in: arguments, on: shard)
-                groupError = groupRefusal(of: command, arguments)
+                groupError = refusalOfOversized(command, arguments)
                 if groupError != nil { demand.bytesOverLimit = nil }
             }
         }
@@ -79,6 +81,8 @@ extension CoreState {
             return removeOverwrittenItem(index, command, arguments) ?? refuse(index, name, with: groupError)
         }
         switch admission {
+        case .groupIsFull:
+            if let progress = removeOverwrittenItem(index, command, arguments) { return progress }
         case .admitted where isTooLarge, .lacksMemory:
             return removeOverwrittenItem(index, command, arguments)
                 ?? report(.lacksMemory, to: index, command)
@@ -132,35 +136,6 @@ extension CoreState {
     ) -> CommandFlags? {
         guard command.isContainer, arguments.count > 1 else { return profile.flags }
         return CommandTable.namedSubcommand(of: command, arguments).map { CommandTable.spec(of: $0).flags }
-    }
-
-    /// The shards use more than `maxmemory`, or a key group too much. The other cores' share is as of the start of the turn.
-    @inline(__always)
-    var isOverMemory: Bool {
-        shard.isGroupStrained || tuning.maxMemory > 0 && pressure.isOver
-    }
-
-    /// The node is above its limit, or would be with the value that a request brings.
-    @inline(__always)
-    func isOverMemory(with command: CommandID, _ arguments: Arguments) -> Bool {
-        isOverMemory
-            || arguments.bytes.byteCount > Self.largeBytes / 128
-                && (isTooLarge(command, arguments)
-                    || keyGroups.hasLimits && arguments.byteCount > keyGroups.maxBytesLeast)
-    }
-
-    /// Smaller values are let in to the last. A compressed one takes more than a 128th of its size.
-    private static var largeBytes: Int { 64 << 10 }
-
-    /// A value that does not fit would keep all later writes out, or cost every other key and then go itself.
-    @inline(never)
-    func isTooLarge(_ command: CommandID, _ arguments: Arguments) -> Bool {
-        guard tuning.maxMemory > 0 else { return false }
-        let bytes = arguments.byteCount + command.unpackedBytes(in: arguments)
-        guard bytes > Self.largeBytes else { return false }
-        if tuning.eviction.policy == .noEviction { return pressure.used + bytes > tuning.maxMemory }
-        let reserved = keyGroups.reservedBytes(besides: groupsWritten(by: command, arguments).groups)
-        return bytes > Shard.valueBytesMax(under: max(1, tuning.maxMemory - reserved))
     }
 
     /// Replies with a refusal. A refused EXEC ends its transaction.

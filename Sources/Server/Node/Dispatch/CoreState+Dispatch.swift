@@ -23,7 +23,7 @@ extension CoreState {
         guard connections[index].flags.intersection(.diverting) == .authenticated,
             let command = request.command,
             case let profile = commands.profile(of: command), case .firstKey = profile.route,
-            profile.accepts(argumentCount: arguments.count), command != .leaseGet,
+            profile.accepts(argumentCount: arguments.count), command != .leaseGet, command != .restore,
             !caching.stampedePrefixes.isOn || !caching.protects(command, arguments),
             !profile.flags.contains(.denyOOM) || !isOverMemory(with: command, arguments)
         else { return nil }

@@ -8,8 +8,10 @@ struct Demand {
     var refusal: String?
     /// The flags by which a pause holds it; nil if none does.
     var pausesAs: CommandFlags?
-    /// Bytes that it brings, if the node is above `maxmemory`; otherwise nil.
+    /// Bytes that it brings, if a limit is passed; otherwise nil.
     var bytesOverLimit: Int?
+    /// They come from another node or a backup.
+    var isCopy = false
     /// The key groups with limits that it adds data to, while a limit is in the way.
     var groups: [Int] = []
     /// Set if all of that data goes to one of them.
@@ -32,6 +34,7 @@ enum Admission {
     case paused
     /// It is tried again in the next turn: other cores are evicting, or a script is not overdue yet.
     case later
-    /// Nothing can be evicted for it.
+    /// Nothing can be evicted for it: under `maxmemory`, or in a key group.
     case lacksMemory
+    case groupIsFull(Int)
 }

@@ -150,7 +150,7 @@ extension CoreState {
         handOver.absenceMillis > 0 && !ordering.locks.hasWaitingAtGate && postponed.isEmpty && mayLendShard
             && conditions.isEmpty && !snapshots.isWalking && !active.contains(.migration)
             && !background.isBehind && !shard.isDue(at: now) && slice.standstillMicros == 0
-            && !hasKeyGroupWork && !(tuning.maxMemory > 0 && pressure.isEvicting)
+            && !keyGroups.isScanning && !memory.hasGroupWork && !(tuning.maxMemory > 0 && pressure.isEvicting)
             && !node.isStopping.load(ordering: .relaxed)
     }
 

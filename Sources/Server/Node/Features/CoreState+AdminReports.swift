@@ -158,6 +158,9 @@ extension CoreState {
         let compression = CompressionReport(sumOf: cores.map(\.compression))
         (info.compression, info.compressionBytes) = (compression.infoLines, compression.overheadBytes)
         info.keyGroups = { KeyGroupReport(cores.map(\.keyGroups)).infoLines }
+        info.fullestKeyGroup = { [policy = tuning.eviction.policy] in
+            KeyGroupReport(cores.map(\.keyGroups)).fullestGroup(unableToEvictBy: policy)
+        }
         (info.scripts, info.evictedScripts) = (node.scripting.infoLines, node.scripting.scripts.evictedCount)
         (info.scriptCacheBytes, info.functionBytes) = node.scripting.codeBytes
 

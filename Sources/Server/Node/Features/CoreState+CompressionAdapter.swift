@@ -1,6 +1,7 @@
 import Compression
 import Hooks
 import MemoryBudget
+import Reactor
 
 extension CoreState {
     mutating func runCompressionFeature() {
@@ -8,8 +9,8 @@ extension CoreState {
         let limit = replication.configuredMaxMemory
         if limit > tuning.maxMemory { memory.readTotals() }
         let situation = MemorySituation(
-            used: pressure.used, limit: limit, mayEvict: hasKeysToEvict,
-            isLoading: conditions.contains(.loading))
+            used: pressure.used, limit: limit, mayEvict: shard.evictableCount > 0,
+            isLoading: conditions.contains(.loading), isCopying: memory.isCopying(at: instant))
         compression.run(on: &shard, in: situation, at: instant)
         while !compression.actions.isEmpty, let action = compression.actions.next() {
             _ = perform(action) { state, training in
@@ -19,11 +20,13 @@ extension CoreState {
         }
     }
 
-    private var hasKeysToEvict: Bool { mayEvict && shard.evictableCount > 0 }
-
-    /// Whether a write that would be refused for lack of memory should wait for compression instead.
+    /// Whether the primary's writes wait, because this replica is above a limit that they will fit once they are compressed.
     var awaitsCompression: Bool {
-        compression.isInUse && pressure.isOver && !hasKeysToEvict && compression.isFreeingMemory(of: shard)
+        compression.isInUse && replication.isReplica && compression.holdsStream(into: shard)
+    }
+
+    var compressionDeadline: Instant? {
+        earlier(compression.deadline, awaitsCompression ? instant.advanced(byMillis: 1) : nil)
     }
 
     mutating func applyCompressionSettings() {

@@ -1,4 +1,5 @@
 import Hooks
+import Keyspace
 import MemoryBudget
 import Reactor
 
@@ -7,17 +8,31 @@ extension CoreState {
 
     mutating func runMemoryFeature() {
         assert(memory.settings == memorySettings, "settings have changed without applyMemorySettings")
-        if tuning.maxMemory > 0 {
+        if tuning.maxMemory > 0 || memory.groups.isInUse {
             memory.readTotals()
-            // As in Redis, data is loaded whole and evicted afterwards. And while clients are paused, no key changes.
-            if !conditions.contains(.loading), !pause.isTimed {
+            let pace = evictionPace
+            if memory.groups.isInUse {
+                let own =
+                    !memory.groups.areEnforced
+                    ? nil : pace == .ahead && shard.isRecountingGroups ? .atLimit : pace
+                memory.tendGroups(on: &shard, locks: ordering.locks, pace: own, at: moment)
+            }
+            if tuning.maxMemory > 0, let pace {
                 if pressure.isEvicting, memory.needsClientCount(at: instant) { countClientBytes() }
-                memory.evictAhead(on: &shard, locks: ordering.locks, at: moment)
+                memory.evictAhead(on: &shard, locks: ordering.locks, pace: pace, at: moment)
             }
         }
         memory.compactIfDue(&shard, at: instant)
         memory.publish(shard)
         performMemoryActions()
+    }
+
+    /// As in Redis, data is loaded whole and evicted afterwards. And while clients are paused, no key changes.
+    private var evictionPace: EvictionPace? {
+        if conditions.contains(.loading) || compression.isFinishingLoad { memory.noteCopy(at: instant) }
+        guard !conditions.contains(.loading), !pause.isTimed else { return nil }
+        guard memory.isCopying(at: instant) else { return .ahead }
+        return compression.isFinishingLoad || compression.isFreeingMemory(of: shard) ? .onDemand : .atLimit
     }
 
     mutating func memoryFeatureDeadline() -> Instant? {
@@ -45,20 +60,36 @@ extension CoreState {
     @inline(__always)
     var pressure: MemoryPressure {
         MemoryPressure(
-            limit: tuning.maxMemory, used: memory.usedBytesOfOthers + shard.usedBytes + memory.clientBytes)
+            limit: tuning.maxMemory,
+            used: memory.whole.usedBytesOfOthers + shard.usedBytes + memory.clientBytes)
     }
 
     var mayEvict: Bool { memory.mayEvict(isPaused: pause.isTimed) }
 
-    /// Before a write that may bring so many bytes while `isOverMemory`.
+    /// The one way to make room, before a write that may bring so many bytes: reclaims what has expired, compresses, evicts, and only then
+    /// refuses. A client's write evicts rather than wait for compression.
+    /// - Parameter isCopy: the data has fitted on another node, so it waits.
     @inline(never)
-    mutating func makeRoom(for bytes: Int) -> Room {
-        guard tuning.maxMemory > 0, pressure.isOver else { return .made }
-        if awaitsCompression { return .later }
-        if memory.needsClientCount(at: instant) { countClientBytes() }
-        keyGroups.reviewReserves(on: &shard, at: instant)
+    mutating func makeRoom(for bytes: Int, in scope: KeyScope = .all, isCopy: Bool = false) -> Room {
+        guard isOverLimit(of: scope) else { return .made }
+        let hasMoreExpired = reclaimExpired()
+        guard isOverLimit(of: scope) else { return .made }
+        if hasMoreExpired { return .later }
+        if isCopy || !memory.hasKeysToEvict(in: scope, with: shard), compression.isFreeingMemory(of: shard) {
+            return .later
+        }
+        if scope == .all {
+            if memory.needsClientCount(at: instant) { countClientBytes() }
+            // Reserves have to be known as they are now.
+            if memory.groups.isInUse { memory.rotate(on: &shard, at: instant) }
+        }
         defer { performMemoryActions() }
-        return memory.makeRoom(bytes, on: &shard, locks: ordering.locks, at: moment)
+        return memory.makeRoom(bytes, in: scope, on: &shard, locks: ordering.locks, at: moment)
+    }
+
+    private mutating func isOverLimit(of scope: KeyScope) -> Bool {
+        guard case .group(let group) = scope else { return tuning.maxMemory > 0 && pressure.isOver }
+        return memory.review(group, on: &shard)
     }
 
     @inline(__always)
@@ -72,7 +103,6 @@ extension CoreState {
 
     /// Cores that have to be woken to evict.
     mutating func takeSleepingDebtors() -> [CoreID] {
-        while let core = keyGroups.debtors.popLast() { memory.debtors.append(core) }
         guard !memory.debtors.isEmpty else { return [] }
         defer { memory.debtors.removeAll(keepingCapacity: true) }
         return memory.debtors.filter { office.mustWake($0) }

@@ -49,6 +49,7 @@ extension CoreState {
         var inputs = ReplicationInputs(
             moment: moment, conditions: conditions,
             pause: pause.isForGood ? .final : pause.isActive ? .temporary : .none, isStopping: isStopping)
+        inputs.awaitsRoom = awaitsCompression
         if replication.awaitsSnapshots {
             inputs.isPersistenceIdle = !snapshots.isSaving && !node.persistence.isLoading
             inputs.usedBytes = node.usedBytes

@@ -114,9 +114,9 @@ extension CoreState {
 
     private mutating func deadline(of feature: Feature) -> Instant? {
         switch feature {
-        case .keyGroups: hasKeyGroupWork ? .past : nil
+        case .keyGroups: keyGroups.isScanning ? .past : nil
         case .memory: memoryFeatureDeadline()
-        case .compression: compression.deadline
+        case .compression: compressionDeadline
         case .aof: aofFeatureDeadline()
         case .diskWaits: instant.advanced(byMillis: 1)
         case .cluster: clusterFeatureDeadline()

@@ -29,9 +29,10 @@ extension CoreState {
         {
             request.isExclusive = true
         }
+        // Requests to one core stay in order on their way. A script for all would overtake them, and so would a script's messages.
+        let goesAlone = request.isExclusive || request.checksKeys != nil || request.script.mayPublish
         if !connections[index].order.isEmpty {
-            // Requests to one core stay in order on their way; a script for all would overtake them.
-            if request.isExclusive || request.checksKeys != nil { return stopUntilAnswered(index) }
+            if goesAlone { return stopUntilAnswered(index) }
             let staysBehind =
                 request.script.reach == .declared
                 ? !hasDependencies(index, call, isWrite: true)
@@ -58,7 +59,7 @@ extension CoreState {
             showMonitors(call.command, arguments, in: call.database, from: peerAddress(index))
         }
         if !caching.copies.table.isEmpty { prepareCopies(index, forScript: request, arguments, on: core) }
-        if holder != nil || core == id && !request.isExclusive && ordering.locks.isIdle {
+        if holder != nil || core == id && !request.isExclusive && mayRunWithoutLock(request, arguments) {
             holdPushes(of: index)
             defer { releasePushes(of: index) }
             if runScript(request, arguments, under: holder, replying: .atOnce) { return .goOn }
@@ -73,7 +74,7 @@ extension CoreState {
             request.ticket = awaitPlace(index, for: call)
             send(request, call, to: core)
         }
-        guard request.isExclusive || request.checksKeys != nil else { return .goOn }
+        guard goesAlone else { return .goOn }
         _ = stopUntilAnswered(index)
         return .stopAfter
     }
@@ -202,11 +203,12 @@ extension CoreState {
             demand.bytesOverLimit = WriteCost.bytesBrought(
                 byteCount: call.arguments.byteCount, keys: request.keyCount)
             let keys = call.command.keyIndices(in: call.arguments)
-            demand.groups = keyGroups.limitedGroups(of: keys, in: call.arguments, on: shard)
+            demand.groups = memory.groups.limitedGroups(of: keys, in: call.arguments, on: shard)
         }
         let isInTransaction = call.flags.contains(.holdsKeys)
         switch admit(demand) {
-        case .admitted: return nil
+        // Its first write to a full group is refused, if it gets there.
+        case .admitted, .groupIsFull: return nil
         case .refused(let error): throw ScriptError(error)
         case .paused: return waitForEndOfPause(index, call.command)
         case .later: return isInTransaction ? nil : postpone(index)

@@ -45,7 +45,7 @@ extension CoreState {
     mutating func runLocalScript(_ request: ScriptRequest, _ arguments: Arguments, replying: ScriptReplying)
         -> Bool
     {
-        guard ordering.locks.isIdle else {
+        guard mayRunWithoutLock(request, arguments) else {
             launch(
                 holdShards(for: (request, RequestCopy(arguments)), on: id, shards: ShardSet(id)),
                 isDirect: true)
@@ -53,6 +53,20 @@ extension CoreState {
         }
         followTime(to: Cycles.now())
         return runScript(request, arguments, under: nil, replying: replying)
+    }
+
+    /// Whether a script of this shard could take what it needs at once, should it have to stop halfway.
+    func mayRunWithoutLock(_ request: ScriptRequest, _ arguments: Arguments) -> Bool {
+        guard !ordering.locks.isIdle else { return true }
+        // A core runs one script at a time, and a step that has kept only its keys may have more to run.
+        guard request.script.reach == .declared, request.keyCount > 0, scripting.suspended == nil,
+            scripting.narrowed?.state != .holding
+        else { return false }
+        for key in 3..<(3 + request.keyCount)
+        where ordering.locks.isLocked(hash: shard.hash(arguments[key]).rawValue) {
+            return false
+        }
+        return true
     }
 
     /// A script among the requests of another core. If it does not end at once, its reply travels alone.
@@ -68,17 +82,19 @@ extension CoreState {
     mutating func holdShard(for run: inout RunningScript) {
         guard run.holder == nil else { return }
         let hold = Hold(ShardSet(id))
-        lockOwnShard(for: hold, of: .none, at: run.time)
+        lockOwnShard(for: hold, of: .none, at: run.time, only: run.keysBesideSteps)
         (run.holder, connections[scriptClient].hold) = (hold, hold)
     }
 
-    /// Takes this core's shard at once, while nobody holds a lock.
-    mutating func lockOwnShard(for hold: Hold, of client: SocketID, at time: UnixMillis) {
-        let part = Part(core: id)
+    /// Takes this core's shard, or some keys of it, at once. Nobody holds them.
+    mutating func lockOwnShard(
+        for hold: Hold, of client: SocketID, at time: UnixMillis, only keys: [Locks.Key]? = nil
+    ) {
+        let part = Part(core: id, keyIndices: keys == nil ? nil : [])
         let step = Step(
             .hold(hold), parts: [part], isWrite: true, origin: id, at: now, answering: (client, 0, .v2))
-        let (place, holds) = ordering.locks.announce(step, keys: nil)
-        precondition(holds, "a script without a lock runs only while nobody holds one")
+        let (place, holds) = ordering.locks.announce(step, keys: keys)
+        precondition(holds, "a script without a lock runs only while nobody holds what it needs")
         (part.place, part.state, hold.step, hold.time) = (place, .holding, step, time)
         _ = step.handle(.answered(.done), on: id)
         ordering.stopExpiry(for: part, at: time)
@@ -101,6 +117,11 @@ extension CoreState {
             interpreter: scripting.code.idleInterpreter(
                 for: request.script, limit: tuning.scripts.memoryLimit), time: holder?.time ?? now,
             beganCycles: Cycles.now(), holder: holder)
+        if holder == nil, !ordering.locks.isIdle {
+            run.keysBesideSteps = (3..<(3 + request.keyCount)).map {
+                Locks.Key(hash: shard.hash(arguments[$0]).rawValue)
+            }
+        }
         let client = scriptClient
         connections[client].flags.remove([.readOnly, .asking])
         connections[client].database = request.database

@@ -182,11 +182,16 @@ extension CoreState {
         if flags.contains(.denyOOM), mayEvict, isTooLarge(command, words) {
             throw ScriptError("\(Refusal.outOfMemory)")
         }
+        if flags.contains(.denyOOM), words.byteCount > shard.entryBytesSure,
+            let error = refusalOfOversized(command, words)
+        {
+            throw ScriptError(error)
+        }
         // Once it has written, it goes on to its end: half a script cannot be taken back.
         guard writes, !run.hasWritten else { return }
         if case .refused(let error) = admit(demand(.scriptWrite)) { throw ScriptError(error) }
         if run.request.lacksMemory, flags.contains(.denyOOM) { throw ScriptError("\(Refusal.outOfMemory)") }
-        if !run.request.script.flags.contains(.allowOOM), let error = groupRefusal(of: command, words) {
+        if !run.request.script.flags.contains(.allowOOM), let error = refusalByFullGroup(command, words) {
             throw ScriptError(error)
         }
         if run.isLong, !node.scripting.running.beginWriting(on: id.index) {

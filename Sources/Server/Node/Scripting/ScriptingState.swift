@@ -27,6 +27,8 @@ struct ScriptingState: ~Copyable {
     var stepHolder: Hold?
     /// A script that goes on in a later turn.
     var suspended: RunningScript?
+    /// This core's part of the last step that has given up the whole shard for its keys.
+    var narrowed: Part?
     /// The reply of the script that has just ended.
     var reply = ReplyWriter()
     /// Whether that script has written.
@@ -60,6 +62,8 @@ struct RunningScript {
     /// Holds its shards; nil while nobody else has had a chance to run.
     var holder: Hold?
     var next = Next.event(.ticked)
+    /// Its keys, if it has begun without a lock while steps held others.
+    var keysBesideSteps: [Locks.Key]?
     /// Its EVAL or FCALL, once it has been suspended.
     var arguments: RequestCopy?
     /// In cluster mode: the hash slot of its keys.

@@ -185,6 +185,7 @@ extension CoreState {
     mutating func narrow(_ step: Step, to keys: [Locks.Key]) {
         guard let place = step.part(of: id).place else { return }
         var ended: [Step] = []
+        scripting.narrowed = step.part(of: id)
         ordering.releases.note(nil, at: node.multiWrites.tick(on: id))
         serve(ordering.locks.narrow(place, to: keys), ended: &ended)
         for step in ended { release(step) }

@@ -58,9 +58,15 @@ extension ChangePlan {
                 }
             case .move(let moves):
                 try waitForAgreement(among: members, isUp: true, seconds: timeoutSeconds)
+                let evicted = evictedKeys(on: moves)
                 try SlotMover(
                     self, bytesPerSecond: bytesPerSecond, timeoutSeconds: timeoutSeconds, report: progress
                 ).run(moves, onInterrupt: onInterrupt)
+                if case let count = evictedKeys(on: moves) - evicted, count > 0 {
+                    say(
+                        "Warning: the nodes that got slots have evicted \(counted(count, "key")) meanwhile; raise maxmemory to keep all."
+                    )
+                }
                 try waitForAgreement(among: members, seconds: timeoutSeconds)
             case .replicate(let node, let primary):
                 try client.persist(for: "\(node.address) to sync", seconds: timeoutSeconds) {
@@ -100,6 +106,15 @@ extension ChangePlan {
         try waitForAgreement(among: members, seconds: timeoutSeconds)
         for line in members.first.map({ client.warningLines(asking: $0.address) }) ?? [] { say(line) }
         say("Done.")
+    }
+
+    /// By the targets of some moves, so far. One that does not answer is reported by the steps that need it.
+    private func evictedKeys(on moves: [SlotMove]) -> Int {
+        let targets = Set(moves.map(\.target))
+        return nodes.filter { targets.contains($0.id) }.reduce(0) { sum, node in
+            let fields = (try? client.run(["INFO", "stats"], on: node.address)).map(NodeState.fields)
+            return sum &+ (NodeState.count(fields?["evicted_keys"]) ?? 0)
+        }
     }
 
     /// With REDIRECT, which not every server knows, the node still answers MOVED to clients with an old slot map.

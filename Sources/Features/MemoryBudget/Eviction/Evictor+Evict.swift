@@ -10,23 +10,33 @@ package enum Room {
     case none
 }
 
+/// When keys go although no write waits for it.
+package enum EvictionPace {
+    /// From 95 % of the limit on, for what comes in.
+    case ahead
+    /// Only above the limit. What comes in has fitted elsewhere: it is loaded or copied.
+    case atLimit
+    /// Only for the writes that have asked. Compression is about to make room.
+    case onDemand
+}
+
 // Eviction: a bounded slice each turn, ahead of the limit, and before a write only where that was not enough.
-extension CoreMemory {
+extension Evictor {
     // MARK: Before a write
 
-    /// Whether a write that may bring so many bytes may run although the node is above the limit. It may if eviction brings
-    /// the node below the limit, or frees what the write brings. Where the keys to evict are on other cores, those are told, and
+    /// Whether a write that may bring so many bytes may run although the keys are above the limit. It may if eviction brings
+    /// them below the limit, or frees what the write brings. Where the keys to evict are on other cores, those are told, and
     /// the write runs up to a 64th above the limit; beyond that it waits for them. No write makes an overdrawn node worse.
     ///
     /// No clock stops the eviction for one write: it is work in proportion to the write itself, and refusing a write because
     /// the machine is slow would be an error that nobody could explain. A write is refused only if nothing is left to evict. But
     /// after some writes the others wait for the next turn, because no client is answered before this turn ends.
-    package mutating func makeRoom(
+    mutating func makeRoom(
         _ bytes: Int, on shard: inout Shard, locks: some KeyLocks, at moment: Moment
     ) -> Room {
         if !pressure(of: shard).isOver { return .made }
         let room = evictForWrite(of: bytes, on: &shard, locks: locks, at: moment)
-        if room == .none { eviction.lackedRoomAt = moment.instant }
+        if room == .none { work.lackedRoomAt = moment.instant }
         return room
     }
 
@@ -34,59 +44,61 @@ extension CoreMemory {
         of bytes: Int, on shard: inout Shard, locks: some KeyLocks, at moment: Moment
     ) -> Room {
         guard settings.policy != .noEviction else { return .none }
-        if eviction.cyclesThisTurn > Cycles.ticks(micros: EvictionWork.microsPerTurn) { return .later }
+        if work.cyclesThisTurn > Cycles.ticks(micros: EvictionWork.microsPerTurn) { return .later }
         surveyIfDue(&shard, isEvicting: true, at: moment)
         let (wanted, instant) = (min(pressure(of: shard).excess, bytes), moment.instant)
         let othersHaveKeys = coreCount > 1 && others.evictable > 0
         var choice = Choice()
         if othersHaveKeys,
-            instant.nanoseconds(since: eviction.waitingSince ?? instant) < EvictionWork.patienceNanos
+            instant.nanoseconds(since: work.waitingSince ?? instant) < EvictionWork.patienceNanos
         {
             // A large key goes only for a debt, so that it is no likelier to go for lying where the writes arrive.
             choice = Choice(
-                score: barScore(on: shard, at: moment.now), bytesMax: max(bytes, settings.limit / 256))
+                score: barScore(on: shard, at: moment.now), bytesMax: max(bytes, scale / 256))
         }
         let freed = evict(atLeast: wanted, within: .max, choice, from: &shard, locks: locks, at: moment.now)
-        let isNear = pressure(of: shard).excess + bytes <= settings.limit / 64
-        if isNear { eviction.waitingSince = nil }
+        let isNear = pressure(of: shard).excess + bytes <= scale / 64
+        if isNear { work.waitingSince = nil }
         if freed.bytes >= wanted { return .made }
-        // The remaining candidates are locked by a transaction, which is about to end.
+        // The remaining candidates are locked by a transaction, which is about to end, or have yet to be found.
         if !freed.isExhausted { return .later }
         guard othersHaveKeys else { return .none }
         // A write does not wait for ever for cores that report evictable keys and evict none.
-        if !isNear, eviction.stalledMillis(at: instant) > EvictionWork.waitMillisMax { return .none }
+        if !isNear, work.stalledMillis(at: instant) > EvictionWork.waitMillisMax { return .none }
         dealExcess(of: shard, at: instant)
         if isNear { return .made }
-        eviction.waitingSince = eviction.waitingSince ?? instant
+        work.waitingSince = work.waitingSince ?? instant
         return .later
     }
 
     // MARK: Ahead of the limit
 
-    /// The turn's slice of eviction. Called once a turn while there is a limit.
-    package mutating func evictAhead(on shard: inout Shard, locks: some KeyLocks, at moment: Moment) {
-        let (pressure, instant) = (pressure(of: shard), moment.instant)
-        eviction.noteExceeding(pressure.isOver, at: instant)
-        defer {
-            eviction.usedBytesBefore = shard.usedBytes
-            eviction.freedThisTurn = 0
-            eviction.cyclesThisTurn = 0
-        }
+    /// Bytes that have come in since the last slice.
+    func growth(of shard: borrowing Shard) -> Int { shard.usedBytes(of: scope) + work.freedThisTurn - work.usedBytesBefore }
+
+    /// The turn's slice of eviction.
+    /// - Parameters:
+    ///   - committed: the bytes of the pages behind the keys, if those count too.
+    ///   - keepsDebts: the debts hold although this limit is far, because they come from `demand`.
+    mutating func evictAhead(
+        on shard: inout Shard, locks: some KeyLocks, pace: EvictionPace, committed: Int = 0, keepsDebts: Bool = false,
+        at moment: Moment
+    ) {
+        let (pressure, instant, growth) = (pressure(of: shard), moment.instant, growth(of: shard))
+        work.noteExceeding(pressure.isOver, at: instant)
+        defer { forgetGrowth(of: shard) }
         guard settings.policy != .noEviction else { return dropDebts() }
-        let growth = shard.usedBytes + eviction.freedThisTurn - eviction.usedBytesBefore
-        keepAddressSpace(of: &shard, afterGrowth: growth, locks: locks, at: moment.now)
-        if sharesHistory {
-            shard.exchangeHistory(with: node.eviction.history, keysElsewhere: others.evictable)
-        }
-        let ahead = pressure.counting(committed: committedBytesOfAll(with: shard))
-        surveyIfDue(&shard, isEvicting: ahead.isEvicting, at: moment)
-        guard ahead.isEvicting else { return dropDebts() }
-        eviction.pending += max(0, ahead.debt(forGrowth: growth) - eviction.freedThisTurn)
+        followHistory(on: &shard)
+        let ahead = pressure.counting(committed: committed)
+        surveyIfDue(&shard, isEvicting: ahead.isEvicting || keepsDebts, at: moment)
+        guard ahead.isEvicting || keepsDebts else { return dropDebts() }
+        if pace == .ahead { work.pending += max(0, ahead.debt(forGrowth: growth) - work.freedThisTurn) }
         // However much has come in, no more is evicted than leads back to where eviction begins.
-        let most = ahead.used - MemoryPressure.floor(of: settings.limit)
+        let most = keepsDebts ? .max : ahead.used - MemoryPressure.floor(of: ahead.limit)
         dealPending(atMost: most)
-        if pressure.isOver {
-            eviction.note(excess: pressure.excess, at: instant)
+        let dealsExcess = pressure.isOver && pace != .onDemand
+        if dealsExcess {
+            work.note(excess: pressure.excess, at: instant)
             dealExcess(of: shard, at: instant)
         }
         // The newest key stays in this turn, as if room had been made before it was written: its writer may read it at once.
@@ -95,12 +107,12 @@ extension CoreMemory {
         let hasPaid = payDebt(
             atMost: most, sparingNewest: sparesNewest, from: &shard, locks: locks, at: moment.now)
         if !hasPaid { surveyIfDue(&shard, isEvicting: true, at: moment) }
-        if pressure.isOver, hasPaid || coreCount > 1 { dealExcess(of: shard, at: instant) }
-        eviction.isBehind = node.eviction.debt(of: id) > 0
+        if dealsExcess, hasPaid || coreCount > 1 { dealExcess(of: shard, at: instant) }
+        work.isBehind = shared.debt(of: id) > 0
     }
 
     /// A slice at the moment a call releases the whole shard: no key is in use, whichever call waits for the shard next.
-    package mutating func evictBetweenCalls(on shard: inout Shard, at now: UnixMillis) {
+    mutating func evictBetweenCalls(on shard: inout Shard, at now: UnixMillis) {
         _ = payDebt(atMost: .max, sparingNewest: false, from: &shard, locks: NoLocks(), at: now)
     }
 
@@ -109,53 +121,54 @@ extension CoreMemory {
         atMost most: Int, sparingNewest: Bool, from shard: inout Shard, locks: some KeyLocks,
         at now: UnixMillis
     ) -> Bool {
-        let debt = node.eviction.debt(of: id)
+        let debt = shared.debt(of: id)
         guard debt > 0 else { return true }
         var choice = Choice(sparesNewest: sparingNewest)
         if coreCount > 1 {
-            (choice.score, choice.portion) = (barScore(on: shard, at: now), node.eviction.terms.portion)
+            (choice.score, choice.portion) = (barScore(on: shard, at: now), shared.terms.portion)
         }
-        let (wanted, yield) = (min(debt, most), node.eviction.yield(of: id))
-        choice.freedBytesMax = min(most, debt + settings.limit / 256)
+        // A value that fills most of the limit has cost the other keys already. It stays while it fits.
+        if !pressure(of: shard).isOver, most != .max { choice.bytesMax = scale / 2 }
+        let (wanted, yield) = (min(debt, most), shared.yield(of: id))
+        choice.freedBytesMax = min(most, debt + scale / 256)
         let needed = max(1, wanted * VictimSizes.one / yield)
         let freed = evict(
             atLeast: needed, within: settings.evictionCycles, choice, from: &shard, locks: locks, at: now)
         let isPaid = freed.counted >= needed || freed.bytes >= choice.freedBytesMax
         let paid = isPaid ? wanted : min(wanted, freed.counted * yield / VictimSizes.one)
-        eviction.pending = max(eviction.pending - (freed.bytes - paid), -settings.limit / 64)
+        work.pending = max(work.pending - (freed.bytes - paid), -scale / 64)
         if coreCount > 1 {
-            eviction.sizes.add(
-                keys: freed.keys, freed: freed.bytes, counted: freed.counted, limit: settings.limit)
-            node.eviction.setYield(eviction.sizes.yield, of: id)
+            work.sizes.add(
+                keys: freed.keys, freed: freed.bytes, counted: freed.counted, limit: scale)
+            shared.setYield(work.sizes.yield, of: id)
         }
         if freed.isExhausted, coreCount > 1 {
-            eviction.pending += wanted - paid
-            eviction.surveyed = SurveyStamp()
+            work.pending += wanted - paid
+            work.surveyed = SurveyStamp()
         }
         publish(shard)
-        node.eviction.settle(freed.isExhausted || paid == wanted ? debt : paid, of: id)
+        shared.settle(freed.isExhausted || paid == wanted ? debt : paid, of: id)
         return !freed.isExhausted
     }
 
     /// Nothing has to be evicted any more.
     mutating func dropDebts() {
-        (eviction.pending, eviction.isBehind) = (0, false)
-        if case let debt = node.eviction.debt(of: id), debt > 0 { node.eviction.settle(debt, of: id) }
+        (work.pending, work.isBehind) = (0, false)
+        if case let debt = shared.debt(of: id), debt > 0 { shared.settle(debt, of: id) }
     }
 
     private func barScore(on shard: borrowing Shard, at now: UnixMillis) -> UInt64 {
-        guard let bar = node.eviction.terms.bar else { return 0 }
-        return shard.score(of: bar, at: now)
+        guard let bar = shared.terms.bar else { return 0 }
+        return shard.score(of: bar, in: scope, at: now)
     }
 
     /// When this shard's address space runs out, its growth is evicted here, however much room the other cores have. (Space
     /// between blocks is won back by compaction, not by more eviction.)
-    private mutating func keepAddressSpace(
-        of shard: inout Shard, afterGrowth growth: Int, locks: some KeyLocks, at now: UnixMillis
-    ) {
+    mutating func keepAddressSpace(of shard: inout Shard, locks: some KeyLocks, at now: UnixMillis) {
+        let growth = growth(of: shard)
         let most = shard.limitBytes / EvictionWork.spareShare * (EvictionWork.spareShare - 1)
         let short = shard.usedBytes + shard.bytesAside - most
-        guard growth > 0, short > 0 else { return }
+        guard growth > 0, short > 0, settings.policy != .noEviction else { return }
         // No clock stops it: it is work in proportion to what was written, and no write waits for it.
         _ = evict(
             atLeast: min(2 * growth, short), within: .max, Choice(), from: &shard, locks: locks, at: now)
@@ -182,18 +195,23 @@ extension CoreMemory {
         atLeast bytes: Int, within cycles: UInt64, _ choice: Choice, from shard: inout Shard,
         locks: some KeyLocks, at now: UnixMillis
     ) -> (keys: Int, bytes: Int, counted: Int, isExhausted: Bool) {
-        let (began, before, hasLocks) = (Cycles.now(), shard.usedBytes, !locks.isIdle)
+        let (began, before, hasLocks) = (Cycles.now(), shard.usedBytes(of: scope), !locks.isIdle)
         var (keys, skipped, counted, used) = (0, 0, 0, before)
         var isExhausted = false
         while counted < bytes, before - used < choice.freedBytesMax {
-            guard let victim = shard.chooseVictim(at: now, scoring: choice.score),
+            let search = shard.searchVictim(in: scope, scoring: choice.score, at: now)
+            if case .unfinished = search {
+                if Cycles.now() &- began >= min(cycles, Cycles.ticks(micros: EvictionWork.microsPerTurn)) { break }
+                continue
+            }
+            guard case .found(let victim) = search,
                 choice.bytesMax == .max || shard.bytes(of: victim.id) <= choice.bytesMax
             else {
                 isExhausted = true
                 break
             }
             let isSpared = choice.sparesNewest && shard.isNewest(victim)
-            if isSpared, shard.evictableCount == 1 {
+            if isSpared, shard.evictableCount(of: scope) == 1 {
                 isExhausted = true
                 break
             }
@@ -203,15 +221,15 @@ extension CoreMemory {
                 continue
             }
             remove(victim, from: &shard)
-            let left = shard.usedBytes
+            let left = shard.usedBytes(of: scope)
             (keys, counted, used) = (keys + 1, counted + min(used - left, choice.portion), left)
             if keys % EvictionWork.keysPerLook == 0, Cycles.now() &- began >= cycles { break }
         }
         let (freed, spent) = (max(0, before - used), Cycles.now() &- began)
-        eviction.freedThisTurn += freed
-        eviction.cyclesThisTurn &+= spent
-        eviction.surveyed.evicted += keys
-        if keys > 0 { actions.request(.evicted(cycles: spent)) }
+        work.freedThisTurn += freed
+        work.cyclesThisTurn &+= spent
+        work.surveyed.evicted += keys
+        if keys > 0 { output.requests.append(.evicted(cycles: spent)) }
         return (keys, freed, max(0, counted), isExhausted)
     }
 
@@ -221,6 +239,6 @@ extension CoreMemory {
         let began = Cycles.now()
         shard.evict(victim)
         let spent = Cycles.now() &- began
-        if spent >= settings.latencyCycles { actions.request(.slowDeletion(cycles: spent)) }
+        if spent >= settings.latencyCycles { output.requests.append(.slowDeletion(cycles: spent)) }
     }
 }

@@ -1,0 +1,71 @@
+import Synchronization
+
+/// The keys that a memory limit covers.
+package enum KeyScope: Equatable, Sendable {
+    /// `maxmemory`. It leaves the keys of groups within their reserve alone.
+    case all
+    /// The limits of a key group.
+    case group(Int)
+}
+
+/// What a bounded search for a key to evict has come to.
+package enum VictimSearch {
+    case found(Victim)
+    /// There are keys that may go, but they are rare among the others. The next search may find one.
+    case unfinished
+    case exhausted
+}
+
+// What eviction needs of a shard, for any limit.
+extension Shard {
+    @inline(__always) package func usedBytes(of scope: KeyScope) -> Int {
+        guard case .group(let group) = scope else { return usedBytes }
+        return footprint(ofGroup: group).bytes
+    }
+
+    @inline(__always) package func evictableCount(of scope: KeyScope) -> Int {
+        guard case .group(let group) = scope else { return evictableCount }
+        return footprint(ofGroup: group).evictable(by: eviction.rules.policy)
+    }
+
+    /// - Parameter least: only keys with at least this score count.
+    package mutating func searchVictim(in scope: KeyScope, scoring least: UInt64, at now: UnixMillis)
+        -> VictimSearch
+    {
+        if case .group(let group) = scope { return searchVictim(inGroup: group, scoring: least, at: now) }
+        if let victim = chooseVictim(at: now, scoring: least) {
+            ledger.search.fruitlessLooks = 0
+            return .found(victim)
+        }
+        guard least == 0, ledger.mayProtect, evictableCount > 0 else { return .exhausted }
+        // The count includes the node's own keys, which never go. So it ends when any other would surely have been drawn.
+        ledger.search.fruitlessLooks += Self.unprotectedLooksMax
+        return ledger.search.fruitlessLooks < 32 * keyCount ? .unfinished : .exhausted
+    }
+
+    /// Replaces `keys` by a sample of about so many that may be evicted.
+    /// - Parameter isNeeded: eviction is under way, so the sample is worth a search.
+    package mutating func survey(
+        _ count: Int, of scope: KeyScope, isNeeded: Bool, into keys: inout [SurveyedKey], at now: UnixMillis
+    ) {
+        guard case .group(let group) = scope else { return survey(count, into: &keys) }
+        survey(group: group, searches: isNeeded, into: &keys, at: now)
+    }
+
+    /// How good a victim a key with this mark is among those of the scope: more is better.
+    package func score(of mark: EvictionMark, in scope: KeyScope, at now: UnixMillis) -> UInt64 {
+        guard case .group(let group) = scope, eviction.clock == .history else {
+            return score(of: mark, at: now)
+        }
+        let share = ledger.search.groups[group].newcomerShare
+        return eviction.history.score(UInt32(truncatingIfNeeded: mark.rawValue), newcomerShare: share)
+    }
+
+    /// Under `allkeys-s3fifo`: takes over what the shards know together of a scope's keys.
+    package mutating func follow(_ shared: NodeHistory, of scope: KeyScope, keysElsewhere: Int) {
+        guard case .group(let group) = scope else {
+            return exchangeHistory(with: shared, keysElsewhere: keysElsewhere)
+        }
+        ledger.search.groups[group].newcomerShare = shared.newcomerShare.load(ordering: .relaxed)
+    }
+}

@@ -1,0 +1,114 @@
+import Hooks
+import Keyspace
+import Reactor
+
+// Dividing the eviction between the cores: see `NodeEviction`. A core that is alone owes everything itself.
+extension Evictor {
+    // MARK: The survey
+
+    /// Renews this core's part of the survey if its keys have changed enough, and during eviction, the shares too.
+    mutating func surveyIfDue(_ shard: inout Shard, isEvicting: Bool, at moment: Moment) {
+        guard coreCount > 1 else { return }
+        let keys = shard.evictableCount(of: scope)
+        guard
+            work.surveyed.isOutdated(
+                keys: keys, changes: shard.changes, isEvicting: isEvicting, at: moment.instant)
+        else { return }
+        let count = EvictionSurvey.sampleCount(coreCount: coreCount)
+        shard.survey(count, of: scope, isNeeded: isEvicting, into: &work.sample, at: moment.now)
+        followHistory(on: &shard)
+        let done: Void? = shared.survey.withLockIfAvailable { survey in
+            survey.replace(core: id.index, keys: keys, sample: work.sample, at: moment.now)
+            guard isEvicting else { return }
+            if sharesHistory {
+                let newcomers = survey.newcomers
+                shared.history.setNewcomers(newcomers.count, of: newcomers.all)
+                followHistory(on: &shard)
+            }
+            let now = survey.latest
+            let terms = survey.divide(keysPerVictim: shard.keysPerVictim, portionMax: portionMax) {
+                shard.score(of: $0, in: scope, at: now)
+            }
+            shared.publish(terms, shares: survey.shares)
+        }
+        work.surveyed =
+            done == nil
+            ? SurveyStamp()
+            : SurveyStamp(keys: keys, changes: shard.changes, setShares: isEvicting, at: moment.instant)
+    }
+
+    /// All cores together keep back at most a 256th of the limit.
+    private var portionMax: Int { max(1, min(16 << 10, scale / 256 / coreCount)) }
+
+    /// Bytes of debt worth waking a core for. All cores together sleep over at most a 128th of the limit.
+    var debtWorthWaking: Int { max(1, min(64 << 10, scale / 128 / coreCount)) }
+
+    // MARK: Dealing
+
+    /// Deals out whole portions of what this core's writes have run up, so that the cores owe no more than `most`.
+    mutating func dealPending(atMost most: Int) {
+        let portion = coreCount > 1 ? shared.terms.portion : 1
+        guard work.pending >= portion else { return }
+        let due = work.pending / portion * portion
+        work.pending -= due
+        let bytes = min(due, most - shared.owed)
+        guard bytes > 0 else { return }
+        shared.announce(bytes)
+        deal(bytes, portion: portion)
+    }
+
+    /// Deals out what is above the limit and no core owes yet. A large excess goes in rounds, each by fresh shares.
+    mutating func dealExcess(of shard: borrowing Shard, at instant: Instant) {
+        // In this order: a core publishes what it has freed before it settles its debt.
+        let owed = shared.owed
+        readTotals()
+        let pressure = pressure(of: shard)
+        guard pressure.isOver else { return }
+        let portion = coreCount > 1 ? shared.terms.portion : 1
+        let missing = min(pressure.excess, pressure.used / 32 + 1) - owed
+        let isDealt = missing > 0 && shared.announce(max(missing, portion), ifOwed: owed)
+        if isDealt { deal(max(missing, portion), portion: portion) }
+        // Now the smallest debt is worth a wake-up.
+        if isDealt { work.nextWakeUp = .past }
+        wakeDebtors(at: instant)
+    }
+
+    private mutating func wakeDebtors(at instant: Instant) {
+        guard instant >= work.nextWakeUp else { return }
+        work.nextWakeUp = instant.advanced(byMillis: 1)
+        for core in 0..<coreCount where core != id.index && shared.debt(of: CoreID(core)) > 0 {
+            output.debtors.append(CoreID(core))
+        }
+    }
+
+    /// Has so many bytes evicted, whatever the limit says. False if the cores owe more than `owedMax` already, or cannot tell yet who should.
+    mutating func demand(_ bytes: Int, unlessOwing owedMax: Int, on shard: inout Shard, at moment: Moment) -> Bool {
+        surveyIfDue(&shard, isEvicting: true, at: moment)
+        guard shared.owed <= owedMax, coreCount == 1 || shared.drawCore(0) != nil else {
+            wakeDebtors(at: moment.instant)
+            return false
+        }
+        work.pending += bytes
+        dealPending(atMost: .max)
+        return true
+    }
+
+    /// Bound: `drawsMax` cores are told, whatever the amount.
+    private mutating func deal(_ bytes: Int, portion: Int) {
+        guard coreCount > 1 else { return _ = shared.charge(id, bytes) }
+        let chunk = max(portion, (bytes + Self.drawsMax - 1) / Self.drawsMax)
+        var left = bytes
+        while left >= portion, let core = shared.drawCore(work.nextPlace()) {
+            let yield = shared.yield(of: core)
+            let part = min(chunk * yield / VictimSizes.one, max(left, portion * yield / VictimSizes.one))
+            let before = shared.charge(core, part)
+            if core != id, before < debtWorthWaking, before + part >= debtWorthWaking { output.debtors.append(core) }
+            left -= part
+        }
+        guard left != 0 else { return }
+        shared.withdraw(left)
+        if left < portion { work.pending = max(work.pending + left, -scale / 64) }
+    }
+
+    private static var drawsMax: Int { 32 }
+}

@@ -1,0 +1,163 @@
+import Hooks
+import Keyspace
+import Reactor
+
+// The limits of key groups. A `max` is an `Evictor` over the group's keys. A reserve is a floor, which the shard keeps in the node's eviction.
+extension CoreMemory {
+    /// Groups that the rotation looks at in a millisecond.
+    private static var groupsPerRotation: Int { 32 }
+
+    /// Takes over the shard's rules if they are new.
+    package mutating func followGroups(of shard: inout Shard, isEnforcing: Bool, at instant: Instant) {
+        defer { groups.areEnforced = isEnforcing && groups.isInUse }
+        guard shard.keyGroupGeneration != groups.generation else { return }
+        for group in groups.limited { groups.evictors[group]?.leave() }
+        if groups.isInUse { node.groups.leave(groups.rules) }
+        let rules = shard.keyGroupRules
+        groups = GroupLimits()
+        (groups.rules, groups.generation) = (rules, shard.keyGroupGeneration)
+        groups.limited = rules.indices.filter { rules[$0].isLimited }
+        (groups.isInUse, whole.publishesKeys) = (!groups.limited.isEmpty, !groups.limited.isEmpty)
+        guard groups.isInUse else { return }
+        let shared = node.groups.join(rules)
+        (groups.shared, groups.isDue) = (shared, rules.map { _ in false })
+        groups.evictors = rules.indices.map { group in
+            shared.groups[group].map { Evictor(id: id, scope: .group(group), shared: $0.eviction) }
+        }
+        applyToGroups(on: &shard, at: instant)
+    }
+
+    mutating func applyToGroups(on shard: inout Shard, at instant: Instant) {
+        for group in groups.limited {
+            let rule = groups.rules[group]
+            groups.evictors[group]?.apply(
+                settings.limited(to: rule.maxBytes), reserve: rule.reservedBytes, on: shard, at: instant)
+            review(group, on: &shard)
+            groups.enqueue(group)
+        }
+    }
+
+    /// Whether any core has found a group above its `max`.
+    func followStrain(on shard: inout Shard) {
+        shard.isGroupStrained =
+            groups.areEnforced && groups.shared?.overCount.load(ordering: .relaxed) ?? 0 > 0
+    }
+
+    /// Publishes this core's part of a group, and tells the shard what follows from the total. Returns whether that is above the `max`.
+    @discardableResult
+    package mutating func review(_ group: Int, on shard: inout Shard) -> Bool {
+        groups.evictors[group]?.readTotals()
+        groups.evictors[group]?.publish(shard)
+        let (held, elsewhere) = (
+            shard.footprint(ofGroup: group).bytes, groups.evictors[group]?.usedBytesOfOthers ?? 0
+        )
+        let (most, reserved, total) = (
+            groups.rules[group].maxBytes, groups.rules[group].reservedBytes, held + elsewhere
+        )
+        // Each core may lose its part of what the group has beyond its reserve.
+        let floor =
+            reserved == 0
+            ? -1
+            : total <= reserved
+                ? held + reserved - total : Int(Double(held) * Double(reserved) / Double(total))
+        shard.setBounds(
+            ofGroup: group, floor: floor, ceiling: most == 0 ? .max : most - elsewhere, elsewhere: elsewhere)
+        let isOver = most > 0 && total > most
+        groups.shared?.setOver(isOver, group: group)
+        return isOver
+    }
+
+    // MARK: The loop
+
+    func groupsDeadline(at instant: Instant) -> Instant? {
+        guard let shared = groups.shared, groups.areEnforced, settings.policy != .noEviction else {
+            return nil
+        }
+        if hasGroupWork { return .past }
+        return shared.overCount.load(ordering: .relaxed) > 0
+            ? instant.advanced(byMillis: EvictionWork.lookMillis) : nil
+    }
+
+    package var hasGroupWork: Bool { !groups.due.isEmpty || groups.shared?.bells.hasRung(on: id) == true }
+
+    /// The turn's work while `groups.isInUse`.
+    /// - Parameter pace: nil while no key may go.
+    package mutating func tendGroups(
+        on shard: inout Shard, locks: some KeyLocks, pace: EvictionPace?, at moment: Moment
+    ) {
+        while let group = shard.takeChangedGroup() {
+            review(group, on: &shard)
+            groups.enqueue(group)
+        }
+        rotate(on: &shard, at: moment.instant)
+        answerBells(dropsDebts: pace == nil)
+        if !groups.due.isEmpty { runSlices(on: &shard, locks: locks, pace: pace, at: moment) }
+        followStrain(on: &shard)
+    }
+
+    /// Follows what the other cores have done to the groups that have not changed here.
+    package mutating func rotate(on shard: inout Shard, at instant: Instant) {
+        guard instant >= groups.nextRotation else { return }
+        groups.nextRotation = instant.advanced(byMillis: 1)
+        for _ in 0..<min(groups.limited.count, Self.groupsPerRotation) {
+            groups.nextInRotation = (groups.nextInRotation + 1) % groups.limited.count
+            let group = groups.limited[groups.nextInRotation]
+            if review(group, on: &shard), hasKeysToEvict(in: .group(group), with: shard) {
+                groups.enqueue(group)
+            }
+        }
+    }
+
+    private mutating func answerBells(dropsDebts: Bool) {
+        var bits = groups.shared?.bells.answer(on: id) ?? 0
+        while bits != 0 {
+            for group in stride(from: bits.trailingZeroBitCount, to: groups.rules.count, by: 64)
+            where groups.evictors[group]?.shared.debt(of: id) ?? 0 > 0 {
+                if dropsDebts { groups.evictors[group]?.dropDebts() } else { groups.enqueue(group) }
+            }
+            bits &= bits - 1
+        }
+    }
+
+    private mutating func runSlices(
+        on shard: inout Shard, locks: some KeyLocks, pace: EvictionPace?, at moment: Moment
+    ) {
+        let end = Cycles.now() &+ Cycles.ticks(micros: EvictionWork.microsPerTurn)
+        // Only reserved keys may be left for `maxmemory`: see `evictOwnKeys`.
+        let isNodeFull = whole.pressure(of: shard).isOver
+        var count = 0
+        repeat {
+            let group = groups.due[count]
+            withEvictor(of: .group(group)) { evictor in
+                evictor.readTotals()
+                guard let pace else {
+                    evictor.surveyIfDue(&shard, isEvicting: false, at: moment)
+                    evictor.dropDebts()
+                    return evictor.forgetGrowth(of: shard)
+                }
+                let keepsDebts = isNodeFull && evictor.shared.owed > 0
+                evictor.evictAhead(on: &shard, locks: locks, pace: pace, keepsDebts: keepsDebts, at: moment)
+            }
+            review(group, on: &shard)
+            count += 1
+        } while count < groups.due.count && Cycles.now() < end
+        let isAlone = coreCount == 1 || settings.policy == .noEviction
+        groups.finish(count) { $0.work.isBehind || !isAlone && $0.work.surveyed.at == nil }
+    }
+
+    // MARK: Reserves
+
+    /// The node is above `maxmemory`, and all keys that could go are reserved. Then a group pays for its own write, and not for the
+    /// excess, which others may have caused. Only a small one, as rounding leaves it, is worked off too.
+    package mutating func evictOwnKeys(
+        of group: Int, for bytes: Int, on shard: inout Shard, at moment: Moment
+    ) -> Room {
+        guard hasKeysToEvict(in: .group(group), with: shard) else { return .none }
+        let (excess, near) = (whole.pressure(of: shard).excess, settings.limit / 64)
+        let wanted = bytes + (excess <= near ? min(excess, bytes) : 0)
+        let isDealt = withEvictor(of: .group(group)) {
+            $0.demand(wanted, unlessOwing: near, on: &shard, at: moment)
+        }
+        return isDealt == true ? .made : .later
+    }
+}

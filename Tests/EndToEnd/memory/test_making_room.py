@@ -1,0 +1,151 @@
+"""One rule for every limit and every writer: what fitted on one node fits on an equal one, and what can never fit costs no key."""
+
+import itertools
+import os
+
+import pytest
+
+from support.append_log import kill
+from support.cluster import admin
+from support.key_groups import groups
+from support.records import records
+from support.replication import ask, assert_copies, follow, with_cores
+from support.resp import ErrorReply
+from support.routing import Client
+from support.waiting import wait_for
+
+MB = 1 << 20
+VALUES = records(20_000)
+
+
+def run_all(server, commands):
+    with Client(server) as client:
+        return [reply for first in range(0, len(commands), 200) for reply in client.run_all(commands[first:first + 200])]
+
+
+def number(server, field):
+    return int(server.info()[field])
+
+
+def fill(server, is_compressed):
+    """Without a limit, and at full speed."""
+    run_all(server, [("SET", *pair) for pair in VALUES.items()])
+    if is_compressed:
+        ask(server, "CONFIG", "SET", "value-compression-idle", 0)
+        wait_for(lambda: number(server, "compressed_stored_bytes") * 3 < number(server, "compressed_plain_bytes") > 17 * MB, seconds=90)
+        wait_for(lambda: number(server, "compressed_values") == len(VALUES), seconds=90)
+
+
+def restart(start, source, directives, folder):
+    assert ask(source, "SAVE") == b"OK"
+    kill(source)
+    return start({**directives, "dir": folder})
+
+
+def replay(start, source, directives, folder):
+    ask(source, "CONFIG", "SET", "aof-use-rdb-preamble", "no", "appendonly", "yes")
+    wait_for(lambda: number(source, "aof_rewrites") > 0 and not number(source, "aof_rewrite_in_progress"), seconds=60)
+    source.stop()
+    return start({**directives, "dir": folder, "appendonly": "yes"})
+
+
+def full_sync(start, source, directives, _):
+    replica = follow(start(directives), source)
+    assert_copies(source, replica)
+    ask(replica, "REPLICAOF", "NO", "ONE")
+    return replica
+
+
+def stream(start, source, directives, _):
+    ask(source, "FLUSHALL")
+    replica = follow(start(directives), source)
+    run_all(source, [("SET", *pair) for pair in VALUES.items()])
+    assert_copies(source, replica)
+    ask(replica, "REPLICAOF", "NO", "ONE")
+    return replica
+
+
+def restore(start, source, directives, _):
+    target, payloads = start(directives), run_all(source, [("DUMP", key) for key in VALUES])
+    run_all(target, [("RESTORE", key, 0, payload) for key, payload in zip(VALUES, payloads, strict=True)])
+    return target
+
+
+WAYS = [restart, replay, full_sync, stream, restore, "slot move"]
+KINDS = list(itertools.product(["maxmemory", "group"], ["yes", "no"], ["allkeys-lru", "noeviction"], [1, 2, 8]))
+# In the quick tier each way meets each limit with compression, and each value of the other columns.
+TABLE = [
+    pytest.param(way, *kind, marks=[] if place in (number % 3, 15 + (number + 1) % 3 - 3 * (number % 2)) else pytest.mark.long)
+    for number, way in enumerate(WAYS) for place, kind in enumerate(KINDS)]
+
+
+@pytest.mark.parametrize("way, limit, compression, policy, count", TABLE, ids=lambda value: getattr(value, "__name__", None))
+def test_what_fitted_fits_however_it_arrives(start, cluster, folder, way, limit, compression, policy, count):
+    directives = with_cores(count, **{
+        "value-compression": compression, "maxmemory-policy": policy, "key-group": "orders order:", "repl-diskless-sync-delay": 0})
+    source = cluster.start(1, directives)[0] if way == "slot move" else start({**directives, "dir": folder})
+    if way == "slot move":
+        cluster.form(primaries=1)
+    fill(source, compression == "yes")
+    # Each node trains dictionaries of its own, and requests in flight count toward maxmemory.
+    most = int(groups(source)["orders"]["bytes"] * (1.25 if compression == "yes" else 1.01))
+    directives |= {"maxmemory": most + 4 * MB} if limit == "maxmemory" else {"key-group": f"orders order: max {most}"}
+    if way == "slot move":
+        target = cluster.start(1, directives)[-1]
+        admin("add", target.endpoint, source.endpoint, "--no-slots", "--yes")
+        admin("remove", source.endpoint, "--yes")
+    else:
+        target = way(start, source, directives, folder)
+    wait_for(lambda: number(target, "loading") == 0, seconds=60)
+    wait_for(lambda: groups(target)["orders"]["bytes"] <= most if limit == "group" else number(target, "used_memory") <= most + 4 * MB)
+    assert run_all(target, [("GET", key) for key in VALUES]) == list(VALUES.values())
+    assert number(target, "evicted_keys") == 0
+
+
+def test_a_tool_says_that_its_move_has_evicted_keys(cluster):
+    source = cluster.start(1)[0]
+    cluster.form(primaries=1)
+    fill(source, False)
+    target = cluster.start(1, {"maxmemory": "8mb", "maxmemory-policy": "allkeys-lru"})[-1]
+    admin("add", target.endpoint, source.endpoint, "--no-slots", "--yes")
+    assert "have evicted" in admin("remove", source.endpoint, "--yes")
+
+
+@pytest.mark.parametrize("count", [1, 2, 8])
+def test_a_value_that_can_never_fit_its_group_costs_no_key(start, count):
+    node = start(with_cores(count, **{"key-group": "pages page: max 2mb", "maxmemory-policy": "allkeys-lru"}))
+    large = os.urandom(3 * MB)
+    run_all(node, [("SET", f"page:{n}", "v" * 1000) for n in range(1500)])
+    run_all(node, [("SET", "large", large), ("SET", "{page:0}large", large), ("RPUSH", "list", *[large[:1000]] * 3000)])
+    run_all(node, [("RPUSH", "{page:0}list", *[large[:1000]] * 3000)])
+    writes = [
+        ("SET", "page:0", large), ("SET", "page:0", large[:2_090_000]), ("MSET", "page:new", 1, "page:0", large),
+        ("MSETNX", "page:new", 1, "page:newer", large), ("MSETEX", 2, "page:new", 1, "page:0", large, "EX", 100),
+        ("SETRANGE", "page:0", 3 * MB, "x"), ("SETBIT", "page:0", 24 * MB, 1), ("APPEND", "page:0", large),
+        ("RESTORE", "page:0", 0, ask(node, "DUMP", "large"), "REPLACE"), ("BITOP", "NOT", "page:0", "large"),
+        ("EVAL", "redis.call('DEL', KEYS[2]) return redis.call('SET', KEYS[1], ARGV[1])", 2, "page:0", "page:new", large),
+        *[(name, source, "page:0", *more) for name, *more in (["COPY", "REPLACE"], ["RENAME"])
+          for source in ("large", "{page:0}large", "list", "{page:0}list")],
+    ]
+    for write in writes:
+        reply = ask(node, *write)
+        assert isinstance(reply, ErrorReply) and reply.startswith("OOM") and "'max'" in reply, write[:2]
+        assert (ask(node, "DBSIZE"), ask(node, "GET", "page:0")) == (1504, b"v" * 1000), write[:2]
+
+
+@pytest.mark.parametrize("limit", [{"maxmemory": "8mb"}, {"key-group": "pages page: max 8mb"}], ids=["maxmemory", "group"])
+def test_a_value_that_nearly_fills_the_limit_stays(start, cores, limit):
+    node = start({**limit, "maxmemory-policy": "allkeys-lru"}, cores=cores)
+    run_all(node, [("SET", f"page:{n}", "v" * 1000) for n in range(6000)])
+    wait_for(lambda: ask(node, "OBJECT", "IDLETIME", "page:5999") > 0)
+    assert ask(node, "SET", "page:large", "x" * (7 * MB - 1000)) == b"OK"
+    wait_for(lambda: ask(node, "DBSIZE") < 1100)
+    assert ask(node, "EXISTS", "page:large") == 1
+
+
+def test_rare_keys_among_reserved_ones_are_found(start):
+    node = start({"maxmemory": "24mb", "maxmemory-policy": "allkeys-lru", "key-group": "sessions session: reserved 17mb"})
+    run_all(node, [("MSET", *[word for n in range(first, first + 100) for word in (f"session:{n}", "v" * 36)])
+                   for first in range(0, 220_000, 100)])
+    assert [ask(node, "SET", f"page:{n}", "p" * 1_000_000) for n in range(100)] == [b"OK"] * 100
+    assert groups(node)["sessions"]["keys"] == 220_000

@@ -1,0 +1,121 @@
+import Hooks
+import Keyspace
+import Reactor
+import TestSupport
+import Testing
+import Wire
+
+@testable import MemoryBudget
+
+/// The cores of a node with the group `a:`, which take their turns one after another.
+private final class Cores {
+    final class Core {
+        var shard = makeShard()
+        var memory: CoreMemory
+
+        init(_ memory: CoreMemory) { self.memory = memory }
+    }
+
+    let all: [Core]
+    private var millis: UInt64 = 10
+
+    init(count: Int) {
+        let node = NodeMemory(coreCount: count)
+        all = (0..<count).map { Core(CoreMemory(id: CoreID($0), node: node)) }
+    }
+
+    private var moment: Moment { Moment(now: start, instant: Instant(nanoseconds: millis * 1_000_000)) }
+
+    var bytes: Int { all.reduce(0) { $0 + $1.shard.footprint(ofGroup: 1).bytes } }
+
+    func apply(prefix: String = "a:", max: Int, policy: EvictionPolicy = .allKeysLRU, on cores: [Core]? = nil)
+    {
+        for core in cores ?? all {
+            core.shard.setEvictionRules(EvictionRules(policy: policy))
+            core.shard.setKeyGroups([
+                .other, KeyGroupRule(name: "a", prefix: Array(prefix.utf8), maxBytes: max),
+            ])
+            while core.shard.isRecountingGroups { core.shard.recountGroups(buckets: 128) }
+            core.memory.apply(MemorySettings(policy: policy), on: &core.shard, at: moment.instant)
+            core.memory.followGroups(of: &core.shard, isEnforcing: true, at: moment.instant)
+        }
+    }
+
+    func store(_ count: Int, prefix: String = "a:", on core: Core) {
+        let value = [UInt8](repeating: 7, count: 1000)
+        for key in (0..<count).map({ Array("\(prefix)\($0)".utf8) }) {
+            _ = core.shard.store(
+                key.span.raw, core.shard.hash(key.span.raw), in: DatabaseIndex(number: 0),
+                value: value.span.raw,
+                encoding: .raw, expiry: .clear, at: start)
+        }
+    }
+
+    func run(pace: EvictionPace? = .atLimit) {
+        for _ in 0..<200 {
+            millis += 1
+            for core in all {
+                core.memory.tendGroups(on: &core.shard, locks: NoLocks(), pace: pace, at: moment)
+            }
+        }
+    }
+
+    var room: Room {
+        all[0].memory.review(1, on: &all[0].shard)
+        return all[0].memory.makeRoom(1000, in: .group(1), on: &all[0].shard, locks: NoLocks(), at: moment)
+    }
+}
+
+struct GroupLimitTests {
+    @Test func coresLoseKeysThatAreAlikeInProportionToWhatTheyHold() {
+        let cores = Cores(count: 4)
+        cores.apply(max: 500_000)
+        cores.store(900, on: cores.all[1])
+        cores.store(300, on: cores.all[3])
+        cores.run(pace: nil)
+        #expect(cores.room == .later)
+        cores.run()
+        #expect((475_000...500_000).contains(cores.bytes))
+        #expect((70...170).contains(cores.all[3].shard.keyCount))
+        #expect(cores.room == .made && !cores.all.contains { $0.memory.hasGroupWork })
+    }
+
+    @Test func withNothingToEvictWritesAreRefused() {
+        let cores = Cores(count: 2)
+        cores.apply(max: 10_000, policy: .volatileLRU)
+        cores.store(20, on: cores.all[1])
+        cores.run()
+        #expect(cores.room == Room.none)
+    }
+
+    @Test func aCoreWithTheOldPrefixesDoesNotChargeTheNewGroup() {
+        let cores = Cores(count: 2)
+        cores.apply(max: 1_000_000)
+        cores.store(500, on: cores.all[1])
+        cores.store(50, prefix: "b:", on: cores.all[0])
+        cores.run()
+        cores.apply(prefix: "b:", max: 100_000, on: [cores.all[0]])
+        cores.run()
+        #expect(cores.all.map { $0.shard.keyCount } == [50, 500])
+    }
+
+    /// Idle keys fill the limit on one core. Then another core reads keys that take 60 % of it, twice.
+    @Test(arguments: [EvictionPolicy.allKeysLRU, .volatileLRU, .allKeysLFU, .allKeysS3FIFO], [2, 8])
+    func aGroupHasTheHitRatioOfANodeOfItsSize(policy: EvictionPolicy, cores: Int) {
+        let ratios = [false, true].map { isGroup in
+            let node = ModelNode(cores: cores, limit: 4 << 20, policy: policy, isGroup: isGroup)
+            func pass(_ keys: Range<Int>, core: Int) -> Int {
+                stride(from: keys.lowerBound, to: keys.upperBound, by: 20).reduce(0) { sum, first in
+                    sum
+                        + node.run((first..<first + 20).map { .init(key: $0, core: core) }, takingMillis: 100)
+                        .count { $0 }
+                }
+            }
+            _ = (pass(0..<5000, core: 1), node.run([], takingMillis: 300_000), pass(10_000..<12_600, core: 0))
+            let hits = pass(10_000..<12_600, core: 0)
+            #expect(node.refusals == 0 && node.usedBytesMax < node.limit + node.limit / 32)
+            return Double(hits) / 26
+        }
+        #expect(ratios[1] > ratios[0] - 1, "\(ratios)")
+    }
+}
