@@ -77,7 +77,7 @@ struct GroupLimitTests {
         cores.run()
         #expect((475_000...500_000).contains(cores.bytes))
         #expect((70...170).contains(cores.all[3].shard.keyCount))
-        #expect(cores.room == .made && !cores.all.contains { $0.memory.hasGroupWork })
+        #expect(!cores.all.contains { $0.memory.hasGroupWork } && cores.room == .made)
     }
 
     @Test func withNothingToEvictWritesAreRefused() {

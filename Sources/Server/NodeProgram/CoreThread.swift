@@ -53,7 +53,8 @@ struct CoreThread: Sendable {
     private func makeRing() throws(CoreFailure) -> IORing {
         var ring: IORing
         do {
-            ring = try gate.backend.makeRing(settings.ringConfiguration, settings.ioBackend, for: id)
+            ring = try gate.backend.makeRing(
+                settings.ringConfiguration(coreCount: node.coreCount), settings.ioBackend, for: id)
         } catch {
             throw .noRing(error)
         }

@@ -164,6 +164,7 @@ def test_an_idle_core_gives_up_a_groups_old_keys(start):
     node = start(with_cores(8, **{"key-group": "a a: max 1mb", "maxmemory-policy": "allkeys-lru"}))
     tags = [f"a:{{{key.decode()}}}" for key in keys_on_each_core(8, 1)]
     fill(node, tags[0], 240)
+    wait_for(lambda: ask(node, "OBJECT", "IDLETIME", f"{tags[0]}239") > 0)
     fill(node, tags[-1], 1000)
     settles(node, "a", MIB)
     assert len(ask(node, "KEYS", tags[0] + "*")) < 40

@@ -102,6 +102,18 @@ def test_what_fitted_fits_however_it_arrives(start, cluster, folder, way, limit,
     assert number(target, "evicted_keys") == 0
 
 
+def test_a_backup_fits_where_its_data_fitted(cluster, folder):
+    directives = {"value-compression": "yes", "maxmemory-policy": "allkeys-lru"}
+    node = cluster.start(1, directives)[0]
+    cluster.form(primaries=1)
+    fill(node, True)
+    admin("backup", node.endpoint, f"{folder}/backup")
+    ask(node, "CONFIG", "SET", "maxmemory", number(node, "used_memory") + 6 * MB, "value-compression-idle", 60)
+    ask(node, "FLUSHALL")
+    admin("restore", node.endpoint, f"{folder}/backup", "--yes")
+    assert (ask(node, "DBSIZE"), number(node, "evicted_keys")) == (len(VALUES), 0)
+
+
 def test_a_tool_says_that_its_move_has_evicted_keys(cluster):
     source = cluster.start(1)[0]
     cluster.form(primaries=1)

@@ -40,7 +40,7 @@ def client(request, proxy):
 def test_a_mixed_pipeline_reaches_the_nodes_in_batches(nodes, proxy):
     forms = [
         "GET #a", "SET #a 1", "MGET #a #b", "MSET #a 1 #b 1", "UNLINK #a #b #c", "COPY {#}a {#}b", "PUBLISH news #",
-        "MULTI,INCR {#}a,INCR {#}b,EXEC", "EVAL return(redis.call('incr',KEYS[1])) 1 #a",
+        "MULTI;INCR {#}a;INCR {#}b;EXEC", "EVAL return(redis.call('incr',KEYS[1])) 1 #a",
     ]
     pairs, waiting = 200, []
 
@@ -54,7 +54,7 @@ def test_a_mixed_pipeline_reaches_the_nodes_in_batches(nodes, proxy):
 
     with proxy.connect() as connection:
         for mix in itertools.combinations_with_replacement(forms, 2):
-            lines = ",".join(mix[number % 2].replace("#", str(number)) for number in range(2 * pairs)).split(",")
+            lines = ";".join(mix[number % 2].replace("#", str(number)) for number in range(2 * pairs)).split(";")
 
             # With a round trip for each request, every attempt takes twice as many. A slow host adds idle turns to some.
             if not any(is_batched(connection, lines) for _ in range(10)):

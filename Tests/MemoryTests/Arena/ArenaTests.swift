@@ -300,7 +300,7 @@ struct ArenaTests {
     func pagesHoldLittleButData(sizes: ClosedRange<Int>) throws {
         var arena = makeArena(4 << 30)
         var (dice, bytes) = (Dice(seed: 1), 0)
-        while bytes < min(2 << 30, sizes.upperBound << 17) {
+        while bytes < min(2 << 30, sizes.upperBound << 18) {
             let size = sizes.lowerBound + dice.below(sizes.count)
             _ = try present(arena.allocate(size))
             bytes += size

@@ -32,7 +32,9 @@ extension Shard {
                 let entry = Entry(sample[index], arena.addresses)
                 // Unsafe: read at once; the entry is live.
                 if holdsInternalKeys, unsafe isInternal(RawSpan(_unsafeBytes: entry.keyBytes)) { continue }
-                keys.append(SurveyedKey(mark: mark(of: entry), bytes: bytes(of: entry)))
+                // What its eviction frees: its place in the table stays.
+                let bytes = arena.blockBytes(for: entry.byteCount) + entry.treeBytes
+                keys.append(SurveyedKey(mark: mark(of: entry), bytes: bytes))
             }
             left -= wanted
         }

@@ -8,7 +8,9 @@ extension Arena {
         guard heldPages + Int(count) <= Int(end) else { return nil }
         if let index = takeFreeRun(count) { return index }
         if takeBackAside(), let index = takeFreeRun(count) { return index }
-        guard Int(frontier) + Int(count) <= Int(end) else { return nil }
+        guard Int(frontier) + Int(count) <= Int(end) || takeBackLastRun(for: count, before: end) else {
+            return nil
+        }
         stepOverPieceUnderWay(count, before: end)
         let index = newSpan(firstPage: frontier, pageCount: count)
         frontier += count
@@ -17,6 +19,18 @@ extension Arena {
         // Many slabs with little in each (sixteen databases, values of all sizes): huge pages would make all of it resident.
         feeder.reached(bytes, isFilled: usedBytes >= bytes / 2)
         return index
+    }
+
+    /// Moves the frontier back over a free run that ends there, if `count` pages then fit before page `last`. They cover all of the run.
+    private mutating func takeBackLastRun(for count: UInt32, before last: UInt32) -> Bool {
+        guard frontier > 1 else { return false }
+        let index = unsafe pageMap[Int(frontier) - 1]
+        let run = unsafe spans[Int(index)]
+        guard run.role == .free, Int(run.firstPage) + Int(count) <= Int(last) else { return false }
+        unlinkFree(index, Arena.bin(forLength: run.pageCount))
+        dropSpan(index)
+        (frontier, dirtyPages) = (run.firstPage, dirtyPages - Int(run.dirtyPages))
+        return true
     }
 
     /// Leaves out the pages up to the end of a huge page that is being made just now, if `count` pages from the frontier

@@ -60,11 +60,10 @@ extension Arena {
 
     /// Bound: 400,000 blocks if all sizes have as many as `mayShare` allows, about ten milliseconds.
     mutating func freeSharedBlocks(of heap: Int) {
-        guard unsafe lists[layout.firstShared(heap)] != 0 else { return }
         while case let block = unsafe lists[layout.firstShared(heap)], block != 0 {
             free(Handle(rawValue: block))
         }
-        returnEmptySlabs(of: sharedHeap)
+        if sharedHeap < heapCount { returnEmptySlabs(of: sharedHeap) }
     }
 
     func sharedBytes(of heap: Int) -> Int {

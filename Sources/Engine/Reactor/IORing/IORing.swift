@@ -76,14 +76,18 @@ public struct IORing: RingDriver, ~Copyable {
     }
 
     init(unproven configuration: RingConfiguration, allowing setup: RingSetup = .best) throws(RingError) {
-        let buffers = try ReceiveBuffers(count: configuration.bufferCount, size: configuration.bufferSize)
+        let buffers = try ReceiveBuffers(
+            count: configuration.bufferCount, size: configuration.bufferSize,
+            allotmentMin: configuration.bufferCountMin)
         (queues, features) = try RingQueues.open(configuration, setup, buffers: buffers.registration)
         self.buffers = buffers
         epoll = nil
     }
 
     init(overEpoll configuration: RingConfiguration) throws(RingError) {
-        let buffers = try ReceiveBuffers(count: configuration.bufferCount, size: configuration.bufferSize)
+        let buffers = try ReceiveBuffers(
+            count: configuration.bufferCount, size: configuration.bufferSize,
+            allotmentMin: configuration.bufferCountMin)
         let executor = try EpollExecutor(configuration, buffers: buffers.registration)
         queues = executor.queues.shared
         features = RingFeatures(kernel: MachineFacts.read().release, setup: [], backend: .epoll)

@@ -57,7 +57,8 @@ struct ReceiveBuffers: ~Copyable {
 
     /// The only buffer group of a ring.
     static var group: UInt16 { 0 }
-    /// The smallest allotment.
+    private let allotmentMin: Int
+    /// The smallest allotment, unless the ring is told otherwise.
     static var allotmentMin: Int { 64 }
     /// Buffers at most that lose their memory in one call: some hundred microseconds.
     private static var cooledMax: Int { 64 }
@@ -65,7 +66,7 @@ struct ReceiveBuffers: ~Copyable {
     private static var extraCount: Int { UInt32.bitWidth }
 
     /// Maps the memory; nothing is resident before the kernel has used it.
-    init(count: Int, size: Int) throws(RingError) {
+    init(count: Int, size: Int, allotmentMin: Int = Self.allotmentMin) throws(RingError) {
         precondition(
             count > 0 && count <= 32_768 && count & (count - 1) == 0, "a buffer ring holds a power of two")
         let memoryBytes = (count + Self.extraCount) * size
@@ -85,7 +86,8 @@ struct ReceiveBuffers: ~Copyable {
         unsafe self.memory = memory
         unsafe self.ring = ring.bindMemory(to: io_uring_buf.self, capacity: count)
         unsafe sharedTail = (ring + 14).bindMemory(to: Atomic<UInt16>.self, capacity: 1)
-        allotment = min(count, Self.allotmentMin)
+        self.allotmentMin = min(count, allotmentMin)
+        allotment = self.allotmentMin
         publishedMin = allotment
         spare.reserveCapacity(count - allotment)
         for index in (allotment..<count).reversed() { spare.append(UInt16(index)) }
@@ -162,7 +164,7 @@ struct ReceiveBuffers: ~Copyable {
     /// nobody has needed to the system.
     mutating func trim() {
         let taken = allotment - publishedMin
-        allotment = max(min(count, Self.allotmentMin), min(allotment, 2 * taken))
+        allotment = max(allotmentMin, min(allotment, 2 * taken))
         publishedMin = min(published, allotment)
         let end = min(restedCount, coldCount + Self.cooledMax)
         if size % Int(getpagesize()) == 0 {

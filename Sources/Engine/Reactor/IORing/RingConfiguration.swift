@@ -24,6 +24,9 @@ public struct RingConfiguration: Sendable {
     /// more CPU time. Shorter requests do not care: what is not received into has no memory.
     public var bufferSize: Int = 32 * 1024
 
+    /// So many the kernel has at least.
+    package var bufferCountMin = ReceiveBuffers.allotmentMin
+
     /// The default sizes.
     public init() {}
 

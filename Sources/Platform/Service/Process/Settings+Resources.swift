@@ -20,6 +20,13 @@ extension Settings {
         return configuration
     }
 
+    /// The same on a node of so many cores. Receive buffers become resident in turn, so many cores begin with few each.
+    package func ringConfiguration(coreCount: Int) -> RingConfiguration {
+        var configuration = ringConfiguration
+        configuration.bufferCountMin = min(configuration.bufferCountMin, max(8, 256 / coreCount))
+        return configuration
+    }
+
     /// How a core's shard is made.
     package func shardConfiguration(seed: (UInt64, UInt64), coreCount: Int, cpu: CPU) -> ShardConfiguration {
         var configuration = ShardConfiguration(

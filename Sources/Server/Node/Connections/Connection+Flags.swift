@@ -11,7 +11,7 @@ extension Connection {
             case inReserve, primaryLink, replicaLink, awaitsReplicas, subscribed, hasStreak, mayMigrate
             case scriptClient, attempting, awaitsKeys, memcached, regionLink, awaitsAnswers, awaitsWatch
             case hasWaitingReads, takesMissReports, receivesBulk, staysOnCore, marksScriptErrors, shared
-            case dropsOutput
+            case dropsOutput, sendsCopies
         }
 
         let rawValue: UInt64

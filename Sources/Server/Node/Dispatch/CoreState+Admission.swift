@@ -16,6 +16,7 @@ extension CoreState {
         let isOverLimit =
             profile.flags.contains(.denyOOM)
             ? isOverMemory(with: command, arguments) : isQueued && isOverMemory
+        if command == .restorePiece { connections[index].flags.insert(.sendsCopies) }
         if isCopy(index, command) { memory.noteCopy(at: instant) }
         guard
             isOverLimit || !conditions.isEmpty || pause.isActive || snapshots.isWalking

@@ -4,6 +4,11 @@ import Keyspace
 import MemoryBudget
 import Wire
 
+extension Connection.Flags {
+    /// It has used RESTORE.PIECE in a cluster, as `coronet cluster restore` does first: all that it writes has fitted on a node before.
+    static var sendsCopies: Self { Self(.sendsCopies) }
+}
+
 // Which memory limits are in a request's way. `makeRoom` deals with them.
 extension CoreState {
     /// The shards use more than `maxmemory`, or a key group more than its `max`. The other cores' share is as of the start of the turn.
@@ -26,8 +31,10 @@ extension CoreState {
     /// Whether a request brings data from another node or a backup.
     @inline(__always)
     func isCopy(_ index: ConnectionIndex, _ command: CommandID) -> Bool {
-        command == .restore || command == .restoreAsking
-            || cluster.isOn && connections[index].id == cluster.routes.importClient
+        if command == .restore || command == .restoreAsking { return true }
+        guard cluster.isOn else { return false }
+        return connections[index].id == cluster.routes.importClient
+            || connections[index].flags.intersection([.sendsCopies, .regionLink]) == .sendsCopies
     }
 
     /// The groups with limits that a command may add data to.

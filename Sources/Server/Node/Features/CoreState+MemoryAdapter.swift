@@ -47,6 +47,8 @@ extension CoreState {
     /// Once a millisecond, whether or not the feature is in use.
     mutating func limitSpareMemory() {
         memory.limitSpareMemory(of: &shard)
+        let limit = replication.configuredMaxMemory
+        outbox.pooledBytesMax = limit > 0 ? max(256 << 10, limit / 32 / coreCount) : .max
         if memory.isCompactionDue(at: instant) { active.insert(.memory) }
     }
 

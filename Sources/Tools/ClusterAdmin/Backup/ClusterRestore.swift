@@ -81,6 +81,14 @@ package struct ClusterRestore {
             for stream in streams { try stream.run(command, called: "loading function library \(name)") }
         }
         for stream in streams where replaces { try stream.run(["FLUSHALL", "SYNC"]) }
+        // After this command a node treats the connection's writes as a copy, which waits for compression.
+        for (stream, shard) in zip(streams, shards) where targets.takePieces {
+            let slots = Set(shard.slots.joined())
+            let names = (0..<1 << 20).lazy.map { Array("probe\($0)".utf8) }
+            guard let key = names.first(where: { slots.contains(Int(Slot.of(key: $0.span.raw).rawValue)) })
+            else { continue }
+            try stream.run(["RESTORE.PIECE", String(decoding: key, as: UTF8.self), "PROBE"])
+        }
         let evicted = try evictedKeys()
         let export = try KeyExport(to: targets) { commands, count, target in
             // One batch is under way while the next is made.

@@ -52,6 +52,9 @@ struct Outbox: ~Copyable {
 
     /// Batches kept for reuse; and small ones, of which each transaction under way has its own, up to the second number.
     static let (pooledMax, smallPooledMax) = (64, 1024)
+    /// What the batches in the pool hold, and may hold. `maxmemory` does not count it.
+    private var pooledBytes = 0
+    var pooledBytesMax = Int.max
 
     init(id: CoreID, coreCount: Int) {
         self.id = id
@@ -146,7 +149,11 @@ struct Outbox: ~Copyable {
     }
 
     /// A batch to fill.
-    mutating func emptyBatch() -> HopBatch { pool.popLast() ?? HopBatch(origin: id) }
+    mutating func emptyBatch() -> HopBatch {
+        guard let batch = pool.popLast() else { return HopBatch(origin: id) }
+        pooledBytes &-= batch.body.capacity
+        return batch
+    }
 
     /// Makes sure that the batch for `owner` can take a request, which must be added next.
     @inline(__always)
@@ -250,6 +257,8 @@ struct Outbox: ~Copyable {
         guard pool.count < Self.pooledMax || pool.count < Self.smallPooledMax && batch.body.capacity <= 1024
         else { return }
         batch.body.reset()
+        guard case let bytes = pooledBytes &+ batch.body.capacity, bytes <= pooledBytesMax else { return }
+        pooledBytes = bytes
         pool.append(batch)
     }
 
