@@ -14,7 +14,7 @@ package final class KeyExport {
         /// For each slot, the number of its primary, from 0.
         let owners: [Int]
         /// All of them have RESTORE.PIECE.
-        let takePieces: Bool
+        package let takePieces: Bool
         /// All of them read the TTLs of hash fields from a RESTORE payload.
         let readFieldTTLs: Bool
 

@@ -161,3 +161,30 @@ def test_rare_keys_among_reserved_ones_are_found(start):
                    for first in range(0, 220_000, 100)])
     assert [ask(node, "SET", f"page:{n}", "p" * 1_000_000) for n in range(100)] == [b"OK"] * 100
     assert groups(node)["sessions"]["keys"] == 220_000
+
+
+@pytest.mark.parametrize("source", ["list", "{page:list}list"])
+def test_a_collection_that_outgrows_its_group_goes_first(start, cores, source):
+    node = start({"key-group": "pages page: max 2mb", "maxmemory-policy": "allkeys-lru"}, cores=cores)
+    run_all(node, [("SET", f"page:{n}", "v" * 1000) for n in range(1500)])
+    transaction = [("MULTI",), *[("RPUSH", "page:list", "x" * 30_000)] * 100, ("EXEC",)]
+    for commands in ([("RPUSH", source, "x" * 3 * MB), ("LMOVE", source, "page:list", "LEFT", "LEFT")], transaction):
+        run_all(node, commands)
+        wait_for(lambda: ask(node, "EXISTS", "page:list") == 0)
+        assert ask(node, "DBSIZE") == 1500
+
+
+def test_a_group_that_is_a_little_above_its_max_moves_to_an_equal_node(cluster):
+    source = cluster.start(1, {"key-group": "orders order:"})[0]
+    cluster.form(primaries=1)
+    fill(source, False)
+    target = cluster.start(1, {"key-group": f"orders order: max {int(groups(source)['orders']['bytes'] * 0.98)}"})[-1]
+    admin("add", target.endpoint, source.endpoint, "--no-slots", "--yes")
+    admin("remove", source.endpoint, "--yes")
+    assert ask(target, "DBSIZE") == len(VALUES)
+
+
+def test_a_node_whose_groups_pay_for_their_writes_is_not_reported_full(start):
+    node = start({"maxmemory": "8mb", "maxmemory-policy": "allkeys-lru", "key-group": "pages page: reserved 8mb"})
+    assert all(ask(node, "SET", f"page:{n}", "v" * 20_000) == b"OK" for n in range(600))
+    assert "condition_memory_full" not in node.info("health")

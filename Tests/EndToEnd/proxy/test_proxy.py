@@ -38,8 +38,9 @@ def client(request, proxy):
 
 
 def test_a_mixed_pipeline_reaches_the_nodes_in_batches(nodes, proxy):
+    """Except for commands without a key, such as PUBLISH: they must follow the client's earlier writes on every node."""
     forms = [
-        "GET #a", "SET #a 1", "MGET #a #b", "MSET #a 1 #b 1", "UNLINK #a #b #c", "COPY {#}a {#}b", "PUBLISH news #",
+        "GET #a", "SET #a 1", "MGET #a #b", "MSET #a 1 #b 1", "UNLINK #a #b #c", "COPY {#}a {#}b",
         "MULTI;INCR {#}a;INCR {#}b;EXEC", "EVAL return(redis.call('incr',KEYS[1])) 1 #a",
     ]
     pairs, waiting = 200, []

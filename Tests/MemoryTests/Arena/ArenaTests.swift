@@ -308,6 +308,18 @@ struct ArenaTests {
         #expect(arena.heldBytes < bytes + bytes / 25, "\(arena.heldBytes) for \(bytes)")
     }
 
+    @Test func churnLeavesNoSharedSlabsEmpty() throws {
+        var arena = makeArena(4 << 30)
+        var dice = Dice(seed: 1)
+        var blocks = try (0..<300_000).map { _ in try present(arena.allocate(500 + dice.below(1000))) }
+        for _ in 0..<600_000 {
+            let place = dice.below(blocks.count)
+            arena.free(blocks[place])
+            blocks[place] = try present(arena.allocate(500 + dice.below(1000)))
+        }
+        #expect(arena.heldBytes < arena.usedBytes + arena.usedBytes / 10)
+    }
+
     /// Only pages beyond the frontier become huge ones.
     @Test func theFrontierGoesBackAfterAFlush() throws {
         guard var arena = Arena(byteCount: 256 << 20) else {

@@ -177,6 +177,9 @@ extension Shard {
         let (entry, database) = (entry(id), collection.database.number)
         book(Footprint(bytes: entry.treeBytes - treeBytesBefore), of: entry, in: database)
         guard outcome == .added || outcome == .replaced else { return }
+        if isOversized(entry.byteCount, treeBytes: entry.treeBytes, key: key(of: id)) {
+            ledger.outgrown = (key(of: id).copied(), collection.database)
+        }
         bookWrite(to: entry, in: database, counts: !collection.isWriteCounted)
         collection.isWriteCounted = true
     }

@@ -34,6 +34,8 @@ struct GroupLedger: ~Copyable {
     var isStrained = false
     /// An entry of no more bytes than this fits into every group.
     var entryBytesSure = Int.max
+    /// The collection that has last grown beyond its group's `max`.
+    var outgrown: (key: [UInt8], database: DatabaseIndex)?
     /// A key whose hash has none of these bits is in the curve's sample.
     var sampleMask = UInt64.max
     var tree = PrefixTree([])

@@ -1,4 +1,5 @@
 import Memory
+import Wire
 
 /// The search for the keys that a group with limits evicts from itself. Lives in one shard.
 ///
@@ -88,6 +89,20 @@ extension Shard {
         guard keys.isEmpty else { return }
         let held = footprint(ofGroup: group)
         keys.append(SurveyedKey(mark: EvictionMark(rawValue: 0), bytes: held.bytes / held.keys))
+    }
+
+    /// A collection that has outgrown its group's `max`, and that the policy may evict. It has to go in any case, so it goes first.
+    package mutating func outgrownKey() -> Victim? {
+        guard let (name, database) = ledger.outgrown else { return nil }
+        let key = name.span.raw
+        guard let id = locate(key, hash(key), in: database), case let entry = entry(id),
+            eviction.rules.policy != .noEviction, isEvictable(entry),
+            isOversized(entry.byteCount, treeBytes: entry.treeBytes, key: key)
+        else {
+            ledger.outgrown = nil
+            return nil
+        }
+        return Victim(id: id, database: database)
     }
 
     private mutating func offerNextKeys(at now: UnixMillis) {

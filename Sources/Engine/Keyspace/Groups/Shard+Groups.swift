@@ -39,7 +39,7 @@ extension Shard {
             rules.filter { $0.maxBytes > 0 }.map { $0.maxBytes / 4 * 3 - 512 }.min() ?? .max
         ledger.changed.reserveCapacity(rules.count)
         ledger.search = GroupSearch(groups: rules.count)
-        ledger.generation += 1
+        (ledger.generation, ledger.outgrown) = (ledger.generation + 1, nil)
         stopCurve()
         guard !keepsKeys else { return }
         ledger.tree = PrefixTree(Self.prefixes(of: rules))

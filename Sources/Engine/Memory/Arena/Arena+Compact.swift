@@ -60,7 +60,8 @@ extension Arena {
         surveyed[list] = survey.end == Span.none ? nil : survey.end
         // What is left of a heap's blocks of this size goes back into shared slabs.
         if case let left = survey.slabs * capacity - survey.free, left <= capacity, survey.end == Span.none,
-            unsafe first == lists[list], mayShare(left, of: sizeClass, heap: heap)
+            unsafe first == lists[list] && lists[list + 1] == Span.none,
+            mayShare(left, of: sizeClass, heap: heap)
         {
             while case let index = unsafe lists[list], index != Span.none {
                 leave(index, from: list, heap: heap)

@@ -1,5 +1,5 @@
 // A heap with few blocks of a size has them in small slabs of coarse sizes, which all heaps share. With slabs of their own, each core
-// and database would hold a nearly empty slab for each of 512 sizes. A size gets its own once it would fill several.
+// and database would hold a nearly empty slab for each of 512 sizes. A size gets its own for what exceeds several slabs' worth.
 //
 //     shared block   | the block's own bytes | slack | heap | class | previous | next |
 //                                                     \________ link, 12 bytes _______/
@@ -10,10 +10,7 @@
 extension Arena {
     /// Whether a heap may put so many more blocks of a class into shared slabs.
     func mayShare(_ blocks: Int, of sizeClass: Int, heap: Int) -> Bool {
-        // Unsafe: the word belongs to the heap's part of `lists`.
-        guard heap != sharedHeap, sharedHeap < heapCount,
-            unsafe lists[layout.slabs(heap, sizeClass) + 1] == Span.none
-        else { return false }
+        guard heap != sharedHeap, sharedHeap < heapCount else { return false }
         let count = sharedCount(heap, sizeClass) + blocks
         return count <= 64 || count <= 4096 && count * BlockSize.size(ofClass: sizeClass) <= 512 << 10
     }

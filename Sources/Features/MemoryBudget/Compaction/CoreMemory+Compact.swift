@@ -83,7 +83,7 @@ extension CoreMemory {
         }
         compaction.committedBytesOfOthers = whole.others.committed
         let left = max(0, limit - committedBytesOfAll(with: shard)) / coreCount
-        shard.limitSpare(to: max(256 << 10, limit / 64 / coreCount), ahead: left)
+        shard.limitSpare(to: max(64 << 10, limit / 64 / coreCount), ahead: left)
     }
 
     // MARK: Log lines about a long pass

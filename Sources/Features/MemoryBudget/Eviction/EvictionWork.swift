@@ -25,6 +25,8 @@ struct EvictionWork {
     var waitingSince: Instant?
     /// When a write last found no room under the present limit and policy.
     var lackedRoomAt: Instant?
+    /// The time before that, which holds again if that write's key group finds room for it.
+    var lackedRoomBefore: Instant?
 
     /// While the node is above the limit: how near to it the node has come, and when.
     private var leastExcess = Int.max

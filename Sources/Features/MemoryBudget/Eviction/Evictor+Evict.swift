@@ -36,7 +36,7 @@ extension Evictor {
     ) -> Room {
         if !pressure(of: shard).isOver { return .made }
         let room = evictForWrite(of: bytes, on: &shard, locks: locks, at: moment)
-        if room == .none { work.lackedRoomAt = moment.instant }
+        if room == .none { (work.lackedRoomBefore, work.lackedRoomAt) = (work.lackedRoomAt, moment.instant) }
         return room
     }
 
@@ -74,14 +74,17 @@ extension Evictor {
     // MARK: Ahead of the limit
 
     /// Bytes that have come in since the last slice.
-    func growth(of shard: borrowing Shard) -> Int { shard.usedBytes(of: scope) + work.freedThisTurn - work.usedBytesBefore }
+    func growth(of shard: borrowing Shard) -> Int {
+        shard.usedBytes(of: scope) + work.freedThisTurn - work.usedBytesBefore
+    }
 
     /// The turn's slice of eviction.
     /// - Parameters:
     ///   - committed: the bytes of the pages behind the keys, if those count too.
     ///   - keepsDebts: the debts hold although this limit is far, because they come from `demand`.
     mutating func evictAhead(
-        on shard: inout Shard, locks: some KeyLocks, pace: EvictionPace, committed: Int = 0, keepsDebts: Bool = false,
+        on shard: inout Shard, locks: some KeyLocks, pace: EvictionPace, committed: Int = 0,
+        keepsDebts: Bool = false,
         at moment: Moment
     ) {
         let (pressure, instant, growth) = (pressure(of: shard), moment.instant, growth(of: shard))
@@ -201,7 +204,9 @@ extension Evictor {
         while counted < bytes, before - used < choice.freedBytesMax {
             let search = shard.searchVictim(in: scope, scoring: choice.score, at: now)
             if case .unfinished = search {
-                if Cycles.now() &- began >= min(cycles, Cycles.ticks(micros: EvictionWork.microsPerTurn)) { break }
+                if Cycles.now() &- began >= min(cycles, Cycles.ticks(micros: EvictionWork.microsPerTurn)) {
+                    break
+                }
                 continue
             }
             guard case .found(let victim) = search,

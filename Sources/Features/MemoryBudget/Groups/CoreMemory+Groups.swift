@@ -85,6 +85,11 @@ extension CoreMemory {
     package mutating func tendGroups(
         on shard: inout Shard, locks: some KeyLocks, pace: EvictionPace?, at moment: Moment
     ) {
+        // Before the other cores hear of it, and evict for it.
+        if pace != nil, let victim = shard.outgrownKey() {
+            guard !locks.isLocked(hash: shard.hash(of: victim).rawValue) else { return }
+            shard.evict(victim)
+        }
         while let group = shard.takeChangedGroup() {
             review(group, on: &shard)
             groups.enqueue(group)
@@ -153,6 +158,7 @@ extension CoreMemory {
         of group: Int, for bytes: Int, on shard: inout Shard, at moment: Moment
     ) -> Room {
         guard hasKeysToEvict(in: .group(group), with: shard) else { return .none }
+        whole.work.lackedRoomAt = whole.work.lackedRoomBefore
         let (excess, near) = (whole.pressure(of: shard).excess, settings.limit / 64)
         let wanted = bytes + (excess <= near ? min(excess, bytes) : 0)
         let isDealt = withEvictor(of: .group(group)) {

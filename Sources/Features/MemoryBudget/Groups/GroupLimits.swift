@@ -71,6 +71,11 @@ package struct GroupLimits {
         return bytes
     }
 
+    /// No further above it than the writes that were under way can have taken it.
+    package func isNearItsMax(_ group: Int, on shard: borrowing Shard) -> Bool {
+        shard.nodeBytes(ofGroup: group) - rules[group].maxBytes <= rules[group].maxBytes / 32
+    }
+
     package func refusalOfFull(_ group: Int) -> String {
         "OOM command not allowed when key group '\(rules[group].name)' uses more than its 'max'."
     }

@@ -23,7 +23,7 @@ extension Settings {
     /// The same on a node of so many cores. Receive buffers become resident in turn, so many cores begin with few each.
     package func ringConfiguration(coreCount: Int) -> RingConfiguration {
         var configuration = ringConfiguration
-        configuration.bufferCountMin = min(configuration.bufferCountMin, max(8, 256 / coreCount))
+        configuration.bufferCountMin = min(configuration.bufferCountMin, max(4, 128 / coreCount))
         return configuration
     }
 

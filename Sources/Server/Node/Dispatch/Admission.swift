@@ -19,6 +19,7 @@ extension CoreState {
         guard let bytes = demand.bytesOverLimit, !pause.isTimed else { return .admitted }
         for group in demand.groups {
             let room = makeRoom(for: bytes, in: .group(group), isCopy: demand.isCopy)
+            if room == .none, demand.isImport, memory.groups.isNearItsMax(group, on: shard) { continue }
             guard room == .made else { return room == .later ? .later : .groupIsFull(group) }
         }
         var room = makeRoom(for: bytes, isCopy: demand.isCopy)

@@ -12,6 +12,8 @@ struct Demand {
     var bytesOverLimit: Int?
     /// They come from another node or a backup.
     var isCopy = false
+    /// They come with a slot. Its former owner may have been a little above its limit.
+    var isImport = false
     /// The key groups with limits that it adds data to, while a limit is in the way.
     var groups: [Int] = []
     /// Set if all of that data goes to one of them.

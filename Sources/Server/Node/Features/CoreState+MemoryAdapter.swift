@@ -48,7 +48,7 @@ extension CoreState {
     mutating func limitSpareMemory() {
         memory.limitSpareMemory(of: &shard)
         let limit = replication.configuredMaxMemory
-        outbox.pooledBytesMax = limit > 0 ? max(256 << 10, limit / 32 / coreCount) : .max
+        outbox.pooledBytesMax = limit > 0 ? max(64 << 10, limit / 64 / coreCount) : .max
         if memory.isCompactionDue(at: instant) { active.insert(.memory) }
     }
 
