@@ -131,9 +131,9 @@ import Testing
         let count = client.replies.count
         for key in ["b", "a"] {
             client.send(["EVAL", "return redis.call('incr', KEYS[1])", "1", node.tag(of: 0) + key])
+            for _ in 0..<50 { node.step(except: 1) }
+            #expect(client.replies[count...] == [":1\r\n"])
         }
-        for _ in 0..<50 { node.step(except: 1) }
-        #expect(client.replies[count...] == [":1\r\n"])
         node.settle()
         #expect(client.replies[count...] == [":1\r\n", ":2\r\n"] && node.leftOvers == [])
     }

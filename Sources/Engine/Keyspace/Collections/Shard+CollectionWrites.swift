@@ -178,7 +178,8 @@ extension Shard {
         book(Footprint(bytes: entry.treeBytes - treeBytesBefore), of: entry, in: database)
         guard outcome == .added || outcome == .replaced else { return }
         if isOversized(entry.byteCount, treeBytes: entry.treeBytes, key: key(of: id)) {
-            ledger.outgrown = (key(of: id).copied(), collection.database)
+            // Unsafe: copied at once.
+            ledger.outgrown = (unsafe Array(entry.keyBytes), collection.database)
         }
         bookWrite(to: entry, in: database, counts: !collection.isWriteCounted)
         collection.isWriteCounted = true

@@ -1,5 +1,4 @@
 import CacheTables
-import Wire
 
 /// The tags of the keys in the curve's sample. The real cache forgets a key's tags when it evicts the key, while a larger one still has
 /// it, and loses it to the next invalidation.
@@ -22,7 +21,8 @@ struct SampledTags {
         remove(key)
         var tags: [Tag] = []
         _ = names.contains { name in
-            tags.append(Tag(heap: heap, name: name.copied()))
+            // Unsafe: copied at once.
+            tags.append(Tag(heap: heap, name: unsafe name.withUnsafeBytes { unsafe Array($0) }))
             return false
         }
         for tag in tags { keysByTag[tag, default: []].insert(key) }

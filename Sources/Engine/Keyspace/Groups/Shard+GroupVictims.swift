@@ -1,5 +1,4 @@
 import Memory
-import Wire
 
 /// The search for the keys that a group with limits evicts from itself. Lives in one shard.
 ///
@@ -94,7 +93,8 @@ extension Shard {
     /// A collection that has outgrown its group's `max`, and that the policy may evict. It has to go in any case, so it goes first.
     package mutating func outgrownKey() -> Victim? {
         guard let (name, database) = ledger.outgrown else { return nil }
-        let key = name.span.raw
+        // Unsafe: bytes of UInt8 have no padding.
+        let key = unsafe name.span.bytes
         guard let id = locate(key, hash(key), in: database), case let entry = entry(id),
             eviction.rules.policy != .noEviction, isEvictable(entry),
             isOversized(entry.byteCount, treeBytes: entry.treeBytes, key: key)

@@ -5,6 +5,7 @@ import MemoryBudget
 import Persistence
 import Reactor
 import Service
+import Wire
 
 extension CoreState {
     /// The one place that decides whether work may run. Its callers differ only in what they demand and how they report the answer.
@@ -62,5 +63,87 @@ extension CoreState {
         case .staleReplica: "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."
         case .cannotPersist: "\(Refusal.cannotPersist)"
         }
+    }
+}
+
+extension Connection.Flags {
+    /// It has used RESTORE.PIECE in a cluster, as `coronet cluster restore` does first: all that it writes has fitted on a node before.
+    static var sendsCopies: Self { Self(.sendsCopies) }
+}
+
+// Which memory limits are in a request's way. `makeRoom` deals with them.
+extension CoreState {
+    /// The shards use more than `maxmemory`, or a key group more than its `max`. The other cores' share is as of the start of the turn.
+    @inline(__always)
+    var isOverMemory: Bool {
+        shard.isGroupStrained || tuning.maxMemory > 0 && pressure.isOver
+    }
+
+    /// A limit is passed, or would be with the value that a request brings.
+    @inline(__always)
+    func isOverMemory(with command: CommandID, _ arguments: Arguments) -> Bool {
+        isOverMemory
+            || arguments.bytes.byteCount > Self.largeBytes / 128
+                && (isTooLarge(command, arguments) || arguments.bytes.byteCount > shard.entryBytesSure)
+    }
+
+    /// Smaller values are let in to the last. A compressed one takes more than a 128th of its size.
+    private static var largeBytes: Int { 64 << 10 }
+
+    /// Whether a request brings data from another node or a backup.
+    @inline(__always)
+    func isCopy(_ index: ConnectionIndex, _ command: CommandID) -> Bool {
+        if command == .restore || command == .restoreAsking { return true }
+        guard cluster.isOn else { return false }
+        return connections[index].id == cluster.routes.importClient
+            || connections[index].flags.intersection([.sendsCopies, .regionLink]) == .sendsCopies
+    }
+
+    /// The groups with limits that a command may add data to.
+    func groupsWritten(by command: CommandID, _ arguments: Arguments) -> [Int] {
+        guard memory.groups.areEnforced else { return [] }
+        return memory.groups.limitedGroups(
+            of: command.grownKeyIndices(in: arguments), in: arguments, on: shard)
+    }
+
+    // MARK: Values that can never fit
+
+    /// Such a value would keep all later writes out, or cost every other key and then go itself.
+    @inline(never)
+    func isTooLarge(_ command: CommandID, _ arguments: Arguments) -> Bool {
+        guard tuning.maxMemory > 0 else { return false }
+        let bytes = arguments.byteCount + command.unpackedBytes(in: arguments)
+        guard bytes > Self.largeBytes else { return false }
+        if tuning.eviction.policy == .noEviction { return pressure.used + bytes > tuning.maxMemory }
+        let reserved = memory.groups.reservedBytes(besides: groupsWritten(by: command, arguments), on: shard)
+        return bytes > Shard.valueBytesMax(under: max(1, tuning.maxMemory - reserved))
+    }
+
+    /// The same for a key group, as far as the request shows it. The shard refuses what gets so large in another way.
+    func refusalOfOversized(_ command: CommandID, _ arguments: Arguments) -> String? {
+        guard memory.groups.areEnforced else { return nil }
+        let keys = command.grownKeyIndices(in: arguments)
+        let hasPairs = command == .mset || command == .msetnx || command == .msetex
+        for key in keys where hasPairs ? key + 1 < arguments.count : keys.count == 1 {
+            let bytes =
+                hasPairs
+                ? arguments[key].byteCount + arguments[key + 1].byteCount
+                : arguments.byteCount + command.unpackedBytes(in: arguments)
+            if let error = memory.groups.refusal(ofValue: bytes, key: arguments[key], on: shard) {
+                return error
+            }
+        }
+        return nil
+    }
+
+    /// The error for a script's first write if one of its groups is full for good.
+    mutating func refusalByFullGroup(_ command: CommandID, _ arguments: Arguments) -> String? {
+        guard shard.isGroupStrained else { return nil }
+        for group in groupsWritten(by: command, arguments) where memory.review(group, on: &shard) {
+            if !memory.hasKeysToEvict(in: .group(group), with: shard) {
+                return memory.groups.refusalOfFull(group)
+            }
+        }
+        return nil
     }
 }
