@@ -53,7 +53,9 @@ import Testing
             client.send(requests.flatMap(RequestText.bytes))
         }
         harness.wait(millis: 10)
-        let replies = ["+OK", "+QUEUED", "+QUEUED", "+QUEUED", "*3", "+OK", ":3", "*2", "$1", "1", "$1", "3", ":1", "_"]
+        let replies = [
+            "+OK", "+QUEUED", "+QUEUED", "+QUEUED", "*3", "+OK", ":3", "*2", "$1", "1", "$1", "3", ":1", "_",
+        ]
         #expect(clients.allSatisfy { $0.lines == replies })
         #expect(harness.sum { $0.statistics.counters.messagesSent } - before == 4)
         #expect(harness.leftOvers == [] && harness.node.multiWrites.areDone)

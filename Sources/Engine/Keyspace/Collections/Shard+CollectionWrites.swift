@@ -177,7 +177,7 @@ extension Shard {
         let (entry, database) = (entry(id), collection.database.number)
         book(Footprint(bytes: entry.treeBytes - treeBytesBefore), of: entry, in: database)
         guard outcome == .added || outcome == .replaced else { return }
-        if isOversized(entry.byteCount, treeBytes: entry.treeBytes, key: key(of: id)) {
+        if entry.treeBytes > ledger.entryBytesSure, !isReplaying, exceedsMax(bytes(of: entry), key(of: id)) {
             // Unsafe: copied at once.
             ledger.outgrown = (unsafe Array(entry.keyBytes), collection.database)
         }

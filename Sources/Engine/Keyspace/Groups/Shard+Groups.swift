@@ -133,12 +133,13 @@ extension Shard {
     /// Whether an entry of so many bytes is larger than the `max` of its key's group. It would cost the group every other key, and then
     /// go itself. What is loaded or replayed is never refused.
     @inline(__always) package func isOversized(_ length: Int, treeBytes: Int = 0, key: RawSpan) -> Bool {
-        length &+ treeBytes > ledger.entryBytesSure && exceedsMax(bytes(ofBlock: length) + treeBytes, key)
+        length &+ treeBytes > ledger.entryBytesSure && !arena.exceedsLimit
+            && exceedsMax(bytes(ofBlock: length) + treeBytes, key)
     }
 
-    @inline(never) private func exceedsMax(_ bytes: Int, _ key: RawSpan) -> Bool {
+    @inline(never) func exceedsMax(_ bytes: Int, _ key: RawSpan) -> Bool {
         let most = ledger.rules[keyGroup(of: key)].maxBytes
-        return most > 0 && bytes > most && !arena.exceedsLimit
+        return most > 0 && bytes > most
     }
 
     // MARK: Checking

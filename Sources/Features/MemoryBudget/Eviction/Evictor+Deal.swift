@@ -82,7 +82,9 @@ extension Evictor {
     }
 
     /// Has so many bytes evicted, whatever the limit says. False if the cores owe more than `owedMax` already, or cannot tell yet who should.
-    mutating func demand(_ bytes: Int, unlessOwing owedMax: Int, on shard: inout Shard, at moment: Moment) -> Bool {
+    mutating func demand(
+        _ bytes: Int, unlessOwing owedMax: Int, on shard: inout Shard, at moment: Moment
+    ) -> Bool {
         surveyIfDue(&shard, isEvicting: true, at: moment)
         guard shared.owed <= owedMax, coreCount == 1 || shared.drawCore(0) != nil else {
             wakeDebtors(at: moment.instant)
@@ -102,7 +104,9 @@ extension Evictor {
             let yield = shared.yield(of: core)
             let part = min(chunk * yield / VictimSizes.one, max(left, portion * yield / VictimSizes.one))
             let before = shared.charge(core, part)
-            if core != id, before < debtWorthWaking, before + part >= debtWorthWaking { output.debtors.append(core) }
+            if core != id, before < debtWorthWaking, before + part >= debtWorthWaking {
+                output.debtors.append(core)
+            }
             left -= part
         }
         guard left != 0 else { return }
