@@ -209,7 +209,8 @@ def session(machine: Machine, patience: float = 0):
     finally:
         if not machine.exists(_FILE):
             machine.path(_LOCK).unlink(missing_ok=True)
-            remove_empty(machine, made.folders)
+            # Our own folder goes whoever made it: that run may have left it to one that came just then.
+            remove_empty(machine, [*(folder for folder in made.folders if folder != FOLDER), FOLDER])
         os.close(descriptor)
 
 

@@ -189,6 +189,7 @@ def test_two_at_once_are_excluded(machine):
 
 def test_many_at_once_leave_one_journal(machine):
     """Whoever gets the lock applies or reverts as a whole; in the end everything can be taken back."""
+    (machine.root / "var/lib").mkdir(parents=True)
     before = machine.tree()
     command = [sys.executable, str(TUNE), "--root", str(machine.root), "--only", "sysctl,irq"]
     running = [

@@ -80,9 +80,11 @@ package final class TopologyReader {
         return topology.nodes.filter { !$0.failed }.allSatisfy { node in
             let (known, address) = (isUnprotected[node.id], NodeAddress(host: node.host, port: node.port))
             if outdated.remove(node.id) == nil, let known { return known }
-            let settings = try? client.settings(["protected-mode"], of: address)
-            if settings == nil, let known, (try? client.run(["INFO", "coronet"], on: address)) == nil {
-                return known
+            var settings = try? client.settings(["protected-mode"], of: address)
+            if settings == nil, let known {
+                guard (try? client.run(["INFO", "coronet"], on: address)) != nil else { return known }
+                // The link may have come back in between.
+                settings = try? client.settings(["protected-mode"], of: address)
             }
             isUnprotected[node.id] = settings?["protected-mode"] == "no"
             return isUnprotected[node.id] == true
