@@ -72,6 +72,12 @@ public enum Affinity {
         setPolicyOfThisThread(SCHED_FIFO, priority: 1)
     }
 
+    /// Has the calling thread run even before those that have called `runThisThreadFirst`.
+    /// - Returns: 0, or an errno value.
+    package static func runThisThreadBeforeCores() -> Int32 {
+        setPolicyOfThisThread(SCHED_FIFO, priority: 2)
+    }
+
     /// Takes `runThisThreadFirst` back: short turns, as after `shortenSliceOfThisThread`.
     public static func shareProcessorOfThisThread() {
         _ = setPolicyOfThisThread(SCHED_OTHER, priority: 0)

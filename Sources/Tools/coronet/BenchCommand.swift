@@ -13,7 +13,8 @@ struct BenchCommand: ParsableCommand {
         discussion: """
             Without --rate the loop is closed: each connection sends a pipeline and waits for all its replies. \
             With --rate the loop is open: pipelines follow a fixed schedule, and latency counts from the scheduled \
-            time, so a server stall shows in every request that it delays.
+            time, so a server stall shows in every request that it delays. An open loop also gives the latency of \
+            the requests that were due outside pauses of this host, if it may use real-time priority.
             """)
 
     @Option(help: "Name or address of the server.")
@@ -45,18 +46,37 @@ struct BenchCommand: ParsableCommand {
     var connections = defaults.connections
     @Option(help: "Requests per pipeline.")
     var pipeline = defaults.pipeline
-    @Option(help: "Total operations per second, in an open loop. (default: a closed loop)")
+    @Option(
+        help:
+            "Total operations per second, in an open loop; with --p99-under, the highest rate to try. (default: a closed loop)"
+    )
     var rate: Double?
+    @Option(
+        name: .customLong("p99-under"),
+        help: ArgumentHelp(
+            "Search for the highest rate whose p99 is under this time, such as 1ms or 500us. The exit code is 2 if there is none.",
+            valueName: "time"),
+        transform: { try reading { try BenchOptions.latency(parsing: $0) }($0) })
+    var p99Under: UInt64?
+    @Option(
+        help: "In an open loop: the CPUs on which to watch for pauses of this host, or none. (default: all)",
+        transform: { text in
+            guard let cpus = text == "none" ? [] : CPUList.parse(text), text == "none" || !cpus.isEmpty else {
+                throw ValidationError("--probe-cpus must be none or a CPU list, such as 1,2 or 0-3")
+            }
+            return ProbedCPUs(numbers: cpus)
+        })
+    var probeCpus: ProbedCPUs?
     @Flag(help: "With --rate: use Poisson arrivals instead of equal intervals.")
     var poisson = defaults.poisson
     @Flag(help: "With --rate: busy-wait between requests instead of sleeping.")
     var spin = defaults.spin
-    @Option(help: "Seconds to measure.")
-    var duration = defaults.duration
+    @Option(help: "Seconds to measure. (default: 10; with --p99-under, 2 for each trial)")
+    var duration: Double?
     @Option(help: "Operations to measure, instead of --duration.")
     var requests: Int?
-    @Option(help: "Seconds of unmeasured warm-up.")
-    var warmup = defaults.warmup
+    @Option(help: "Seconds of unmeasured warm-up. (default: 1; with --p99-under, 0.2 for each trial)")
+    var warmup: Double?
 
     @Option(help: "Number of distinct keys.")
     var keys = defaults.keys
@@ -114,7 +134,11 @@ struct BenchCommand: ParsableCommand {
         (options.cluster, options.password, options.cpus) = (cluster, password, cpus)
         (options.connections, options.pipeline) = (connections, pipeline)
         (options.rate, options.poisson, options.spin) = (rate, poisson, spin)
-        (options.duration, options.requests, options.warmup) = (duration, requests, warmup)
+        (options.p99BoundNanos, options.probeCPUs, options.requests) = (
+            p99Under, probeCpus?.numbers, requests
+        )
+        options.duration = duration ?? (p99Under == nil ? defaults.duration : 2)
+        options.warmup = warmup ?? (p99Under == nil ? defaults.warmup : 0.2)
         (options.keys, options.keyPrefix, options.keySize) = (keys, keyPrefix, keySize)
         (options.distribution, options.valueSizes) = (distribution, valueSize)
         (options.mix, options.mgetKeys, options.ttl) = (mix, mgetKeys, ttl)
@@ -123,6 +147,11 @@ struct BenchCommand: ParsableCommand {
         options.security = tls.source
         return options
     }
+}
+
+/// One value of an option, where an array would be an option that may be repeated.
+struct ProbedCPUs {
+    let numbers: [Int]
 }
 
 extension BenchProtocol: ExpressibleByArgument {}

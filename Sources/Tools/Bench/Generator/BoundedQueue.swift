@@ -1,5 +1,5 @@
 /// A queue with a fixed number of places, first in first out. Lives on one core; allocated once.
-struct BoundedQueue<Element: BitwiseCopyable> {
+struct BoundedQueue<Element: BitwiseCopyable & Sendable>: Sendable {
     private var places: [Element]
     private var first = 0
     /// Elements in it.
@@ -9,6 +9,8 @@ struct BoundedQueue<Element: BitwiseCopyable> {
     init(capacity: Int, filler: Element) { places = Array(repeating: filler, count: max(1, capacity)) }
 
     var isEmpty: Bool { count == 0 }
+
+    var oldest: Element? { count > 0 ? places[first] : nil }
 
     /// How many more fit.
     var room: Int { places.count &- count }

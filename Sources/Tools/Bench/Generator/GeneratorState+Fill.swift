@@ -107,12 +107,18 @@ extension GeneratorState {
         lanes[lane].isSending = true
         if pacer != nil, phase != .populating {
             let intended = pending[lane &* plan.options.pipeline].intended
-            if timeline.measures(intended) {
-                tally.lateness.record(
-                    max(1, clock.nanoseconds &- intended), count: UInt64(lanes[lane].batchCount))
-            }
+            if timeline.measures(intended) { noteDelay(of: lane, due: intended, at: clock) }
         }
         return lane
+    }
+
+    private mutating func noteDelay(of lane: Int, due: UInt64, at clock: Instant) {
+        let count = lanes[lane].batchCount
+        let own = max(1, clock.nanoseconds(since: max(Instant(nanoseconds: due), lanes[lane].freeSince)))
+        tally.lateness.record(max(1, clock.nanoseconds &- due), count: UInt64(count))
+        tally.ownDelay.record(min(own, CommandTally.nanosecondsMax), count: UInt64(count))
+        tally.outsidePauses?.note(
+            OutsidePauses.Sample(due: due, nanoseconds: own, count: UInt32(count), isOwnDelay: true))
     }
 
     // MARK: requests

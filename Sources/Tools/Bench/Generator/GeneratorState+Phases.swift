@@ -14,6 +14,7 @@ extension GeneratorState {
         takeMap()
         sendRetries()
         showBoard()
+        if now >= nextSettling { settlePauses() }
         if board.isStopped.load(ordering: .relaxed) { stop() }
         switch phase {
         case .connecting: if hasTriedAll { beginPopulation() }
@@ -26,6 +27,13 @@ extension GeneratorState {
         case .done: return
         }
         giveUpIfStalled()
+    }
+
+    /// Often enough that it delays no request by more than some microseconds.
+    private mutating func settlePauses() {
+        guard let log = board.pauses else { return nextSettling = Instant(nanoseconds: .max) }
+        tally.outsidePauses?.settle(by: log)
+        nextSettling = now.advanced(byMicros: 500)
     }
 
     /// Nothing under way.

@@ -88,6 +88,8 @@ extension GeneratorState {
         tally.commands[streak.command].latency.record(
             min(nanoseconds, CommandTally.nanosecondsMax), count: UInt64(streak.count))
         tally.commands[streak.command].keys &+= UInt64(streak.keys)
+        tally.outsidePauses?.note(
+            OutsidePauses.Sample(due: streak.intended, nanoseconds: nanoseconds, count: UInt32(streak.count)))
         tally.lastMoment = now.nanoseconds
         slowest = max(slowest, nanoseconds)
         streak.count = 0
@@ -152,6 +154,7 @@ extension GeneratorState {
     mutating func release(_ lane: Int) {
         if lanes[lane].state == .greeting { connectingCount -= 1 }
         lanes[lane].state = .free
+        lanes[lane].freeSince = now
         freeLanes[lanes[lane].endpoint].append(Int32(lane))
     }
 }

@@ -78,6 +78,8 @@ struct GeneratorState: ~Copyable {
     /// The longest an answer took since the board was told, in nanoseconds.
     var slowest: UInt64 = 0
     var isMeasuring = false
+    /// When `tally.outsidePauses` is next settled.
+    var nextSettling = Instant.past
     var usageAtStart = ThreadUsage(user: 0, system: 0)
     var bytesSent: UInt64 = 0
     var bytesReceived: UInt64 = 0
@@ -95,6 +97,7 @@ struct GeneratorState: ~Copyable {
         for index in 0..<plan.commandCount {
             tally.commands.append(CommandTally(name: plan.templates.names[index]))
         }
+        if board.pauses != nil { tally.outsidePauses = OutsidePauses() }
         requestsLeft = options.requests.map { plan.share(of: $0) }
         verifier = options.verify ? Verifier(plan, run: run) : nil
         self.plan = plan

@@ -37,6 +37,7 @@ struct Lane: ~Copyable {
     /// Answers to the greeting still to come.
     var greetings = 0
     var retryAt = Instant.past
+    var freeSince = Instant.past
     /// A connection of it has failed.
     var hasFailed = false
 

@@ -11,6 +11,8 @@ extension BenchOptions {
             ("connections", .integer(connections)), ("pipeline", .integer(pipeline)),
             ("rate", rate.map { .rounded($0, digits: 6) } ?? .null), ("poisson", .flag(poisson)),
             ("spin", .flag(spin)),
+            ("probe-cpus", probeCPUs.map { .text($0.map { "\($0)" }.joined(separator: ",")) } ?? .null),
+            ("p99-under", p99BoundNanos.map { .text(SearchReport.time($0)) } ?? .null),
             ("duration", requests == nil ? .rounded(duration, digits: 6) : .null),
             ("requests", requests.map { .integer($0) } ?? .null), ("warmup", .rounded(warmup, digits: 6)),
             ("keys", .integer(keys)), ("key-prefix", .text(keyPrefix)),

@@ -48,6 +48,10 @@ public struct BenchOptions: Sendable {
     public var warmup = 1.0
     /// Whether a core that waits for its next request spins rather than sleeps.
     public var spin = false
+    /// Where an open loop watches for pauses of the host; nil for all CPUs.
+    package var probeCPUs: [Int]?
+    /// Set to search for the highest rate whose p99 stays under it. `rate` is then the highest to try.
+    package var p99BoundNanos: UInt64?
 
     /// How many keys there are.
     public var keys = 100_000
@@ -81,4 +85,18 @@ public struct BenchOptions: Sendable {
 
     /// The defaults.
     public init() {}
+}
+
+extension BenchOptions {
+    /// A latency with its unit, such as `1ms` or `500us`, in nanoseconds.
+    package static func latency(parsing text: String) throws(OptionError) -> UInt64 {
+        let units: [(name: String, nanoseconds: Double)] = [
+            ("us", 1e3), ("µs", 1e3), ("ms", 1e6), ("s", 1e9),
+        ]
+        guard let unit = units.first(where: { text.hasSuffix($0.name) }),
+            let number = Double(text.dropLast(unit.name.count)),
+            (1e3...60e9).contains(number * unit.nanoseconds)
+        else { throw OptionError("give a time from 1us to 60s with its unit, such as 1ms or 500us") }
+        return UInt64((number * unit.nanoseconds).rounded())
+    }
 }

@@ -5,13 +5,16 @@ import Wire
 
 /// A run from start to end: looks up where the load goes, starts the cores, watches them, adds up what they counted.
 public enum BenchProgram {
-    /// Runs the load and reports. The process's exit code: 0 if the server answered and nothing was wrong, else 1.
+    /// Runs the load and reports. The process's exit code: 0 if the server answered and nothing was wrong, else 1;
+    /// 2 if a search has found no rate.
     public static func run(_ options: BenchOptions) -> Int32 {
         Interrupts.block()
         allowFiles()
         do throws(OptionError) {
+            if options.p99BoundNanos != nil { return try SearchProgram.run(options) }
             let summary = try measure(options)
-            return try report(summary, options)
+            try report(text: summary.text, json: summary.json, isFailure: summary.exitCode != 0, options)
+            return summary.exitCode
         } catch {
             Output.write("coronet bench: \(error)\n", to: 2)
             return 1
@@ -34,8 +37,18 @@ public enum BenchProgram {
         // Contradictions are found here, before anything starts.
         _ = try Plan(options, core: 0, of: cores)
         var source = MapSource(options)
-        let board = RunBoard(try source.first(), cores: cores)
-        try checkCPUs(options)
+        let map = try source.first()
+        let allowed = Affinity.pinnableCPUs().map(\.number)
+        try check(options.cpus, of: "--cpus", among: allowed)
+        try check(options.probeCPUs ?? [], of: "--probe-cpus", among: allowed)
+        var (probe, probeError): (PauseProbe?, String?) = (nil, nil)
+        do throws(OptionError) {
+            if options.rate != nil { probe = try PauseProbe.start(on: options.probeCPUs ?? allowed) }
+        } catch {
+            probeError = error.description
+        }
+        defer { probe?.stop() }
+        let board = RunBoard(map, cores: cores, pauses: probe?.log)
         let run = UInt32(truncatingIfNeeded: SystemClock.wallNanos)
         var threads: [CoreThread] = []
         for core in 0..<cores {
@@ -54,25 +67,33 @@ public enum BenchProgram {
             }
         }
         if let failure { throw failure }
-        return Summary(options, tallies)
+        if let probe {
+            probe.stop()
+            for core in tallies.indices { tallies[core].outsidePauses?.settle(by: probe.log) }
+        }
+        var summary = Summary(options, tallies)
+        (summary.pauses, summary.probeError) = (probe?.log.counts.withLock { $0 }, probeError)
+        summary.wasInterrupted = board.isStopped.load(ordering: .relaxed)
+        return summary
     }
 
-    private static func report(_ summary: Summary, _ options: BenchOptions) throws(OptionError) -> Int32 {
+    /// Writes a result where the options say.
+    static func report(text: String, json: String, isFailure: Bool, _ options: BenchOptions)
+        throws(OptionError)
+    {
         let jsonToOutput = options.json == "-"
-        if !options.quiet { Output.write(summary.text, to: jsonToOutput ? 2 : 1) }
+        if !options.quiet { Output.write(text, to: jsonToOutput ? 2 : 1) }
         if jsonToOutput {
-            Output.write(summary.json, to: 1)
-        } else if let path = options.json, let failure = Output.write(summary.json, toFile: path) {
+            Output.write(json, to: 1)
+        } else if let path = options.json, let failure = Output.write(json, toFile: path) {
             throw OptionError("cannot write \(path): \(failure)")
         }
-        if options.quiet, summary.exitCode != 0 { Output.write(summary.text, to: 2) }
-        return summary.exitCode
+        if options.quiet, isFailure { Output.write(text, to: 2) }
     }
 
-    private static func checkCPUs(_ options: BenchOptions) throws(OptionError) {
-        let allowed = Set(Affinity.pinnableCPUs().map(\.number))
-        for cpu in options.cpus where !allowed.contains(cpu) {
-            throw OptionError("--cpus: this process may not use processor \(cpu)")
+    private static func check(_ cpus: [Int], of option: String, among allowed: [Int]) throws(OptionError) {
+        for cpu in cpus where !allowed.contains(cpu) {
+            throw OptionError("\(option): this process may not use processor \(cpu)")
         }
     }
 }

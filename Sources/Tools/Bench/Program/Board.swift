@@ -22,8 +22,11 @@ final class RunBoard: Sendable {
     let asked = Mutex<Set<NodeAddress>>([])
     let map: Mutex<Map>
     let cores: [CoreBoard]
+    /// Nil without a probe.
+    let pauses: PauseLog?
 
-    init(_ map: Map, cores: Int) {
+    init(_ map: Map, cores: Int, pauses: PauseLog? = nil) {
+        self.pauses = pauses
         self.map = Mutex(map)
         self.cores = (0..<cores).map { _ in CoreBoard() }
     }

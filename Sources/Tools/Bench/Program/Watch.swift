@@ -51,7 +51,9 @@ struct Watch {
     private mutating func startIfReady() {
         guard !hasStarted, all({ $0 == .ready || $0 == .ended }) else { return }
         hasStarted = true
-        board.startAt.store(SystemClock.monotonic.nanoseconds + 5_000_000, ordering: .releasing)
+        let start = SystemClock.monotonic.nanoseconds + 5_000_000
+        board.pauses?.countsFrom.store(Timeline(start: start, options).measureStart, ordering: .relaxed)
+        board.startAt.store(start, ordering: .releasing)
     }
 
     private mutating func renewMap() {

@@ -21,3 +21,6 @@ func grouped(_ value: some BinaryInteger) -> String {
     }
     return value < 0 ? "-" + text : text
 }
+
+/// A share from 0 to 1: `2.5 %`.
+func percent(_ share: Double) -> String { "\(fixed(100 * share, digits: 1)) %" }

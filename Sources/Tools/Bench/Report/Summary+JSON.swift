@@ -8,7 +8,10 @@ extension Summary {
         members += totals
         members += [("latencyMicros", LatencyFigures(latency).json), ("percentiles", percentileCurve)]
         // How late requests left: beyond some µs the generator, not the server, was the limit.
-        if options.rate != nil { members.append(("sendDelayMicros", LatencyFigures(tally.lateness).json)) }
+        if options.rate != nil {
+            members.append(("sendDelayMicros", LatencyFigures(tally.lateness).json))
+            members += [("outsidePauses", outsidePauses), ("probeError", probeError.map(JSON.text) ?? .null)]
+        }
         let commands = tally.commands.map { command in
             let figures = JSON.members([
                 ("operations", .integer(command.latency.totalCount)), ("keys", .integer(command.keys)),
@@ -41,6 +44,17 @@ extension Summary {
             ("system", .rounded(tally.systemSeconds, digits: 6)),
         ]
         return members + [("cpuSeconds", .members(seconds))]
+    }
+
+    private var outsidePauses: JSON {
+        guard let outside = tally.outsidePauses, let pauses, let leftOutShare else { return .null }
+        return .members([
+            ("latencyMicros", LatencyFigures(outside.latency).json),
+            ("operations", .integer(outside.latency.totalCount)),
+            ("leftOutShare", .rounded(leftOutShare, digits: 6)), ("pauses", .integer(pauses.pauses)),
+            ("longestPauseMicros", .rounded(Double(pauses.longestNanos) / 1000)),
+            ("kernelDelays", .integer(pauses.kernelDelays)),
+        ])
     }
 
     /// [percent, µs], denser towards 100: what a percentile curve needs.

@@ -12,6 +12,9 @@ extension Summary {
         lines.append("")
         lines.append(row("latency, µs", ["p50", "p90", "p99", "p99.9", "max", "mean", "operations"]))
         lines.append(row("all", LatencyFigures(latency), operations))
+        if let outside = tally.outsidePauses?.latency {
+            lines.append(row("outside pauses", LatencyFigures(outside), outside.totalCount))
+        }
         if tally.commands.count > 1 {
             for command in tally.commands {
                 lines.append(row(command.name, LatencyFigures(command.latency), command.latency.totalCount))
@@ -21,6 +24,12 @@ extension Summary {
             lines.append(row("(sent late by)", LatencyFigures(tally.lateness), tally.lateness.totalCount))
         }
         lines.append("")
+        if let pauses, let leftOutShare {
+            lines.append(
+                "pauses of this host: \(grouped(pauses.pauses)), the longest \(fixed(Double(pauses.longestNanos) / 1e6, digits: 1)) ms; "
+                    + "\(percent(leftOutShare)) of the requests were due around them")
+        }
+        if let probeError { lines.append("pauses of this host are not told apart: \(probeError)") }
         if tally.hits + tally.misses > 0 {
             lines.append("hits \(grouped(tally.hits)), misses \(grouped(tally.misses))")
         }

@@ -6,6 +6,10 @@ public struct Summary: Sendable {
     let tally: Tally
     /// Answers of all commands, in nanoseconds.
     let latency: Histogram<UInt64>
+    /// What the probe has seen; or why an open loop had none.
+    var pauses: PauseLog.Counts?
+    var probeError: String?
+    var wasInterrupted = false
 
     init(_ options: BenchOptions, _ tallies: [Tally]) {
         precondition(!tallies.isEmpty, "a run has a core or more")
@@ -32,6 +36,17 @@ public struct Summary: Sendable {
 
     /// 0 if the server answered and nothing was wrong; errors alone are reported, not judged.
     public var exitCode: Int32 { operations == 0 || wrongAnswers > 0 ? 1 : 0 }
+
+    /// The share of the answered requests that were due around a pause; nil without a probe.
+    var leftOutShare: Double? {
+        tally.outsidePauses.map { 1 - Double($0.latency.totalCount) / Double(max(1, operations)) }
+    }
+
+    /// How much of its threads' time the generator has used.
+    var generatorShare: Double {
+        elapsedSeconds > 0
+            ? (tally.userSeconds + tally.systemSeconds) / elapsedSeconds / Double(options.coreCount) : 0
+    }
 
     private func perSecond(_ count: UInt64) -> Double {
         elapsedSeconds > 0 ? Double(count) / elapsedSeconds : 0

@@ -40,6 +40,10 @@ struct Tally: Sendable {
     var bytesReceived: UInt64 = 0
     /// How late requests left, in nanoseconds: an open loop's own honesty.
     var lateness = CommandTally(name: "lateness").latency
+    /// The part of that during which a connection was free, so that the server was not the cause.
+    var ownDelay = CommandTally(name: "own delay").latency
+    /// Nil without a probe.
+    var outsidePauses: OutsidePauses?
     /// CPU time of the measured time, in seconds.
     var userSeconds = 0.0
     var systemSeconds = 0.0
@@ -82,6 +86,8 @@ struct Tally: Sendable {
         bytesSent += other.bytesSent
         bytesReceived += other.bytesReceived
         lateness.add(other.lateness)
+        ownDelay.add(other.ownDelay)
+        if let outside = other.outsidePauses { outsidePauses?.add(outside) }
         userSeconds += other.userSeconds
         systemSeconds += other.systemSeconds
         firstMoment = min(firstMoment, other.firstMoment)

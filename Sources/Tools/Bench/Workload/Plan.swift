@@ -138,6 +138,8 @@ extension BenchOptions {
         try require(rate.map { $0 > 0 && $0 <= 1e10 } ?? true, "--rate must be above 0 operations a second")
         try require(
             !(rate == nil && (poisson || spin)), "--poisson and --spin belong to an open loop: give a --rate")
+        try require(
+            rate != nil || probeCPUs?.isEmpty != false, "--probe-cpus belongs to an open loop: give a --rate")
         let readsMany = commands.isEmpty && mix.entries.contains { $0.kind == .mget }
         try require(user == nil || password != nil, "--user needs --password")
         if wire == .memcached {
