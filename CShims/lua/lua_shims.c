@@ -192,15 +192,6 @@ static int describe_error(lua_State *L) {
     return 1;
 }
 
-static void push_arguments(lua_State *L, const coronet_lua_job *job, size_t first, size_t count) {
-    lua_createtable(L, (int)count, 0);
-    for (size_t index = 0; index < count; index++) {
-        coronet_lua_range range = job->arguments[first + index];
-        lua_pushlstring(L, (const char *)job->bytes + range.offset, range.length);
-        lua_rawseti(L, -2, (int)index + 1);
-    }
-}
-
 // Its upvalues are the globals and the names KEYS and ARGV.
 static int run_job(lua_State *L) {
     coronet_lua *lua = machine_of(L);
@@ -216,9 +207,12 @@ static int run_job(lua_State *L) {
         return 0;
     }
     for (int list = 0; list < 2; list++) {
-        if (!lua->for_functions) lua_pushvalue(L, lua_upvalueindex(2 + list));
-        push_arguments(L, job, list ? job->key_count : 0, list ? job->argument_count : job->key_count);
-        if (!lua->for_functions) lua_rawset(L, lua_upvalueindex(1));
+        size_t first = list ? job->key_count : 0, count = list ? job->argument_count : job->key_count;
+        if (lua->for_functions) {
+            push_arguments(L, first, count);
+        } else {
+            set_arguments(L, lua_upvalueindex(1), lua_upvalueindex(2 + list), first, count);
+        }
     }
     lua_call(L, lua->for_functions ? 2 : 0, 1);
     lua->byte_count = 0;

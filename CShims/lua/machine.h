@@ -50,8 +50,15 @@ struct coronet_lua {
     int version;
     // The table behind the read-only globals.
     int globals;
+    // The hash part that all tables without one share.
+    const void *no_fields;
     unsigned short random[3], random_before_load[3];
 };
+
+// Pushes some of the job's arguments as a new table.
+void push_arguments(lua_State *L, size_t first, size_t count);
+// Makes some of the job's arguments the global variable whose name is at `name`.
+void set_arguments(lua_State *L, int globals, int name, size_t first, size_t count);
 
 static inline coronet_lua *machine_of(lua_State *L) {
     void *lua;

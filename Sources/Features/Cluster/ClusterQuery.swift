@@ -16,7 +16,7 @@ package struct PendingClusterReply: Equatable, Sendable {
     }
 }
 
-extension Actions<ClusterMessage, ClusterRequest> {
+extension ActionQueue<Action<ClusterMessage, ClusterRequest>> {
     mutating func answer(_ pending: PendingClusterReply, _ write: (inout ReplyWriter) -> Void) {
         var reply = ReplyWriter(version: pending.version)
         write(&reply)

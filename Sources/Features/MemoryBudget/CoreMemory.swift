@@ -150,7 +150,7 @@ package struct CoreMemory {
         guard var evictor = groups.evictors[group].take() else { return nil }
         let result = body(&evictor)
         Self.take(&evictor.output, &debtors, &actions)
-        groups.evictors[group] = evictor
+        groups.evictors[group] = consume evictor
         groups.enqueue(group)
         return result
     }
@@ -160,7 +160,7 @@ package struct CoreMemory {
         _ output: inout Evictor.Output, _ debtors: inout [CoreID], _ actions: inout Actions<Never, Request>
     ) {
         while let core = output.debtors.popLast() { debtors.append(core) }
-        while let request = output.requests.popLast() { actions.request(request) }
+        while let request = output.requests.popLast() { actions.append(.request(request)) }
     }
 
     // MARK: Loads and copies

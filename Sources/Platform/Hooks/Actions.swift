@@ -38,43 +38,48 @@ package struct AllShardsAction<Message: Sendable>: Sendable {
 
 /// A feature's actions that have not been carried out yet, oldest first. Node empties it after each call of the feature, so it holds
 /// no more than one call adds, and it keeps its memory.
-package struct Actions<Message: Sendable, Request> {
-    private var list: [Action<Message, Request>] = []
-    private var taken = 0
+package typealias Actions<Message: Sendable, Request> = ActionQueue<Action<Message, Request>>
+
+/// The queue behind `Actions`. It is inlinable because an unspecialised call takes hundreds of instructions, and eviction makes
+/// several in each turn.
+@usableFromInline package struct ActionQueue<Element> {
+    @usableFromInline var list: [Element] = []
+    @usableFromInline var taken = 0
 
     package init() {}
 
-    /// Stored, so that a turn can ask without a call: the methods run unspecialised, at hundreds of instructions each.
-    package private(set) var isEmpty = true
+    @inlinable package var isEmpty: Bool { list.isEmpty }
 
-    package mutating func append(_ action: Action<Message, Request>) {
-        list.append(action)
-        isEmpty = false
+    @inlinable package mutating func append(_ action: Element) { list.append(action) }
+
+    package mutating func request<Message, Request>(_ request: Request)
+    where Element == Action<Message, Request> {
+        append(.request(request))
     }
 
-    package mutating func request(_ request: Request) { append(.request(request)) }
-
-    package mutating func reply(to pending: PendingReply, _ write: (inout ReplyWriter) -> Void) {
+    package mutating func reply<Message, Request>(
+        to pending: PendingReply, _ write: (inout ReplyWriter) -> Void
+    ) where Element == Action<Message, Request> {
         var reply = ReplyWriter(version: pending.version)
         write(&reply)
         append(.reply(pending, reply.buffer.bytes.copied()))
     }
 
     /// Takes the oldest. Carrying it out may add more.
-    package mutating func next() -> Action<Message, Request>? {
+    @inlinable package mutating func next() -> Element? {
         guard taken < list.count else { return nil }
         let action = list[taken]
         taken += 1
         if taken == list.count {
             list.removeAll(keepingCapacity: list.capacity <= 1024)
-            (taken, isEmpty) = (0, true)
+            taken = 0
         }
         return action
     }
 
     /// Takes all, as a test does in place of Node.
-    package mutating func takeAll() -> [Action<Message, Request>] {
-        var all: [Action<Message, Request>] = []
+    package mutating func takeAll() -> [Element] {
+        var all: [Element] = []
         while let action = next() { all.append(action) }
         return all
     }

@@ -2,10 +2,8 @@ import COpenSSL
 import Reactor
 import Wire
 
-/// One TLS connection. OpenSSL reads `input` and writes `output` through a BIO in memory; the owner moves the bytes.
+/// One TLS connection. OpenSSL reads and writes a `MemoryTransport`; the owner moves the bytes.
 @safe package final class TLSSession: SecureChannel {
-    /// Buffers larger than this are freed once they are empty.
-    private static let keptBytesMax = 64 << 10
     /// A peer that provokes alerts and never reads them is cut off at this many unsent bytes.
     private static let alertBytesMax = 1 << 20
 
@@ -16,32 +14,32 @@ import Wire
     private var hasFailed = false
     private var isFirstByteChecked = false
 
-    private var input = ByteBuffer()
-    private var inputOffset = 0
-    private var output = ByteBuffer()
-    private var taken = ByteBuffer()
+    // Unsafe because OpenSSL's callbacks reach it too, during calls of this object. Owned, and freed after the handle.
+    private let transport: UnsafeMutablePointer<MemoryTransport>
 
     /// - Parameter host: For a client, the server's name or address.
     package init(_ context: TLSContext, host: String? = nil) {
         self.context = context
         self.host = host ?? ""
+        unsafe transport = .allocate(capacity: 1)
+        unsafe transport.initialize(to: MemoryTransport())
     }
 
-    deinit { unsafe SSL_free(handle) }
-
-    package func feed(_ ciphertext: RawSpan) {
-        if inputOffset > 0 { input.removePrefix(inputOffset) }
-        inputOffset = 0
-        input.append(ciphertext)
+    deinit {
+        unsafe SSL_free(handle)
+        unsafe transport.deinitialize(count: 1)
+        unsafe transport.deallocate()
     }
+
+    package func feed(_ ciphertext: RawSpan) { unsafe transport.pointee.feed(ciphertext) }
 
     // MARK: Handshake
 
     package func handshake() -> HandshakeStep {
-        if !isFirstByteChecked, !input.isEmpty {
+        if !isFirstByteChecked, let first = unsafe transport.pointee.firstByte {
             isFirstByteChecked = true
             // The record types of an alert and of a handshake message.
-            guard [21, 22].contains(input.bytes.byte(at: 0)) else {
+            guard [21, 22].contains(first) else {
                 hasFailed = true
                 return .failed(
                     context.role == .server
@@ -66,11 +64,11 @@ import Wire
 
     private func begin() -> Bool {
         unsafe handle = SSL_new(context.handle)
-        guard unsafe handle != nil, let bio = unsafe Self.method.flatMap({ unsafe BIO_new($0) }) else {
+        guard unsafe handle != nil, let bio = unsafe MemoryTransport.method.flatMap({ unsafe BIO_new($0) })
+        else {
             return false
         }
-        // The BIO goes with the handle, and so before this object.
-        unsafe BIO_set_data(bio, Unmanaged.passUnretained(self).toOpaque())
+        unsafe BIO_set_data(bio, transport)
         unsafe BIO_set_init(bio, 1)
         unsafe SSL_set_bio(handle, bio, bio)
         if context.role == .server {
@@ -112,8 +110,9 @@ import Wire
     // MARK: Data
 
     package func read(into buffer: UnsafeMutableRawBufferPointer) -> (count: Int, rest: ChannelInput) {
+        let handle = unsafe handle
         var count = 0
-        while unsafe inputOffset < input.count || SSL_has_pending(handle) == 1 {
+        while unsafe transport.pointee.hasInput || SSL_has_pending(handle) == 1 {
             guard count < buffer.count, let start = buffer.baseAddress else { return (count, .more) }
             let result = unsafe SSL_read(handle, start + count, Int32(clamping: buffer.count - count))
             if result > 0 {
@@ -124,11 +123,8 @@ import Wire
             if error == SSL_ERROR_WANT_READ { break }
             return (count, error == SSL_ERROR_ZERO_RETURN ? .ended : .failed(failure()))
         }
-        if input.capacity > Self.keptBytesMax {
-            input = ByteBuffer()
-            inputOffset = 0
-        }
-        guard output.count <= Self.alertBytesMax else {
+        unsafe transport.pointee.trimInput()
+        guard unsafe transport.pointee.output.count <= Self.alertBytesMax else {
             hasFailed = true
             return (count, .failed("the peer does not read its alerts"))
         }
@@ -138,59 +134,17 @@ import Wire
     package func write(_ plaintext: UnsafeRawBufferPointer) -> String? {
         guard !hasFailed else { return "the connection has failed" }
         // A record of 16 KiB grows by less than 128 bytes.
-        output.reserve(plaintext.count + plaintext.count >> 7 + 128)
+        unsafe transport.pointee.output.reserve(plaintext.count + plaintext.count >> 7 + 128)
         var written = 0
         return unsafe SSL_write_ex(handle, plaintext.baseAddress, plaintext.count, &written) == 1
             ? nil : failure()
     }
 
-    package func takeOutput() -> UnsafeRawBufferPointer {
-        taken.removeAll()
-        swap(&taken, &output)
-        return unsafe taken.unsafeBytes
-    }
+    package func takeOutput() -> UnsafeRawBufferPointer { unsafe transport.pointee.takeOutput() }
 
-    package func trim() {
-        if taken.capacity > Self.keptBytesMax { taken = ByteBuffer() }
-        if output.capacity > Self.keptBytesMax, output.isEmpty { output = ByteBuffer() }
-    }
+    package func trim() { unsafe transport.pointee.trimOutput() }
 
     package func shutDown() {
         if !hasFailed, unsafe handle != nil, unsafe SSL_shutdown(handle) < 0 { ERR_clear_error() }
-    }
-
-    // MARK: The BIO
-
-    /// Unlike `BIO_s_mem`, it writes straight into the buffer that is sent, and its memory can be given back.
-    /// Unsafe because it is OpenSSL's; it is never changed or freed.
-    nonisolated(unsafe) private static let method: OpaquePointer? = {
-        guard let method = unsafe BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "coronet") else {
-            return nil
-        }
-        unsafe BIO_meth_set_read(method) { bio, bytes, count in
-            let session = unsafe Unmanaged<TLSSession>.fromOpaque(BIO_get_data(bio)).takeUnretainedValue()
-            let given = unsafe session.giveInput(
-                UnsafeMutableRawBufferPointer(start: bytes, count: Int(count)))
-            unsafe BIO_clear_flags(bio, BIO_FLAGS_READ | BIO_FLAGS_SHOULD_RETRY)
-            if given > 0 { return Int32(given) }
-            unsafe BIO_set_flags(bio, BIO_FLAGS_READ | BIO_FLAGS_SHOULD_RETRY)
-            return -1
-        }
-        unsafe BIO_meth_set_write(method) { bio, bytes, count in
-            let session = unsafe Unmanaged<TLSSession>.fromOpaque(BIO_get_data(bio)).takeUnretainedValue()
-            session.output.append(unsafe UnsafeRawBufferPointer(start: bytes, count: Int(count)).bytes)
-            return count
-        }
-        unsafe BIO_meth_set_ctrl(method) { _, command, _, _ in command == BIO_CTRL_FLUSH ? 1 : 0 }
-        return unsafe method
-    }()
-
-    private func giveInput(_ buffer: UnsafeMutableRawBufferPointer) -> Int {
-        let count = min(buffer.count, input.count - inputOffset)
-        guard count > 0 else { return 0 }
-        unsafe buffer.copyMemory(
-            from: UnsafeRawBufferPointer(rebasing: input.unsafeBytes[inputOffset..<inputOffset + count]))
-        inputOffset += count
-        return count
     }
 }

@@ -8,9 +8,10 @@ enum End {
     case front, back
 
     /// By its name in a request.
+    @inline(__always)
     init(_ word: RawSpan, front: StaticString = "left", back: StaticString = "right") throws(CommandError) {
-        guard word.spells(front) || word.spells(back) else { throw .syntax }
         self = word.spells(front) ? .front : .back
+        guard self == .front || word.spells(back) else { throw .syntax }
     }
 
     /// The ranks of up to `count` elements at this end.

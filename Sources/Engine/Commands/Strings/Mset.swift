@@ -86,14 +86,15 @@ extension Call {
     fileprivate borrowing func forEachPair(
         in shard: inout Shard, _ take: (inout Shard, RawSpan, KeyHash, RawSpan) -> Bool
     ) -> Bool {
-        var group = KeyGroup(of: self, from: 1, step: 2, on: shard)
-        while group.count > 0 {
+        var first = 1
+        while first < arguments.count {
+            let group = KeyGroup(of: self, from: first, step: 2, on: shard)
             for place in 0..<group.count {
                 group.prefetch(behind: place, in: database, on: shard)
                 let index = group.index(place)
                 guard take(&shard, arguments[index], group[place], arguments[index + 1]) else { return false }
             }
-            group = KeyGroup(of: self, from: group.index(group.count), step: 2, on: shard)
+            first = group.index(group.count)
         }
         return true
     }

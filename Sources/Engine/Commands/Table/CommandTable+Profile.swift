@@ -52,11 +52,11 @@ public struct CommandProfile: BitwiseCopyable, Sendable {
 
 /// The argument indices of a call's keys.
 public struct KeyIndices: RandomAccessCollection, BitwiseCopyable, Sendable {
-    let first: Int
-    let end: Int
-    let step: Int
+    @usableFromInline let first: Int
+    @usableFromInline let end: Int
+    @usableFromInline let step: Int
     /// A key in front of the others, or 0.
-    var leading = 0
+    @usableFromInline var leading = 0
 
     static var none: KeyIndices { KeyIndices(first: 0, end: 0, step: 1) }
 
@@ -68,16 +68,16 @@ public struct KeyIndices: RandomAccessCollection, BitwiseCopyable, Sendable {
     }
 
     /// Position of the first key among the keys.
-    public var startIndex: Int { 0 }
+    @inlinable public var startIndex: Int { 0 }
     /// Number of keys.
-    public var endIndex: Int {
+    @inlinable public var endIndex: Int {
         // Loops ask at every step, and a division is slow.
         let span = Swift.max(0, end - first)
         let count = step == 1 ? span : step == 2 ? (span + 1) >> 1 : (span + step - 1) / step
         return count + (leading > 0 ? 1 : 0)
     }
     /// The argument index of the key at this position among the keys.
-    public subscript(position: Int) -> Int {
+    @inlinable public subscript(position: Int) -> Int {
         leading == 0 ? first + position * step : position == 0 ? leading : first + (position - 1) * step
     }
 }

@@ -19,7 +19,7 @@ package enum Division: Equatable {
         case .connection: self = .indivisible
         case .everyShard: self = coreCount == 1 ? .whole(core: 0) : .indivisible
         case .firstKey, .eachKey, .multiKey:
-            let keys = command.keyIndices(in: arguments)
+            let keys = command.keyIndices(in: arguments, profile)
             if keys.isEmpty || !profile.pairsUp(argumentCount: arguments.count) {
                 self = .malformed
             } else if coreCount == 1 {

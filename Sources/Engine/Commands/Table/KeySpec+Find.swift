@@ -53,10 +53,17 @@ extension RawSpan {
 extension CommandID {
     /// The arguments of a request that are routed and locked as keys, in order. Allocates nothing.
     package func keyIndices(in arguments: borrowing Arguments) -> KeyIndices {
-        let profile = CommandTable.profile(of: self)
-        guard profile.flags.contains(.movableKeys) else {
-            return profile.keyIndices(argumentCount: arguments.count)
-        }
+        keyIndices(in: arguments, CommandTable.profile(of: self))
+    }
+
+    /// The indices of a request's keys, for a caller that has the command's profile at hand.
+    @inline(__always)
+    package func keyIndices(in arguments: borrowing Arguments, _ profile: CommandProfile) -> KeyIndices {
+        profile.flags.contains(.movableKeys)
+            ? movableKeyIndices(in: arguments) : profile.keyIndices(argumentCount: arguments.count)
+    }
+
+    private func movableKeyIndices(in arguments: borrowing Arguments) -> KeyIndices {
         // MIGRATE finds and locks its keys itself.
         guard self != .migrate else { return .none }
         let specs = Self.keySpecs[Int(rawValue)]
@@ -65,14 +72,19 @@ extension CommandID {
         return indices
     }
 
-    /// The arguments of a request that are keys to which it may add data.
-    package func grownKeyIndices(in arguments: borrowing Arguments) -> [Int] {
+    /// The arguments of a request that are keys to which it may add data. No command has more than one run of them. Allocates nothing.
+    package func grownKeyIndices(in arguments: borrowing Arguments) -> KeyIndices {
         let subcommand =
             isContainer && arguments.count > 1 ? CommandTable.namedSubcommand(of: self, arguments) : nil
-        let spec = subcommand.map(CommandTable.spec) ?? CommandTable.spec(of: self)
-        guard spec.flags.contains(.denyOOM) else { return [] }
-        return spec.keys(in: arguments).filter { !$0.flags.isDisjoint(with: [.insert, .update]) }.map(\.index)
+        let spec =
+            if let subcommand { CommandTable.spec(of: subcommand).growingKeys } else {
+                Self.growingKeys[Int(rawValue)]
+            }
+        guard let spec, self != .bitfield || !CommandSpec.onlyGets(arguments, from: 2) else { return .none }
+        return spec.indices(in: arguments)
     }
+
+    private static let growingKeys = CommandTable.specs.map(\.growingKeys)
 
     /// Whether a request reads keys that it does not name: SORT with a pattern behind BY or GET.
     package func readsUndeclaredKeys(_ arguments: borrowing Arguments) -> Bool {
@@ -137,6 +149,11 @@ extension CommandSpec {
         return keys
     }
 
+    /// The keys to which the command may add data.
+    fileprivate var growingKeys: KeySpec? {
+        flags.contains(.denyOOM) ? keySpecs.first { !$0.flags.isDisjoint(with: [.insert, .update]) } : nil
+    }
+
     /// SET reads only where it is told to, BITFIELD writes only where one of its operations does.
     private func flags(of spec: KeySpec, _ arguments: borrowing Arguments, _ start: Int) -> KeyFlags {
         switch id {
@@ -155,7 +172,7 @@ extension CommandSpec {
     }
 
     /// True if every operation of a BITFIELD is a well-formed GET.
-    private static func onlyGets(_ arguments: borrowing Arguments, from first: Int) -> Bool {
+    fileprivate static func onlyGets(_ arguments: borrowing Arguments, from first: Int) -> Bool {
         var index = first
         while index < arguments.count {
             let rest = arguments.count - index - 1

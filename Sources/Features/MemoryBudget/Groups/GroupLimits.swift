@@ -1,3 +1,4 @@
+import Commands
 import Keyspace
 import Reactor
 import Wire
@@ -11,7 +12,11 @@ package struct GroupLimits {
     /// And writes have to keep them. A replica only counts: its primary evicts for it.
     package internal(set) var areEnforced = false
 
-    var rules: [KeyGroupRule] = []
+    var rules: [KeyGroupRule] = [] {
+        didSet { alone = rules.indices.map { [$0] } }
+    }
+    /// By group: a list of that group alone, so that a write of one key allocates none.
+    private var alone: [[Int]] = []
     /// `Shard.keyGroupGeneration` of those.
     var generation = 0
     /// Nil unless `isInUse`.
@@ -41,20 +46,21 @@ package struct GroupLimits {
     // MARK: Before a write
 
     /// The groups with limits among those of some arguments, which are keys.
-    package func limitedGroups(
-        of keys: some Sequence<Int>, in arguments: Arguments, on shard: borrowing Shard
-    ) -> [Int] {
+    package func limitedGroups(of keys: KeyIndices, in arguments: Arguments, on shard: borrowing Shard)
+        -> [Int]
+    {
         guard areEnforced else { return [] }
         var groups: [Int] = []
         for index in keys {
             let group = shard.keyGroup(of: arguments[index])
-            if rules[group].isLimited, !groups.contains(group) { groups.append(group) }
+            guard rules[group].isLimited, !groups.contains(group) else { continue }
+            if groups.isEmpty { groups = alone[group] } else { groups.append(group) }
         }
         return groups
     }
 
     /// The group with limits that all of these arguments belong to, if there is one.
-    package func soleGroup(of keys: [Int], in arguments: Arguments, on shard: borrowing Shard) -> Int? {
+    package func soleGroup(of keys: KeyIndices, in arguments: Arguments, on shard: borrowing Shard) -> Int? {
         guard let first = keys.first else { return nil }
         let group = shard.keyGroup(of: arguments[first])
         for index in keys.dropFirst() where shard.keyGroup(of: arguments[index]) != group { return nil }

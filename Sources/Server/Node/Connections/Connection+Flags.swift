@@ -63,10 +63,11 @@ extension Connection {
             .blocked, .throttled, .resuming, .closingAfterReply, .closing, .inTransaction,
             .executing, .awaitsReplicas, .subscribed, .restricted, .awaitsWatch, .inReserve,
         ]
-        /// `executePlain` takes the requests of a connection that is authenticated and has none of the others.
+        /// `executePlain` takes the requests of a connection that is authenticated and has none of the others but `restricted`.
         @inline(__always) static var diverting: Flags {
             hindering.union([
                 .hasDependencies, .authenticated, .monitor, .noTouch, .primaryLink, .tracking, .dropsOutput,
+                .asking,
             ])
         }
         /// Nobody will read its replies: they are dropped, while its commands still run.

@@ -197,12 +197,12 @@ extension CoreState {
                 continue
             }
             splitKeys(of: call, profile)
-            guard let share = ordering.split.cores.firstIndex(of: id),
-                let keys = ordering.split.keyIndices(of: share)
-            else { preconditionFailure("a core has keys of its records") }
+            guard let share = ordering.split.part(of: id) else {
+                preconditionFailure("a core has keys of its records")
+            }
             shares.append(
-                call, keyIndices: keys, step: Int(profile.keys.step),
-                hash: share == 0 ? call.hash : shard.hash(arguments[keys[keys.startIndex]]),
+                call, part: share, of: ordering.split, step: Int(profile.keys.step),
+                hash: share == 0 ? call.hash : shard.hash(arguments[ordering.split.firstKeyIndex(of: share)]),
                 from: share == 0 ? asker : .share(applier, slowCycles: 0, command: -1, isFirst: false),
                 version: .v2)
             ordering.split.trim()

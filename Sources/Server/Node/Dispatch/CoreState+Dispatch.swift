@@ -5,34 +5,37 @@ import Service
 import Wire
 
 extension CoreState {
-    /// Whether nothing on this core refuses, delays, redirects or watches requests. It is derived, so that no feature has to keep it
+    /// Whether nothing on this core refuses, delays, limits or watches requests. It is derived, so that no feature has to keep it
     /// up to date: once for a client's requests of a turn, and again after each one that `executePlain` has not taken.
     @inline(__always)
-    var isPlain: Bool { !cluster.isOn && !tuning.limitsClients && admitsFreely }
-
-    /// The same, but for slots and client limits.
-    @inline(__always) var admitsFreely: Bool {
+    var isPlain: Bool {
         conditions.isEmpty && !tuning.hasStrictOrder && !pause.isActive && !snapshots.isWalking
-            && monitors.isEmpty && !pause.isForTransaction
+            && monitors.isEmpty && !pause.isForTransaction && !tuning.limitsClients
     }
 
     /// The short form of `execute` for a command with one key on a core that `isPlain`. Nil for any other request.
     @inline(__always)
     mutating func executePlain(_ request: PendingRequest, _ arguments: Arguments) -> Progress? {
         let index = request.connection
-        guard connections[index].flags.intersection(.diverting) == .authenticated,
-            let command = request.command,
+        let flags = connections[index].flags.intersection(.diverting)
+        guard flags.subtracting(.restricted) == .authenticated, let command = request.command,
             case let profile = commands.profile(of: command), case .firstKey = profile.route,
             profile.accepts(argumentCount: arguments.count), command != .leaseGet, command != .restore,
             !caching.stampedePrefixes.isOn || !caching.protects(command, arguments),
             !profile.flags.contains(.denyOOM) || !isOverMemory(with: command, arguments)
         else { return nil }
+        if flags.contains(.restricted), !isPermitted(index, command, arguments) { return nil }
+        var servingCore: CoreID?
+        if cluster.isOn {
+            servingCore = plainOwner(index, command, profile, arguments)
+            if servingCore == nil { return nil }
+        }
         if profile.flags.contains(.write), !connections[index].order.isEmpty { requestFence() }
         let call = Call(
             command, arguments, hash: request.hash, database: connections[index].database, now: now,
             flags: tuning.callFlags, stringLengthMax: tuning.parserLimits.maxBulkLength,
             databaseCount: tuning.databases, random: statistics.chance, maxMemory: tuning.maxMemory)
-        return routeByKey(index, call, profile)
+        return routeByKey(index, call, profile, knownOwner: servingCore)
     }
 
     /// Executes one request of a connection, or sends it where it belongs.
@@ -121,14 +124,12 @@ extension CoreState {
     /// The common case: one key, one shard.
     @inline(__always)
     private mutating func routeByKey(
-        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile
-    )
-        -> Progress
-    {
+        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile, knownOwner: CoreID? = nil
+    ) -> Progress {
         // Behind a subcommand (OBJECT), whose number of arguments the profile does not know.
         if profile.keys.first > 1, refusesSubcommand(index, call) { return .goOn }
         if coreCount > 1, Int(profile.keys.first) < call.arguments.count {
-            let owner = owner(of: call.arguments[Int(profile.keys.first)])
+            let owner = knownOwner ?? owner(of: call.arguments[Int(profile.keys.first)])
             notePlace(index, owner, isWrite: profile.flags.contains(.write))
             if owner != id { return hop(index, call, to: owner) }
         }

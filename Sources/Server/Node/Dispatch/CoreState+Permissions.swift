@@ -70,6 +70,12 @@ extension CoreState {
 
     // MARK: Checking
 
+    /// Whether the connection's user may make a request. `refuseIfDenied` answers and logs one that it may not.
+    @inline(never)
+    func isPermitted(_ index: ConnectionIndex, _ command: CommandID, _ arguments: Arguments) -> Bool {
+        user(of: index).check(command, arguments, database: connections[index].database.number) == nil
+    }
+
     /// Answers a request that the connection's user may not make; nil if it may.
     mutating func refuseIfDenied(_ index: ConnectionIndex, _ command: CommandID?, _ arguments: Arguments)
         -> Progress?

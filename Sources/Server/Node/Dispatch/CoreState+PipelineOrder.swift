@@ -60,7 +60,14 @@ extension CoreState {
             return stopUntilAnswered(index)
         }
         if !caching.copies.table.isEmpty { prepareCopies(index, forSpread: call) }
-        return cross(index, call, profile, division(of: call, profile), verdict)
+        // A command that divides by key follows as such, even if one core has all of its keys.
+        let division: Division =
+            if case .eachKey = profile.route {
+                profile.pairsUp(argumentCount: call.arguments.count) ? .byKey : .malformed
+            } else {
+                division(of: call, profile)
+            }
+        return cross(index, call, profile, division, verdict)
     }
 
     /// Whether a request shares keys with what its connection has in flight.
@@ -145,7 +152,8 @@ extension CoreState {
 
     /// Appends the keys of a command. False if it uses others too, or has more.
     func listKeys(of call: borrowing Call, atMost countMax: Int = .max, in keys: inout [LockKey]) -> Bool {
-        let (profile, indices) = (commands.profile(of: call.command), call.keyIndices)
+        let profile = commands.profile(of: call.command)
+        let indices = call.command.keyIndices(in: call.arguments, profile)
         if profile.isForEveryShard || call.command.readsUndeclaredKeys(call.arguments)
             || indices.count > countMax
         {

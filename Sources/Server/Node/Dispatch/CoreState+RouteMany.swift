@@ -116,7 +116,7 @@ extension CoreState {
             return ordering.split.assignShards(coreCount: coreCount)
         }
         let (count, width) = (coreCount, cluster.stripeWidth)
-        ordering.split.assign(call.keyIndices, coreCount: count) {
+        ordering.split.assign(call.command.keyIndices(in: call.arguments, profile), coreCount: count) {
             Slot.of(key: call.arguments[$0]).owner(amongCores: count, stripeWidth: width)
         }
     }
@@ -128,7 +128,7 @@ extension CoreState {
         var parts: [Part] = []
         parts.reserveCapacity(ordering.split.cores.count)
         for part in ordering.split.cores.indices {
-            let keys = ordering.split.keyIndices(of: part).map { Array($0) }
+            let keys = ordering.split.keyIndices(of: part)
             parts.append(Part(core: ordering.split.cores[part], keyIndices: keys))
         }
         return parts

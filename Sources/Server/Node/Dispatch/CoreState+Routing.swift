@@ -22,15 +22,25 @@ extension CoreState {
     mutating func checkSlot(
         _ connection: ConnectionIndex, _ command: CommandID, _ profile: CommandProfile, _ arguments: Arguments
     ) -> Progress? {
-        guard profile.keys.first == 1, profile.keys.last == 1, !profile.flags.contains(.movableKeys) else {
-            return checkKeys(connection, command, profile, arguments)
-        }
+        guard profile.hasOneFixedKey else { return checkKeys(connection, command, profile, arguments) }
         let slot = Slot.of(key: arguments[1])
         guard isServed(slot, connection, profile) else {
             return checkRoute(connection, slot, command, profile)
         }
         cluster.target = .core(coreCount == 1 ? id : owner(of: slot))
         return nil
+    }
+
+    /// For `executePlain`: the core of a request's only key. Nil unless this node serves the slot, and the request brings no copy.
+    @inline(never)
+    func plainOwner(
+        _ connection: ConnectionIndex, _ command: CommandID, _ profile: CommandProfile, _ arguments: Arguments
+    ) -> CoreID? {
+        guard profile.hasOneFixedKey, command != .restorePiece, !isCopy(connection, command) else {
+            return nil
+        }
+        let slot = Slot.of(key: arguments[1])
+        return !isServed(slot, connection, profile) ? nil : coreCount == 1 ? id : owner(of: slot)
     }
 
     @inline(__always)
@@ -263,5 +273,13 @@ extension CoreState {
         }
         transaction.redirect = redirection(of: check.request, keys: check.keys)
         return transaction.redirect != nil
+    }
+}
+
+extension CommandProfile {
+    /// The first argument is the only key.
+    @inline(__always)
+    fileprivate var hasOneFixedKey: Bool {
+        keys.first == 1 && keys.last == 1 && !flags.contains(.movableKeys)
     }
 }

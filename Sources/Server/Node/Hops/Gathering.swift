@@ -118,10 +118,12 @@ extension CoreState {
             let core = ordering.split.cores[part]
             let began = mayTear ? node.multiWrites.now(on: core) : .max
             let asker = Asker.gathering(id: gatheringID, millis: millis, began: began, part: UInt16(part))
-            if let indices = ordering.split.keyIndices(of: part), let first = indices.first {
+            if ordering.split.isDivided {
+                let first = ordering.split.firstKeyIndex(of: part)
+                let hash = first == Int(profile.keys.first) ? call.hash : shard.hash(call.arguments[first])
                 outbox.request(
-                    call, keyIndices: indices, step: Int(profile.keys.step),
-                    hash: shard.hash(call.arguments[first]), of: asker, version: version, from: core)
+                    call, part: part, of: ordering.split, step: Int(profile.keys.step), hash: hash, of: asker,
+                    version: version)
             } else {
                 outbox.request(call, of: asker, version: version, from: core)
             }

@@ -1,3 +1,4 @@
+import BasicContainers
 import Buffers
 import Commands
 import Hooks
@@ -157,7 +158,9 @@ extension CoreState {
     ) {
         var reader = RunReader(step)
         let cycles = step.parts.reduce(0) { $0 &+ $1.cycles } / UInt64(contents.members.count)
-        for member in contents.members {
+        let refused = run.refused
+        for number in contents.members.indices {
+            let member = contents.members[number]
             reply.buffer.removeAll()
             reply.version = member.client.version
             if member.form == .transaction { reply.array(member.commandCount) }
@@ -170,7 +173,7 @@ extension CoreState {
                     of: contents.divided.requests[divided.number], at: now, tuning)
                 let client = member.client.socket
                 if divided.wasStoredFirst {
-                    let isRefused = !run.refused.isEmpty && run.refused.contains(Int32(divided.number))
+                    let isRefused = !refused.isEmpty && refused.contains(Int32(divided.number))
                     if isRefused { MultiKey.refuseForMemory(call, reply: &reply) } else { reply.ok() }
                     let share = cycles / UInt64(member.commandCount)
                     noteShared(StatIndex(.mset), cycles: share, reply: reply.buffer.bytes.from(start))
@@ -197,7 +200,8 @@ extension CoreState {
     ) {
         let error = step.busyError
         if error != nil, let transaction = run.transaction { endWatches(transaction.watched) }
-        for member in contents.members {
+        for number in contents.members.indices {
+            let member = contents.members[number]
             let (client, ticket, version) = member.client
             guard let error else {
                 reply.version = version

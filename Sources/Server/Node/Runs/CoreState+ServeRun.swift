@@ -79,7 +79,9 @@ extension CoreState {
     {
         var outcome = Outcome.done
         part.lacksRoomFor = Array(refused)
-        part.replaced.reserveCapacity(shares.lockKeys.count)
+        var replaced = exchange(&part.replaced, with: [])
+        defer { part.replaced = replaced }
+        replaced.reserveCapacity(shares.lockKeys.count)
         for request in shares.requests where request.isServedApart {
             shard.prefetchBucket(request.hash, in: request.database)
         }
@@ -88,7 +90,8 @@ extension CoreState {
                 refused.isEmpty || !refused.contains(command)
             else { continue }
             attributeWrites(to: client, on: origin)
-            guard !storeForNow(shares.call(of: request, at: now, tuning), as: part) else { continue }
+            let share = shares.call(of: request, at: now, tuning)
+            guard !storeForNow(share, as: part, appendingTo: &replaced) else { continue }
             part.lacksRoomFor.append(command)
             outcome = .needsRetry
         }

@@ -227,29 +227,28 @@ extension CoreState {
     // MARK: The end
 
     private mutating func finish(_ run: RunningScript, _ arguments: Arguments, replying: ScriptReplying) {
-        let request = run.request
+        let (caller, ticket, origin) = (run.request.caller, run.request.ticket, run.request.origin)
         if run.isLong { forgetLongScript(run) }
         release(run)
         var reply = ReplyWriter()
         swap(&reply, &scripting.reply)
         defer { swap(&reply, &scripting.reply) }
         note(run, arguments, reply: reply.buffer.bytes)
-        if request.marksError { reply.markScriptError() }
+        if run.request.marksError { reply.markScriptError() }
         let hasWritten = run.hasWritten
         switch replying {
         case .atOnce:
-            let index = request.caller.index
+            let index = caller.index
             if hasWritten { noteWrite(index) }
             let start = beginReply(index)
             connections[index].reply.raw(reply.buffer.bytes)
             endReply(index, since: start)
         case .inBatch: scripting.hasWritten = hasWritten
-        case .later where request.origin == id:
-            deliverScriptReply(
-                reply.buffer.bytes, to: request.caller, ticket: request.ticket, hasWritten: hasWritten)
+        case .later where origin == id:
+            deliverScriptReply(reply.buffer.bytes, to: caller, ticket: ticket, hasWritten: hasWritten)
         case .later:
-            let (bytes, caller, ticket) = (reply.buffer.bytes.copied(), request.caller, request.ticket)
-            tell(request.origin) {
+            let bytes = reply.buffer.bytes.copied()
+            tell(origin) {
                 $0.deliverScriptReply(bytes.span.raw, to: caller, ticket: ticket, hasWritten: hasWritten)
             }
         }

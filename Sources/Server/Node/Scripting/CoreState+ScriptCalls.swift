@@ -189,7 +189,10 @@ extension CoreState {
         }
         // Once it has written, it goes on to its end: half a script cannot be taken back.
         guard writes, !run.hasWritten else { return }
-        if case .refused(let error) = admit(demand(.scriptWrite)) { throw ScriptError(error) }
+        if !conditions.isEmpty || snapshots.isWalking, case .refused(let error) = admit(demand(.scriptWrite))
+        {
+            throw ScriptError(error)
+        }
         if run.request.lacksMemory, flags.contains(.denyOOM) { throw ScriptError("\(Refusal.outOfMemory)") }
         if !run.request.script.flags.contains(.allowOOM), let error = refusalByFullGroup(command, words) {
             throw ScriptError(error)

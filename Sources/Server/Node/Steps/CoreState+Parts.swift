@@ -83,7 +83,7 @@ extension CoreState {
 
     private mutating func storeForNow(_ part: Part, _ command: StepCommand, of step: Step) -> Outcome {
         withShare(part, command, of: step) { state, mine in
-            guard state.storeForNow(mine, as: part) else { return .noRoom }
+            guard state.storeForNow(mine, as: part, appendingTo: &part.replaced) else { return .noRoom }
             part.needsVerbatimRecord = true
             state.regions.writer?.stampPart(mine, on: &state.shard, effects: &state.effects)
             return .done
@@ -91,8 +91,10 @@ extension CoreState {
     }
 
     /// Stores a shard's share of an MSET. False if there is no room, and then nothing has changed.
-    mutating func storeForNow(_ share: borrowing Call, as part: Part) -> Bool {
-        guard MultiKey.storePairsForNow(share, on: &shard, appendingTo: &part.replaced) else { return false }
+    mutating func storeForNow(_ share: borrowing Call, as part: Part, appendingTo replaced: inout [Replaced])
+        -> Bool
+    {
+        guard MultiKey.storePairsForNow(share, on: &shard, appendingTo: &replaced) else { return false }
         reportPairs(of: share)
         if shard.eventClasses.rawValue != 0 {
             part.announced.append((RequestCopy(share.arguments), share.database))

@@ -123,21 +123,22 @@ extension HopBatch.Body {
     ///
     /// - Parameter step: arguments from one key to the next.
     mutating func append(
-        _ call: borrowing Call, keyIndices: ArraySlice<Int>, step: Int, hash: KeyHash, from asker: Asker,
-        version: RESPVersion
+        _ call: borrowing Call, part: Int, of split: borrowing KeySplit, step: Int, hash: KeyHash,
+        from asker: Asker, version: RESPVersion
     ) {
-        let base = bytes.count
-        let firstRange = ranges.count
-        if 4 * keyIndices.count * step >= call.arguments.count, call.arguments.bytes.byteCount <= 4096 {
+        let (base, firstRange, places) = (bytes.count, ranges.count, split.places(of: part))
+        if 4 * places.count * step >= call.arguments.count, call.arguments.bytes.byteCount <= 4096 {
             // One copy of the whole request is faster than many of a quarter or more of it.
             bytes.append(call.arguments.bytes)
             ranges.append(call.arguments.ranges[0])
-            for index in keyIndices {
+            for place in places {
+                let index = split.keyIndex(at: place)
                 for offset in 0..<step { ranges.append(call.arguments.ranges[index + offset]) }
             }
         } else {
             append(call.arguments[0], base: base)
-            for index in keyIndices {
+            for place in places {
+                let index = split.keyIndex(at: place)
                 for offset in 0..<step { append(call.arguments[index + offset], base: base) }
             }
         }

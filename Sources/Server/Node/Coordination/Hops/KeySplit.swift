@@ -1,27 +1,42 @@
+import BasicContainers
 import Commands
 import Hooks
 
 /// Which cores a command involves, and with which keys. Linear in the keys, whatever the number of cores. Each core reuses one.
-struct KeySplit {
+struct KeySplit: ~Copyable {
     /// After a command with more keys than this the arrays do not keep their size.
-    private static let keysKept = 4096
+    private static var keysKept: Int { 4096 }
 
     /// One per part, in the order of their first keys.
-    private(set) var cores: [CoreID] = []
+    private(set) var cores = UniqueArray<CoreID>()
     /// For each key, in order: its part. Empty if the command is not divided.
     private(set) var partOfKey: [UInt16] = []
     /// The keys' positions among the arguments, part after part, and where each part's end.
-    private var indices: [Int] = []
-    private var ends: [Int] = []
+    private var indices = UniqueArray<Int>()
+    private var ends = UniqueArray<Int>()
     /// By core: its part plus one, or 0. All 0 between two commands.
-    private var partOfCore: [UInt16] = []
+    private var partOfCore = UniqueArray<UInt16>()
 
     init() {}
 
+    /// False if each part gets the whole command.
+    var isDivided: Bool { !partOfKey.isEmpty }
+
+    /// Where the keys of a part of a divided command are listed, for `keyIndex(at:)`.
+    @inline(__always)
+    func places(of part: Int) -> Range<Int> { (part == 0 ? 0 : ends[part - 1])..<ends[part] }
+
+    /// A key's position among the arguments.
+    @inline(__always)
+    func keyIndex(at place: Int) -> Int { indices[place] }
+
+    @inline(__always)
+    func firstKeyIndex(of part: Int) -> Int { indices[places(of: part).lowerBound] }
+
     /// The positions of a part's keys among the arguments; nil for the whole shard.
-    func keyIndices(of part: Int) -> ArraySlice<Int>? {
-        partOfKey.isEmpty ? nil : indices[(part == 0 ? 0 : ends[part - 1])..<ends[part]]
-    }
+    func keyIndices(of part: Int) -> [Int]? { isDivided ? places(of: part).map { indices[$0] } : nil }
+
+    func part(of core: CoreID) -> Int? { cores.indices.first { cores[$0] == core } }
 
     /// The command is for all of every shard.
     mutating func assignShards(coreCount: Int) {
@@ -37,21 +52,14 @@ struct KeySplit {
 
     /// The command has these keys.
     /// - Parameter owner: the core of the key at a position among the arguments.
+    @inline(__always)
     mutating func assign(_ keys: KeyIndices, coreCount: Int, owner: (Int) -> Int) {
         let count = keys.count
         reset(keyCount: count)
-        if partOfCore.count < coreCount {
-            partOfCore = Array(repeating: 0, count: coreCount)
-            ends = Array(repeating: 0, count: coreCount)
+        while partOfCore.count < coreCount {
+            partOfCore.append(0)
+            ends.append(0)
         }
-        // Spans over local arrays: each is checked for uniqueness once, not at every store.
-        var (table, parts): ([UInt16], [UInt16]) = ([], [])
-        var (positions, limits): ([Int], [Int]) = ([], [])
-        exchange(&table, &parts, &positions, &limits)
-        var partOfCore = table.mutableSpan
-        var partOfKey = parts.mutableSpan
-        var indices = positions.mutableSpan
-        var ends = limits.mutableSpan
         for key in 0..<count {
             let core = owner(keys[key])
             if partOfCore[core] == 0 {
@@ -59,8 +67,9 @@ struct KeySplit {
                 cores.append(CoreID(core))
                 partOfCore[core] = UInt16(cores.count)
             }
-            partOfKey[key] = partOfCore[core] - 1
-            ends[Int(partOfKey[key])] += 1
+            let part = partOfCore[core] - 1
+            partOfKey[key] = part
+            ends[Int(part)] += 1
         }
         // From counts to starts, which become ends as the parts fill.
         var start = 0
@@ -75,16 +84,6 @@ struct KeySplit {
             indices[ends[part]] = keys[key]
             ends[part] += 1
         }
-        exchange(&table, &parts, &positions, &limits)
-    }
-
-    private mutating func exchange(
-        _ table: inout [UInt16], _ parts: inout [UInt16], _ positions: inout [Int], _ limits: inout [Int]
-    ) {
-        swap(&table, &partOfCore)
-        swap(&parts, &partOfKey)
-        swap(&positions, &indices)
-        swap(&limits, &ends)
     }
 
     private mutating func reset(keyCount: Int) {
@@ -92,8 +91,8 @@ struct KeySplit {
         guard partOfKey.count != keyCount else { return }
         partOfKey.removeAll(keepingCapacity: partOfKey.count <= Self.keysKept)
         partOfKey += repeatElement(0, count: keyCount)
-        indices.removeAll(keepingCapacity: indices.count <= Self.keysKept)
-        indices += repeatElement(0, count: keyCount)
+        if indices.count > Self.keysKept { indices = UniqueArray() }
+        while indices.count < keyCount { indices.append(0) }
     }
 
     /// Frees what a command with very many keys has taken.

@@ -118,12 +118,13 @@ struct Outbox: ~Copyable {
 
     /// Adds a request with some of its keys only.
     mutating func request(
-        _ call: borrowing Call, keyIndices: ArraySlice<Int>, step: Int, hash: KeyHash, of asker: Asker,
-        version: RESPVersion, from owner: CoreID
+        _ call: borrowing Call, part: Int, of split: borrowing KeySplit, step: Int, hash: KeyHash,
+        of asker: Asker, version: RESPVersion
     ) {
+        let owner = split.cores[part]
         openBatch(for: owner, timeOfHolders: call.timeOfHolders)
         open[owner.index].body.append(
-            call, keyIndices: keyIndices, step: step, hash: hash, from: asker, version: version)
+            call, part: part, of: split, step: step, hash: hash, from: asker, version: version)
     }
 
     /// Adds a request with another first argument.

@@ -27,9 +27,9 @@ struct OpenRun: ~Copyable {
     private var contents = Run.Contents()
     /// By part. Those beyond `cores` are empty.
     private var shares = UniqueArray<HopBatch.Body>()
-    private var cores: [CoreID] = []
+    private var cores = UniqueArray<CoreID>()
     /// By core: its part plus one, or 0.
-    private var partOfCore: [UInt16] = []
+    private var partOfCore = UniqueArray<UInt16>()
     /// The keys of the commands that are not stored first.
     private var laterKeys = KeyFilter()
     private var (byteCount, memberStart) = (0, 0)
@@ -73,11 +73,11 @@ struct OpenRun: ~Copyable {
         let isStoredFirst = call.command == .mset && !call.flags.contains(.replays)
         let step = Int(profile.keys.step)
         for share in split.cores.indices {
-            guard let indices = split.keyIndices(of: share), let index = indices.first else { continue }
             let part = part(of: split.cores[share])
+            let key = keys[Int(UInt32(split.firstKeyIndex(of: share) - 1) / UInt32(step))]
             let isFirst = share == 0 && sender.form != .repeatedRead
             shares[part].append(
-                call, keyIndices: indices, step: step, hash: KeyHash(rawValue: keys[(index - 1) / step].hash),
+                call, part: share, of: split, step: step, hash: KeyHash(rawValue: key.hash),
                 from: .share(sender.client, slowCycles: 0, command: number, isFirst: isFirst),
                 version: sender.version)
             endShare(
@@ -104,8 +104,10 @@ struct OpenRun: ~Copyable {
         contents.isReplayed = commands.requests[0].flags.contains(.replays)
         commands.charge(last: count, to: account)
         swap(&shares[part], &commands)
-        contents.shareCounts += repeatElement(0, count: count)
-        contents.partOfShare += repeatElement(0, count: count)
+        for _ in 0..<count {
+            contents.shareCounts.append(0)
+            contents.partOfShare.append(0)
+        }
         contents.kind = .mixed
     }
 
@@ -128,8 +130,8 @@ struct OpenRun: ~Copyable {
         swap(&run.contents, &contents)
         var parts: [Part] = []
         parts.reserveCapacity(cores.count)
-        for (part, core) in cores.enumerated() {
-            let batch = outbox.emptyBatch()
+        for part in cores.indices {
+            let (core, batch) = (cores[part], outbox.emptyBatch())
             swap(&batch.body, &shares[part])
             parts.append(Part(core: core, keyIndices: nil, commands: batch))
             partOfCore[core.index] = 0
@@ -150,6 +152,7 @@ struct OpenRun: ~Copyable {
         }
     }
 
+    @inline(__always)
     private mutating func part(of core: CoreID) -> Int {
         while partOfCore.count <= core.index { partOfCore.append(0) }
         if partOfCore[core.index] == 0 {

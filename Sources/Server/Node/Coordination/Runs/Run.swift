@@ -1,3 +1,4 @@
+import BasicContainers
 import Commands
 import Hooks
 import Keyspace
@@ -41,11 +42,11 @@ final class Run {
 
     /// What the origin needs to put the replies together.
     struct Contents: ~Copyable {
-        var members: [Member] = []
+        var members = UniqueArray<Member>()
         /// By command; 0 if one core runs it whole. A divided one may have only one share, if it has joined for its order.
-        var shareCounts: [UInt16] = []
+        var shareCounts = UniqueArray<UInt16>()
         /// By share.
-        var partOfShare: [UInt16] = []
+        var partOfShare = UniqueArray<UInt16>()
         /// For each key of each divided MGET, its share within the command.
         var shareOfKey: [UInt16] = []
         /// The divided commands, as they came.
