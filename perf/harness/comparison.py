@@ -1,6 +1,6 @@
 """Two results of one machine, set against each other: did it get worse?
 
-CPU time is compared as a ratio to the floor or, where the floor is not measured, to redis-server, within each repetition:
+CPU time, and the rate under a latency bound, are compared as a ratio to the floor or, where the floor is not measured, to redis-server, within each repetition:
 what the machine did to both cancels. Counts (system calls, bytes) are compared as they are. A verdict is given only where the
 interval of the ratio allows one:
 
@@ -17,7 +17,7 @@ from .results import Result
 
 # What CPU time is set against, in this order of liking.
 REFERENCES = ("floor", "redis", "memcached", "valkey")
-RELATIVE = ("cpuMicrosPerOperation",)
+RELATIVE = ("cpuMicrosPerOperation", "microsPerOperationUnderBound")
 # Fewer repetitions than this on either side allow no verdict on what scatters. What kinds of scenario count does not.
 REPETITIONS_MIN = 3
 COUNTED_KINDS = ("count", "memory")
@@ -62,7 +62,7 @@ def compare(before: Result, after: Result, server: str = "coronet") -> list:
 
 
 def _line(before, after, scenario, cell, metric, budget, server):
-    reference = _reference(before, after, scenario, cell, server) if metric in RELATIVE else ""
+    reference = _reference(before, after, scenario, cell, server, metric) if metric in RELATIVE else ""
     old, new = (_series(result, scenario, cell, metric, server, reference) for result in (before, after))
     if not old or not new or not stats.median(old):
         return None
@@ -72,11 +72,11 @@ def _line(before, after, scenario, cell, metric, budget, server):
                 verdict(low, high, budget) if enough else "too few repetitions")
 
 
-def _reference(before, after, scenario, cell, server):
+def _reference(before, after, scenario, cell, server, metric):
     for name in REFERENCES:
         # Another version of a server is another yardstick.
         is_same = len({result.programs.get(name, {}).get("version") for result in (before, after)}) == 1
-        if name != server and is_same and all(result.values(scenario, cell, name, "cpuMicrosPerOperation") for result in (before, after)):
+        if name != server and is_same and all(result.values(scenario, cell, name, metric) for result in (before, after)):
             return name
     return ""
 

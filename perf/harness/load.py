@@ -23,6 +23,8 @@ SPARE_SECONDS = 60
 KEYS_POPULATED = 1_000_000
 # A key is this and a number of so many digits.
 KEY_PREFIX, KEY_DIGITS = b"key:", 12
+# Of one search, and its exit code.
+TRIALS_MAX, NO_RATE_FOUND = 60, 2
 PERCENTILES = {"P50": "p50", "P90": "p90", "P99": "p99", "P999": "p99.9", "Max": "max"}
 
 
@@ -32,7 +34,7 @@ class LoadFailed(RuntimeError):
 
 def _has_pauses(line: list) -> bool:
     """An open loop that sleeps until the next request is due."""
-    return "--rate" in line and "--spin" not in line
+    return ("--rate" in line or "--p99-under" in line) and "--spin" not in line
 
 
 def _run_first():
@@ -43,16 +45,18 @@ def _run_first():
 
 @dataclass
 class Generator:
-    """The load generator's program and the cores it may use."""
+    """The load generator's program and the cores it may use. `flags` are for TLS and the login."""
 
     binary: str
     cpus: tuple
+    flags: tuple[str, ...] = ()
 
     def arguments(self, server, load: Load, amount: list, rate: float = 0) -> list:
         line = [self.binary, "bench", "--host", server.address[0], "--port", str(server.port), "--protocol", server.protocol,
                 "--cpus", ",".join(str(cpu) for cpu in self.cpus[:load.connections]), "--connections", str(load.connections),
                 "--pipeline", str(load.pipeline), *amount, "--warmup", "0", "--keys", str(load.keys),
                 "--key-prefix", KEY_PREFIX.decode(), "--key-size", str(len(KEY_PREFIX) + KEY_DIGITS), "--distribution", load.distribution, "--value-size", load.value_size, "--quiet"]
+        line += self.flags
         line += [word for each in load.command.split(";") for word in ("--command", each.strip())] if load.command else ["--mix", load.mix]
         if load.mget_keys:
             line += ["--mget-keys", str(load.mget_keys)]
@@ -73,6 +77,16 @@ class Generator:
         else:
             amount = ["--duration", f"{seconds:g}"]
         return self._run(server, self.arguments(server, load, amount, rate), seconds, load.connections * load.pipeline, load.misses)
+
+    def search(self, server, load: Load, seconds: float, bound_micros: float) -> dict:
+        """The report of `--p99-under`, with trials of so many seconds. That no rate keeps the bound is a result too."""
+        amount = ["--duration", f"{seconds:g}", "--p99-under", f"{bound_micros:g}us", "--json", "-"]
+        line = self.arguments(server, load, amount)
+        result = subprocess.run(line, stdin=subprocess.DEVNULL, capture_output=True, text=True,
+                                timeout=TRIALS_MAX * (seconds + 5) + SPARE_SECONDS, preexec_fn=_run_first if _has_pauses(line) else None)
+        if result.returncode not in (0, NO_RATE_FOUND):
+            raise LoadFailed(f"{' '.join(line)}: exit {result.returncode}, {result.stderr[-1000:]}\n{server.name}: {server.log_end(5)}")
+        return json.loads(result.stdout)
 
     def populate(self, server, load: Load):
         """Stores every key that the load may ask for, unless that was done; the floor stores nothing."""
@@ -110,7 +124,7 @@ class Generator:
 
     def _connecting(self, server, load: Load) -> float:
         """CPU seconds that it takes the server to accept and close as many connections: no part of an operation."""
-        if load.connections < CONNECTIONS_FREE:
+        if load.connections < CONNECTIONS_FREE and "--tls" not in self.flags:
             return 0
         before = server.cpu_seconds()
         self._run(server, self.arguments(server, load, ["--requests", "1"]), 0)
@@ -139,6 +153,10 @@ class Generator:
         if server.host.is_remote:
             # A NIC's interrupts may be served on other CPUs, outside the server's threads.
             metrics["hostMicrosPerOperation"] = used.machine_busy_seconds / units * 1e6
+        if outside := report.get("outsidePauses"):
+            # Where nothing is left, the figures of all requests stand.
+            kept = outside["latencyMicros"] if outside["operations"] else report["latencyMicros"]
+            metrics |= {"outsideMicrosP50": kept["p50"], "outsideMicrosP99": kept["p99"], "leftOutShare": outside["leftOutShare"]}
         return metrics | {f"latencyMicros{name}": report["latencyMicros"][key] for name, key in PERCENTILES.items() if "latencyMicros" in report}
 
     def calls(self, server, load: Load, seconds: float) -> tuple:

@@ -21,6 +21,7 @@ COLUMNS = {
     "latency": [("offered/s", "operationsPerSecond", "count"), ("p50 µs", "latencyMicrosP50", "short"),
                 ("p90 µs", "latencyMicrosP90", "short"), ("p99 µs", "latencyMicrosP99", "short"),
                 ("p99.9 µs", "latencyMicrosP999", "short"), ("max µs", "latencyMicrosMax", "short"),
+                ("p99 µs outside pauses", "outsideMicrosP99", "short"), ("left out", "leftOutShare", "percent"),
                 ("unsent", "unsentShare", "percent")],
     "memory": [("used B/key", "usedBytesPerKey", "short"), ("resident B/key", "residentBytesPerKey", "short"),
                ("stored/s", "storedPerSecond", "count")],
@@ -48,6 +49,8 @@ COLUMNS = {
 }
 COLUMNS["steady"] = COLUMNS["latency"] + [("CPU µs/op", "cpuMicrosPerOperation", "short"), ("evicted", "evictedKeys", "count"),
                                           ("misses", "missShare", "percent")]
+COLUMNS["loaded"] = [column for column in COLUMNS["latency"] if column[0] not in ("p90 µs", "p99.9 µs", "max µs")] + [
+    ("op/s under the bound", "underBoundPerSecond", "count"), ("the same outside pauses", "underBoundOutsidePerSecond", "count")]
 # Kind -> (heading, metric): what a cell with `against` is compared in.
 COMPARED = {"generator": [("CPU", "generatorMicrosPerOperation"), ("offered", "operationsPerSecond")], "steady": [("p99", "latencyMicrosP99")]}
 
@@ -104,7 +107,7 @@ def section(result: Result, name: str) -> str:
 
 def rows(result: Result, name: str) -> tuple:
     """(headings, rows) of a scenario."""
-    return _cost_rows(result, name) if result.scenarios[name]["kind"] == "cost" else _rows_by_server(result, name)
+    return _cost_rows(result, name) if result.scenarios[name]["kind"] in ("cost", "production") else _rows_by_server(result, name)
 
 
 def notes(result: Result, name: str) -> list:

@@ -37,20 +37,27 @@ class Plan:
     replica: str = "node"
 
 
+def is_overloaded(metrics: Mapping[str, float]) -> bool:
+    """The queue grows for as long as the run lasts, so its percentiles only show that length."""
+    return metrics["unsentShare"] > 0 or metrics["latencyMicrosP50"] > 10_000
+
+
 @dataclass
 class Runs:
-    """One server's runs at one pipeline depth: the metrics of each, and its list of (percent, microseconds)."""
+    """The metrics of one server's runs at one pipeline depth."""
 
     metrics: list[rig.Metrics] = field(default_factory=list)
-    percentiles: list[list[tuple[float, float]]] = field(default_factory=list)
 
     def median(self, metric: str) -> float:
         return median(each[metric] for each in self.metrics)
 
     @property
     def is_overloaded(self) -> bool:
-        """Its queue grows for as long as a run lasts, so its percentiles only show that length."""
-        return self.median("unsentShare") > 0 or self.median("latencyMicrosP50") > 10_000
+        return 2 * sum(map(is_overloaded, self.metrics)) > len(self.metrics)
+
+    @property
+    def has_probe(self) -> bool:
+        return all("leftOutShare" in each for each in self.metrics)
 
 
 @dataclass
@@ -127,19 +134,18 @@ def measure(servers: Mapping[str, Contender], pipeline: int, plan: Plan) -> Row:
     peers = [name for name in servers if name not in ("coronet", "floor")]
     for repetition in range(plan.repeats):
         for name in [*(("coronet", "floor") if repetition % 2 else ("floor", "coronet")), *peers]:
-            metrics, report = plan.generator.measure(servers[name], load, plan.seconds, row.rate)
+            metrics, _ = plan.generator.measure(servers[name], load, plan.seconds, row.rate)
             row.runs[name].metrics.append(metrics)
-            row.runs[name].percentiles.append([(percent, micros) for percent, micros in report["percentiles"]])
-            _settle(servers[name])
+            settle(servers[name])
     for name in ["coronet", *peers] * min(3, plan.repeats) * bool(peers):
         metrics, _ = plan.generator.measure(servers[name], load, plan.seconds / 2)
         row.cpu_micros.setdefault(name, []).append(metrics["cpuMicrosPerOperation"])
-        _settle(servers[name])
+        settle(servers[name])
     _count_turns(node, load, row, plan)
     return row
 
 
-def _settle(server: Contender) -> None:
+def settle(server: Contender) -> None:
     """What a run has left for the disk and the replica must not fall into the next server's."""
     if server.name != "floor":
         with server.connect(timeout=60) as connection:
@@ -203,5 +209,5 @@ def during(event: str, node: Contender, pipeline: int, rate: int, plan: Plan) ->
         with beside(happen) as seconds:
             metrics, _ = plan.generator.measure(node, replace(LOAD, pipeline=pipeline), 2 * plan.seconds, rate)
         runs.metrics.append(metrics | {"eventSeconds": seconds.result()})
-        _settle(node)
+        settle(node)
     return runs

@@ -1,4 +1,4 @@
-"""The tables and the chart that `perf/latency` writes."""
+"""The tables that `perf/latency` writes."""
 
 from collections.abc import Mapping, Sequence
 
@@ -8,8 +8,8 @@ from .marks import with_part
 from .servers import ROOT
 from .tail import Plan, Row, Runs
 
-CHART = "perf/charts/percentiles.svg"
 P50, P99, P999, MAX = "latencyMicrosP50", "latencyMicrosP99", "latencyMicrosP999", "latencyMicrosMax"
+OUTSIDE_P99 = "outsideMicrosP99"
 
 
 def _micros(runs: Runs, metric: str) -> str:
@@ -20,28 +20,37 @@ def _method(plan: Plan) -> str:
     return f"Measured by `perf/latency` on {rig.CPUS} CPUs ({machine.cpu_model()}): medians of {plan.repeats} runs of {plan.seconds:g} s."
 
 
-def headline(rows: Sequence[Row], titles: Mapping[str, str], plan: Plan) -> str:
+def _outside(runs: Runs) -> list[str]:
+    """The p99 outside the host's pauses, and the share of the requests that it leaves out."""
+    if runs.is_overloaded or not runs.has_probe:
+        return ["-", "-"]
+    return [_micros(runs, OUTSIDE_P99), f"{100 * runs.median('leftOutShare'):.0f} %"]
+
+
+def latencies(rows: Sequence[Row], titles: Mapping[str, str]) -> str:
     """`titles`: what readers call each server."""
     cells = [
-        [f"{name} at {row.rate:,} requests/s, pipeline of {row.pipeline}", *(_micros(row.runs[server], metric) for server in titles)]
-        for row in rows for name, metric in (("Median", P50), ("p99", P99))
+        [title, f"{row.pipeline}", f"{row.rate:,}", _micros(row.runs[name], P50), _micros(row.runs[name], P99), *_outside(row.runs[name])]
+        for row in rows for name, title in titles.items()
     ]
-    return f"{table.markdown(['Latency, µs', *titles.values()], cells)}\n\n![Latency by percentile]({CHART})\n\n{_method(plan)}"
+    text = table.markdown(["Latency, µs", "Pipeline", "Operations/s", "Median", "p99", "p99 outside pauses", "Left out"], cells)
+    has_probe = all(runs.has_probe for row in rows for runs in row.runs.values())
+    return text if has_probe else f"{text}\n\nPauses of the host are not told apart, because the probe needs real-time priority."
 
 
 def ratios(rows: Sequence[Row], events: Mapping[str, Runs], plan: Plan) -> str:
-    head = ["Pipeline", "Operations/s", "Median / floor's", "p99 / floor's", "CPU at full load / best peer's", "Turns under 250 µs of CPU"]
+    head = ["Pipeline", "p99 outside pauses / floor's", "CPU at full load / best peer's", "Turns under 250 µs of CPU"]
     cells = [
-        [f"{row.pipeline}", f"{row.rate:,}", f"{row.ratio(P50):.2f}", f"{row.ratio(P99):.2f}",
+        [f"{row.pipeline}", f"{row.ratio(OUTSIDE_P99):.2f}" if row.runs["floor"].has_probe else "-",
          f"{row.cpu_ratio:.2f}" if row.cpu_ratio else "-", f"{100 * row.short_turns:.2f} %"]
         for row in rows
     ]
     parts = [table.markdown(head, cells)]
     if events:
         title = f"Latency in µs of {2 * plan.seconds:g} s at pipeline {rows[-1].pipeline}, with one"
-        head = [title, "Which took, s", "Median", "p99", "p99.9", "Max"]
+        head = [title, "Which took, s", "Median", "p99", "p99.9", "Max", "p99 outside pauses", "Left out"]
         cells = [
-            [event, f"{runs.median('eventSeconds'):.1f}", *(_micros(runs, metric) for metric in (P50, P99, P999, MAX))]
+            [event, f"{runs.median('eventSeconds'):.1f}", *(_micros(runs, metric) for metric in (P50, P99, P999, MAX)), *_outside(runs)]
             for event, runs in events.items()
         ]
         parts.append(table.markdown(head, cells))
@@ -51,26 +60,6 @@ def ratios(rows: Sequence[Row], events: Mapping[str, Runs], plan: Plan) -> str:
     return "\n\n".join(parts)
 
 
-def chart(rows: Sequence[Row], titles: Mapping[str, str]) -> str:
-    from . import charts, style
-
-    figure, panels = style.figure(columns=len(rows), height=4.2, share_y=True)
-    ends = [
-        charts.draw_percentiles(panel, {name: row.runs[name].percentiles for name in titles}, titles, last=99.9, room=1.2)
-        for panel, row in zip(panels, rows, strict=True)
-    ]
-    for panel, row in zip(panels, rows, strict=True):
-        panel.set_title(f"{row.rate:,} requests/s, pipeline of {row.pipeline}", loc="left", fontsize=11)
-    subtitle = "One core with eviction, an AOF, a replica and the cluster bus; 95 % GET of 1 KiB. Lower is better."
-    style.finish(figure, "Latency by percentile", subtitle)
-    for panel, each in zip(panels, ends, strict=True):
-        style.label_ends(panel, each)
-    return str(style.svg(figure, "percentiles"))
-
-
-def publish(rows: Sequence[Row], events: Mapping[str, Runs], titles: Mapping[str, str], plan: Plan) -> None:
-    """If one part cannot be made, none is written."""
-    parts = {"README.md": headline(rows, titles, plan), "perf/measurements.md": ratios(rows, events, plan)}
-    texts = {page: with_part((ROOT / page).read_text(), "latency", part, script="latency") for page, part in parts.items()}
-    for page, text in (texts | {CHART: chart(rows, titles)}).items():
-        (ROOT / page).write_text(text)
+def publish(text: str) -> None:
+    page = ROOT / "perf/measurements.md"
+    page.write_text(with_part(page.read_text(), "latency", text, script="latency"))

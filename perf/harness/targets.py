@@ -5,7 +5,8 @@ from .results import Result
 
 CPU = "cpuMicrosPerOperation"
 # Kind -> the metric that a target limits, and its name. A cost's target is a ratio to the best peer, as is one with `of-best-peer`.
-LIMITED = {"cost": (CPU, "CPU"), "steady": ("latencyMicrosP99", "p99 µs"), "memory": ("usedBytesPerKey", "used B/key")}
+LIMITED = {"cost": (CPU, "CPU"), "production": (CPU, "CPU"),
+           "steady": ("latencyMicrosP99", "p99 µs"), "memory": ("usedBytesPerKey", "used B/key")}
 
 
 def best_peer(result: Result, scenario: str, cell: str, metric: str = CPU) -> str:
@@ -16,7 +17,8 @@ def best_peer(result: Result, scenario: str, cell: str, metric: str = CPU) -> st
 
 def _is_ratio(result: Result, scenario: str, cell: str) -> bool:
     described = result.scenarios[scenario]
-    return described["kind"] == "cost" or any(each["options"].get("of-best-peer") for each in described["cells"] if each["name"] == cell)
+    is_cost = described["kind"] in ("cost", "production")
+    return is_cost or any(each["options"].get("of-best-peer") for each in described["cells"] if each["name"] == cell)
 
 
 def figure(result: Result, scenario: str, cell: str, server: str) -> float | None:

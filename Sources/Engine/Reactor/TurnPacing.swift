@@ -35,6 +35,8 @@ public struct TurnPacing: Sendable {
     public private(set) var chosen = Coalescing.none
     /// Whether the core works for much of its time, also if its turns wait for nobody.
     package private(set) var isBusy = false
+    /// Whether many clients have sent something in the last epoch.
+    package private(set) var isCrowded = false
 
     /// Nothing has been seen yet.
     public init() {}
@@ -76,6 +78,7 @@ public struct TurnPacing: Sendable {
         // Where nobody comes within that time, whoever is there would wait for nothing.
         let hasCompany = Double(arrivals) * Double(microsMax) * 1000 >= Double(elapsed)
         let count = clients.nonzeroBitCount
+        isCrowded = count >= Self.clientsMin && elapsed < 2 * Self.epochNanos
         // The counter starts again at CONFIG RESETSTAT.
         let executed = Double(commands >= self.commands ? commands - self.commands : commands)
         let perWait = executed * Double(microsMax) * 1000 / Double(elapsed)

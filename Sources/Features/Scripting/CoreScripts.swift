@@ -182,7 +182,7 @@ package struct CoreScripts {
     /// The interpreter for a script, without code that has been removed. No script may be under way.
     package mutating func idleInterpreter(for script: Script, limit: Int) -> Interpreter {
         let interpreter = script.isFunction ? functionInterpreter : scriptInterpreter
-        interpreter.limit = limit
+        interpreter.setLimit(limit)
         if script.isFunction {
             refreshFunctions()
             if removalsSeen != functions.removals { interpreter.keepOnly(functions) }

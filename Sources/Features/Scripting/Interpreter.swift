@@ -36,8 +36,11 @@ import Wire
     private var libraries: [UInt64: [[UInt8]: Int32]] = [:]
     /// Ahead of those two: by the address of the script, which the entry keeps alive.
     private var recent = [(script: Script, handle: Int32)?](repeating: nil, count: 32)
+    /// The entry of `recent` that was used last.
+    private var latest: ObjectIdentifier?
+    private var latestHandle: Int32 = 0
     /// Bytes that the state may take.
-    package var limit: Int
+    private var limit: Int
     /// Bytes of garbage that stay after a script, and of source text that is kept in compiled form. Beyond those all scripts are
     /// compiled anew as they are used.
     var keptBytesMax = Int.max
@@ -61,7 +64,12 @@ import Wire
         forgetRecent()
     }
 
-    private func forgetRecent() { for index in recent.indices { recent[index] = nil } }
+    private func forgetRecent() {
+        latest = nil
+        for index in recent.indices { recent[index] = nil }
+    }
+
+    func setLimit(_ bytes: Int) { limit = bytes }
 
     /// Gives back the memory that a large script has left. Its reply is gone afterwards.
     package func trim() { unsafe coronet_lua_trim(machine, min(4 << 20, keptBytesMax)) }
@@ -87,6 +95,14 @@ import Wire
     /// Compiles a script, or loads a function's library, unless that has been done.
     @discardableResult
     package func prepare(_ script: Script) throws(ScriptError) -> Int32 {
+        if latest != ObjectIdentifier(script) {
+            latestHandle = try recentHandle(of: script)
+            latest = ObjectIdentifier(script)
+        }
+        return latestHandle
+    }
+
+    private func recentHandle(of script: Script) throws(ScriptError) -> Int32 {
         let place = Int((UInt(bitPattern: ObjectIdentifier(script)) &* 0x9E37_79B9_7F4A_7C15) >> 59)
         if let entry = recent[place], entry.script === script { return entry.handle }
         let handle = try findHandle(of: script)

@@ -111,6 +111,7 @@ import Testing
         let writes = [
             "SET a n", "MSET a n b n", "UNLINK a b c", "RENAME a b", "LMOVE l m LEFT RIGHT", "PUBLISH news n",
             "MULTI; INCR a; SET b n; RPUSH l n; EXEC", "MULTI; MSET a n b n; DEL b c; EXEC",
+            "MULTI; SET a n; PUBLISH news n; EXEC",
         ]
         for (index, first) in writes.enumerated() {
             for second in TestTier.isLong ? writes[...] : writes[index...] {
@@ -119,6 +120,55 @@ import Testing
                 )
                 #expect(long < short + 2 * Self.allowance, "\(first) | \(second)")
             }
+        }
+        #expect(network.ask(0, "DEBUG", "DIGEST") == network.ask(1, "DEBUG", "DIGEST"))
+    }
+
+    /// A primary of one core sends such commands as they came, as Redis does.
+    @Test(arguments: ["yes", "no"], TestTier.seeds(3))
+    func aReplicaJoinsTransactionsThatSpanItsCores(hasConnectionPerCore: String, seed: UInt64) throws {
+        let network = SimulatedNetwork(seed: seed)
+        let common = ["repl-connection-per-core": hasConnectionPerCore, "enable-debug-command": "yes"]
+        try network.add(cores: 1, common)
+        try network.add(cores: 3, common.merging(["replicaof": "\(SimulatedNetwork.host(0)) 6379"]) { $1 })
+        let replica = try #require(network[1])
+        #expect(network.run(atMost: 20_000) { network.ask(0, "WAIT", "1", "10") == ":1\r\n" })
+        let (left, right) = (replica.tag(of: 1) + "l", replica.tag(of: 2) + "l")
+        let (reader, subscriber) = (try #require(network.client(of: 1)), try #require(network.client(of: 1)))
+        subscriber.send(["SUBSCRIBE", "news"])
+        network.ask(0, pipeline: [["RPUSH", left, "a", "b", "c"], ["WAIT", "1", "0"]])
+        var sent = 0
+        func cost(transactions: Int) -> UInt64 {
+            network.setFrozen(1, true)
+            for _ in 0..<transactions {
+                let (from, to) = sent % 2 == 0 ? (left, right) : (right, left)
+                let move = ["LMOVE", from, to, "LEFT", "RIGHT"]
+                network.ask(
+                    0,
+                    pipeline: [
+                        ["MULTI"], ["SET", left + "n", "\(sent)"], move, ["SET", right + "n", "\(sent)"],
+                        ["PUBLISH", "news", "\(sent)"], ["EXEC"], ["SELECT", "\(sent % 7 / 6)"],
+                        ["INCR", "n"],
+                        ["SELECT", "0"],
+                    ])
+                sent += 1
+            }
+            let before = turns(of: replica)
+            network.setFrozen(1, false)
+            reader.send(["MGET", left + "n", right + "n"])
+            #expect(network.ask(0, "WAIT", "1", "0") == ":1\r\n")
+            return turns(of: replica) - before
+        }
+        // Each transaction alone takes more than ten turns.
+        let (short, long) = (cost(transactions: 4), cost(transactions: 100))
+        #expect(long < short + 300)
+        #expect(network.run(atMost: 2000) { subscriber.replies.count > sent && reader.replies.count == 2 })
+        #expect(
+            subscriber.replies.dropFirst().map { $0.split(separator: "\r\n").last }
+                == (0..<sent).map { "\($0)" })
+        for reply in reader.replies {
+            let lines = reply.split(separator: "\r\n").dropFirst()
+            #expect(lines.prefix(lines.count / 2) == lines.suffix(lines.count / 2))
         }
         #expect(network.ask(0, "DEBUG", "DIGEST") == network.ask(1, "DEBUG", "DIGEST"))
     }

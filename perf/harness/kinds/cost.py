@@ -26,10 +26,10 @@ def measure(scenario, cells, servers, run):
         for cell in cells:
             present = [server for server in servers if lineup.role(server.name) in cell.options.get("servers", scenario.servers)]
             for group in [[server] for server in present] if cell.options.get("apart") else [present]:
-                yield from _measure_group(scenario, cell, group, run)
+                yield from measure_group(scenario, cell, group, run)
 
 
-def _measure_group(scenario, cell, servers, run):
+def measure_group(scenario, cell, servers, run):
     for server in servers:
         if "script" in cell.options:
             with server.connect() as connection:

@@ -53,8 +53,10 @@ public struct CommandProfile: BitwiseCopyable, Sendable {
 /// The argument indices of a call's keys.
 public struct KeyIndices: RandomAccessCollection, BitwiseCopyable, Sendable {
     @usableFromInline let first: Int
-    @usableFromInline let end: Int
+    let end: Int
     @usableFromInline let step: Int
+    /// How many lie from `first` to `end`.
+    @usableFromInline let runCount: Int
     /// A key in front of the others, or 0.
     @usableFromInline var leading = 0
 
@@ -65,20 +67,18 @@ public struct KeyIndices: RandomAccessCollection, BitwiseCopyable, Sendable {
         self.first = first
         self.end = end
         self.step = step
+        // A division is slow.
+        let span = Swift.max(0, end - first)
+        runCount = step == 1 ? span : step == 2 ? (span + 1) >> 1 : (span + step - 1) / step
     }
 
     /// Position of the first key among the keys.
     @inlinable public var startIndex: Int { 0 }
     /// Number of keys.
-    @inlinable public var endIndex: Int {
-        // Loops ask at every step, and a division is slow.
-        let span = Swift.max(0, end - first)
-        let count = step == 1 ? span : step == 2 ? (span + 1) >> 1 : (span + step - 1) / step
-        return count + (leading > 0 ? 1 : 0)
-    }
+    @inlinable public var endIndex: Int { runCount &+ (leading > 0 ? 1 : 0) }
     /// The argument index of the key at this position among the keys.
     @inlinable public subscript(position: Int) -> Int {
-        leading == 0 ? first + position * step : position == 0 ? leading : first + (position - 1) * step
+        leading == 0 ? first &+ position &* step : position == 0 ? leading : first &+ (position &- 1) &* step
     }
 }
 

@@ -13,6 +13,8 @@ import Memory
 public struct Replaced: Sendable {
     /// The entry that lies aside; none where the key was not there.
     fileprivate let entry: Handle
+    /// The size of its block.
+    fileprivate let byteCount: Int
 }
 
 extension Shard {
@@ -27,12 +29,13 @@ extension Shard {
         if isOversized(offset + value.byteCount, key: key) { return nil }
         let database = index.number
         let found = locateToReplace(key, hash, in: index, at: now)
+        let oldBytes = found.map { entry($0).byteCount } ?? 0
         arena.exceedsLimit =
-            isReplaying || hasRoomForNow(key.byteCount + value.byteCount, insteadOf: found)
+            isReplaying || hasRoomForNow(key.byteCount + value.byteCount, insteadOf: oldBytes)
         defer { arena.exceedsLimit = isReplaying }
         guard let old = found else {
             let new = insert(key, hash, database, value, encoding, nil, at: now)
-            return new.map { _ in Replaced(entry: .none) }
+            return new.map { _ in Replaced(entry: .none, byteCount: 0) }
         }
         preserve(old, in: database)
         let header = entry(old).header
@@ -52,29 +55,30 @@ extension Shard {
             observation.formerKinds = [:]
             record(header.kind == .string ? .overwritten : .replacements, key, database)
         }
-        putAside(old.handle, +1)
+        let replaced = Replaced(entry: old.handle, byteCount: arena.blockBytes(for: oldBytes))
+        putAside(replaced, +1)
         changes &+= 1
-        return Replaced(entry: old.handle)
+        return replaced
     }
 
     /// Whether an entry of about so many bytes is within the limit once all that lies aside has gone, and what it replaces: a full
     /// shard takes a new value in place of an old one.
-    private func hasRoomForNow(_ byteCount: Int, insteadOf old: EntryID?) -> Bool {
-        let bytesToGo = entryBytesAside + (old.map { entry($0).byteCount } ?? 0)
+    private func hasRoomForNow(_ byteCount: Int, insteadOf oldBytes: Int) -> Bool {
+        let bytesToGo = entryBytesAside + oldBytes
         return bytesToGo > 0 && byteCount <= arena.roomBytes + bytesToGo
     }
 
     /// The store stays.
     public mutating func settle(_ replaced: Replaced) {
         guard replaced.entry != .none else { return }
-        putAside(replaced.entry, -1)
+        putAside(replaced, -1)
         freeEntry(replaced.entry)
     }
 
     /// One more entry lies aside, or one less.
-    private mutating func putAside(_ handle: Handle, _ count: Int) {
+    private mutating func putAside(_ replaced: Replaced, _ count: Int) {
         entriesAside += count
-        entryBytesAside += count * arena.blockBytes(for: Entry(handle, arena.addresses).byteCount)
+        entryBytesAside += count * replaced.byteCount
     }
 
     /// The key holds again what it did. Of several stores the last one is taken back first.
@@ -93,7 +97,7 @@ extension Shard {
         }
         let restored = Table.replace(id, with: replaced.entry, arena.addresses)
         freeEntry(id.handle)
-        putAside(replaced.entry, -1)
+        putAside(replaced, -1)
         let old = Entry(replaced.entry, arena.addresses)
         if old.header.isExpiring { schedule(restored, old.expiry, database) }
         if old.header.hasTrees { rescheduleFields(of: old, database) }

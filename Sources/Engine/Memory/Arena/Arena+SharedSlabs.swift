@@ -24,7 +24,7 @@ extension Arena {
             return nil
         }
         let next = unsafe lists[layout.firstShared(heap)]
-        unsafe link(of: block).pointee = Link(
+        unsafe link(of: block, size: coarse).pointee = Link(
             heap: UInt16(heap), sizeClass: UInt16(sizeClass), previous: 0, next: next)
         if next != 0 { unsafe link(of: Handle(rawValue: next)).pointee.previous = block.rawValue }
         unsafe lists[layout.firstShared(heap)] = block.rawValue
@@ -36,7 +36,8 @@ extension Arena {
 
     /// Takes a shared block that is being freed out of its heap's chain.
     @inline(never) mutating func unlinkShared(_ block: Handle, _ coarseClass: Int) {
-        let own = unsafe link(of: block).pointee
+        let coarse = BlockSize.size(ofClass: coarseClass)
+        let own = unsafe link(of: block, size: coarse).pointee
         if own.next != 0 { unsafe link(of: Handle(rawValue: own.next)).pointee.previous = own.previous }
         if own.previous != 0 {
             unsafe link(of: Handle(rawValue: own.previous)).pointee.next = own.next
@@ -45,7 +46,7 @@ extension Arena {
         }
         let (word, shift) = layout.sharedCount(Int(own.heap), Int(own.sizeClass))
         unsafe lists[word] -= 1 << shift
-        countSlack(BlockSize.size(ofClass: Int(own.sizeClass)) - BlockSize.size(ofClass: coarseClass))
+        countSlack(BlockSize.size(ofClass: Int(own.sizeClass)) - coarse)
     }
 
     private mutating func countSlack(_ bytes: Int) {
@@ -100,7 +101,12 @@ extension Arena {
 
     private func link(of block: Handle) -> UnsafeMutablePointer<Link> {
         let sizeClass = unsafe spans[Int(pageMap[Int(block.rawValue >> pageGranuleShift)])].sizeClass
-        let offset = BlockSize.size(ofClass: sizeClass) - MemoryLayout<Link>.size
+        return unsafe link(of: block, size: BlockSize.size(ofClass: sizeClass))
+    }
+
+    @inline(__always)
+    private func link(of block: Handle, size: Int) -> UnsafeMutablePointer<Link> {
+        let offset = size - MemoryLayout<Link>.size
         // Unsafe: `allocateShared` leaves room for the link at the end of each block.
         return unsafe (addresses.address(of: block) + offset).assumingMemoryBound(to: Link.self)
     }

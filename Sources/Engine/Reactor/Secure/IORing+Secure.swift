@@ -18,12 +18,12 @@ extension IORing {
         until deadline: Instant?, into events: inout EventBatch, _ secure: SecureSockets
     ) {
         if !secure.ready.isEmpty { reportReady(&events, secure) }
-        var deadline = deadline
+        var (deadline, hasSteps) = (deadline, !secure.finishedSteps.isEmpty)
         if !secure.handshaking.isEmpty { deadline = min(deadline ?? secure.nextSweep, secure.nextSweep) }
-        if !events.isEmpty || !secure.ready.isEmpty || !secure.finishedSteps.isEmpty { deadline = .past }
+        if !events.isEmpty || hasSteps || !secure.ready.isEmpty { deadline = .past }
         let first = events.count
         turnRaw(until: deadline, into: &events)
-        var (kept, hasSteps) = (first, !secure.finishedSteps.isEmpty)
+        var kept = first
         for index in first..<events.count {
             let event = events[index]
             if event.socket == secure.inboxSocket, event.kind == .received {

@@ -209,7 +209,7 @@ extension ReplicationState {
 
     /// At the end of a turn, when its writes are in the journal. Nil if nothing is to be sent yet. If the stream is new,
     /// Node wakes the `feedCores`.
-    /// - Parameter isBatching: the core is busy. A send to a replica costs it as much as one to a client, so it lets writes collect.
+    /// - Parameter isBatching: the core is busy, or has many clients. A send to a replica costs it as much as one to a client, so it lets writes collect.
     package mutating func beginFlush(isBatching: Bool) -> StreamEnd? {
         if delaysStream { return nil }
         requestAcksIfWanted()

@@ -34,17 +34,22 @@ extension ReplicationState {
             || inputs.pause == .none && !inputs.awaitsRoom && !inputs.conditions.contains(.cannotLog)
     }
 
+    /// Whether the primary's transactions pass a `BlockJoiner`. Under strict order, the events of two must not mix.
+    package var joinsBlocks: Bool { coreCount > 1 && !tuning.hasStrictOrder }
+
     private mutating func beginBatch(
         _ session: PrimarySession, _ input: borrowing ByteBuffer, on applier: ClientID
     )
         throws(ReplicationError)
     {
-        let databases = tuning.databases
-        guard
-            let batch = try session.scanner.next(input.bytes, judge: { Self.judge($0, databases: databases) })
-        else { return }
+        let (databases, joins) = (tuning.databases, joinsBlocks)
+        var joiner = BlockJoiner()
+        let found = try session.scanner.next(input.bytes, judge: { Self.judge($0, databases: databases) }) {
+            if joins { joiner.note($1, at: $0) }
+        }
+        guard let batch = found else { return }
         session.batch = batch
-        request(.applyCommands(batch.commands, of: session.link, on: applier))
+        request(.applyCommands(joiner.remaining(of: batch.commands), of: session.link, on: applier))
     }
 
     /// Only writes and messages are taken from a primary. Skipping one that is not known would lose data silently.

@@ -128,9 +128,17 @@ extension CoreState {
     ) -> Int {
         let array = part.frame.bytes
         let bytes = array.span.raw
-        var selected = first
-        for number in records {
-            let record = part.frame.records[number]
+        var (selected, joiner) = (first, BlockJoiner())
+        let ranges = part.frame.arguments
+        for place in records.indices where replication.joinsBlocks {
+            let record = part.frame.records[records[place]]
+            joiner.note(
+                Arguments(
+                    bytes: bytes.extracting(record.bytes), ranges: ranges.span.extracting(record.arguments)),
+                at: place..<place + 1)
+        }
+        for place in joiner.remaining(of: [records.indices]).joined() {
+            let record = part.frame.records[records[place]]
             let database = record.database ?? part.database
             if database != selected { carrySelect(database, index) }
             selected = database

@@ -85,12 +85,12 @@ extension CoreState {
         return .goOn
     }
 
-    /// An admitted EXEC with scripts: runs its commands where they are queued. Nil if it has to wait for locks of its own.
+    /// An admitted EXEC with scripts, or a primary's long one: runs its commands where they are queued. Nil if it has to wait for locks of its own.
     mutating func execInPlace(_ index: ConnectionIndex, _ transaction: Transaction) -> Progress? {
         guard mayRunInPlace, !transaction.wantsAllKeys, transaction.routing.check == nil else { return nil }
-        var (shards, watched) = (
-            chooseShards(of: transaction, for: transaction.commands.body), transaction.watched
-        )
+        var shards =
+            transaction.runsScripts ? chooseShards(of: transaction, for: transaction.commands.body) : .all
+        let watched = transaction.watched
         for watch in watched.watches { shards.insert(watch.core, coreCount: coreCount) }
         // A watch that has ended counts as changed, so the ordinary way then aborts.
         if shards.count(coreCount: coreCount) == 1, ordering.locks.isIdle {

@@ -8,7 +8,7 @@ extension Core where Ring: ~Copyable {
     /// After the turn's writes are in the journal: sends to this core's replicas, and wakes the cores that feed others.
     @inline(never)
     mutating func flushFeeds() {
-        let isBatching = state.pacing.isBusy
+        let isBatching = state.pacing.isBusy || state.pacing.isCrowded
         let end = state.withReplication { replication, _ in replication.beginFlush(isBatching: isBatching) }
         guard let end else { return }
         if end.isNew {

@@ -163,7 +163,7 @@ extension CoreState {
         } catch {
             scripting.reply.error(error.text)
         }
-        finish(run, arguments, replying: replying)
+        finish(&run, arguments, replying: replying)
         return true
     }
 
@@ -188,7 +188,7 @@ extension CoreState {
                 hasEnded = runSlice(of: &run, from: Cycles.now())
             }
         }
-        if hasEnded { finish(run, copy.arguments, replying: .later) } else { suspend(run) }
+        if hasEnded { finish(&run, copy.arguments, replying: .later) } else { suspend(run) }
         deliverToSelf()
     }
 
@@ -202,7 +202,7 @@ extension CoreState {
         while true {
             guard case .event(let event) = run.next else {
                 guard connections[scriptClient].order.isEmpty else { return false }
-                run.next = .event(passReply(to: run))
+                run.next = .event(passReply(to: run.interpreter))
                 continue
             }
             if case .finished = event { break }
@@ -226,7 +226,8 @@ extension CoreState {
 
     // MARK: The end
 
-    private mutating func finish(_ run: RunningScript, _ arguments: Arguments, replying: ScriptReplying) {
+    private mutating func finish(_ run: inout RunningScript, _ arguments: Arguments, replying: ScriptReplying)
+    {
         let (caller, ticket, origin) = (run.request.caller, run.request.ticket, run.request.origin)
         if run.isLong { forgetLongScript(run) }
         release(run)

@@ -32,13 +32,13 @@ extension CoreState {
     }
 
     /// Hands the script what the script client has received.
-    mutating func passReply(to run: RunningScript) -> Interpreter.Event {
+    mutating func passReply(to interpreter: Interpreter) -> Interpreter.Event {
         let client = scriptClient
-        if connections[client].reply.isOverLimit || connections[client].account?.exceededLimit != nil {
+        if connections[client].reply.isOverLimit || hasExceededAccount(client) {
             connections[client].reply.buffer.removeAll(keepingCapacity: false)
             connections[client].reply.error("ERR the reply is larger than lua-memory-limit" as StaticString)
         }
-        let event = run.interpreter.resume(connections[client].reply.buffer.bytes)
+        let event = interpreter.resume(connections[client].reply.buffer.bytes)
         clearScriptClient()
         return event
     }
@@ -49,7 +49,13 @@ extension CoreState {
         let isSmall = connections[client].reply.buffer.capacity <= 64 << 10
         connections[client].reply.buffer.removeAll(keepingCapacity: isSmall)
         connections[client].reply.limit = .max
-        if connections[client].account?.exceededLimit != nil { connections[client].account = nil }
+        if hasExceededAccount(client) { connections[client].account = nil }
+    }
+
+    /// Not by optional chaining, for which the compiler copies the whole connection to the heap.
+    private func hasExceededAccount(_ client: ConnectionIndex) -> Bool {
+        guard let account = connections[client].account else { return false }
+        return account.exceededLimit != nil
     }
 
     private mutating func checkPermission(for words: Arguments, of user: User?) {
@@ -115,16 +121,16 @@ extension CoreState {
         if !monitors.isEmpty { showMonitors(command, words, in: call.database, from: "lua") }
         if cluster.isOn { cluster.target = .ordinary }
         connections[client].reply.limit = tuning.scripts.memoryLimit
-        return dispatch(call, profile, of: run.request, isHere: isHere && !cluster.isOn)
+        attributeWrites(to: run.request.caller, on: run.request.origin)
+        defer { endAttribution() }
+        return dispatch(call, profile, isHere: isHere)
     }
 
     @inline(never)
-    private mutating func dispatch(
-        _ call: borrowing Call, _ profile: CommandProfile, of request: ScriptRequest, isHere: Bool
-    ) -> Progress {
-        attributeWrites(to: request.caller, on: request.origin)
-        defer { endAttribution() }
-        return isHere ? executeInTurn(scriptClient, call) : route(scriptClient, call, profile)
+    private mutating func dispatch(_ call: borrowing Call, _ profile: CommandProfile, isHere: Bool)
+        -> Progress
+    {
+        isHere && !cluster.isOn ? executeInTurn(scriptClient, call) : route(scriptClient, call, profile)
     }
 
     private mutating func admit(

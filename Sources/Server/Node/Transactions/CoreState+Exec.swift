@@ -31,6 +31,10 @@ extension CoreState {
         if transaction.runsScripts, !staysHere, !isPrimaryLink(index), !transaction.changesNode {
             return execInPlace(index, transaction)
         }
+        // A primary's long transaction would wait for a round trip at each command between two cores.
+        if !isDivided, isPrimaryLink(index), transaction.count >= max(16, coreCount) {
+            return execInPlace(index, transaction)
+        }
         guard isDivided else { return nil }
         execDivided(index, transaction, verdict)
         return .goOn
