@@ -52,6 +52,26 @@ import Wire
         }
     }
 
+    /// `grownKeyIndices` looks at one key spec only. `COMMAND GETKEYSANDFLAGS` goes through all of them.
+    @Test(arguments: [
+        ["2", "2", "2", "2", "2", "2"], ["k", "1", "1", "1", "m", "STOREDIST", "d"], ["k", "GET", "u8", "0"],
+    ])
+    func grownKeysAreThoseThatAreInsertedOrUpdated(words: [String]) {
+        for spec in CommandTable.specs where !spec.id.isContainer {
+            var (bytes, ranges) = ([UInt8](), [ArgumentRange]())
+            for word in [spec.name] + words {
+                ranges.append(ArgumentRange(offset: UInt32(bytes.count), length: UInt32(word.utf8.count)))
+                bytes += word.utf8
+            }
+            let arguments = Arguments(bytes: bytes.span.raw, ranges: ranges.span)
+            let grown = spec.keys(in: arguments).filter {
+                spec.flags.contains(.denyOOM) && !$0.flags.isDisjoint(with: [.insert, .update])
+            }
+            let found = Array(spec.id.grownKeyIndices(in: arguments))
+            #expect(found == grown.map(\.index), "\(spec.name)")
+        }
+    }
+
     @Test func keySpecsAgreeWithArityAndRoute() {
         // Shard channels and CLUSTERSCAN's cursor are routed like keys, but are none.
         for spec in CommandTable.specs + CommandTable.subcommandSpecs

@@ -15,6 +15,9 @@ package struct ScriptFlags: OptionSet, Sendable {
     /// The script has no shebang line: whether it may write is decided when it tries.
     package static var undeclared: Self { Self(rawValue: 1 << 5) }
 
+    /// In another module, the generic one would run unspecialised.
+    package func contains(_ flag: Self) -> Bool { rawValue & flag.rawValue == flag.rawValue }
+
     /// It is refused before it starts if the node takes no writes.
     package var declaresWrites: Bool { !contains(.undeclared) && !contains(.noWrites) }
     var mayCrossSlots: Bool { contains(.undeclared) || contains(.allowCrossSlotKeys) }

@@ -20,12 +20,12 @@ final class SimulatedRun {
     var isStalled = false
 
     init(
-        _ options: BenchOptions, seed: UInt64 = 1, table: SlotTable? = nil,
+        _ options: BenchOptions, seed: UInt64 = 1, table: SlotTable? = nil, pauses: PauseLog? = nil,
         answer: @escaping ([String]) -> String?
     ) throws {
         world = SimulatedWorld(seed: seed)
         let only = SlotTable(only: .init(host: options.host, port: options.port))
-        board = RunBoard(try MapSource.map(table ?? only), cores: 1)
+        board = RunBoard(try MapSource.map(table ?? only), cores: 1, pauses: pauses)
         core = GeneratorCore(
             ring: SimulatedRing(world, core: 0),
             state: GeneratorState(try Plan(options, core: 0, of: 1), board: board, run: 42))

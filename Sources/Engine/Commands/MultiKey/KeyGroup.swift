@@ -22,17 +22,14 @@ struct KeyGroup {
     init(of call: borrowing Call, from first: Int, step: Int, on shard: borrowing Shard) {
         let count = min(Self.countMax, max(0, (call.arguments.count - first + step - 1) / step))
         var hashes = [16 of KeyHash](repeating: call.hash)
-        ahead = shard.lookahead
-        // The only key of a call is needed at once, and whoever has hashed it has fetched its bucket.
-        if first > 1 || count > 1 {
-            for place in 0..<count {
-                let index = first + place * step
-                if index > 1 { hashes[place] = shard.hash(call.arguments[index]) }
-                shard.prefetchBucket(hashes[place], in: call.database)
-            }
-            for place in 0..<min(ahead.entry, count) { shard.prefetchEntry(hashes[place], in: call.database) }
-            for place in 0..<min(ahead.value, count) { shard.prefetchValue(hashes[place], in: call.database) }
+        for place in 0..<count {
+            let index = first + place * step
+            if index > 1 { hashes[place] = shard.hash(call.arguments[index]) }
+            shard.prefetchBucket(hashes[place], in: call.database)
         }
+        ahead = shard.lookahead
+        for place in 0..<min(ahead.entry, count) { shard.prefetchEntry(hashes[place], in: call.database) }
+        for place in 0..<min(ahead.value, count) { shard.prefetchValue(hashes[place], in: call.database) }
         (self.first, self.step, self.count, self.hashes) = (first, step, count, hashes)
     }
 
@@ -60,6 +57,11 @@ extension Call {
     borrowing func forEachKey(
         in shard: inout Shard, _ mode: LookupMode, _ body: (inout Shard, EntryID?) -> Void
     ) {
+        // On many cores, most shares of a command have one key.
+        guard arguments.count != 2 else {
+            let found = shard.find(arguments[1], hash, in: database, at: now, mode)
+            return body(&shard, found)
+        }
         var first = 1
         while first < arguments.count {
             let group = KeyGroup(of: self, from: first, step: 1, on: shard)

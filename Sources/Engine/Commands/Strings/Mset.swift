@@ -86,6 +86,7 @@ extension Call {
     fileprivate borrowing func forEachPair(
         in shard: inout Shard, _ take: (inout Shard, RawSpan, KeyHash, RawSpan) -> Bool
     ) -> Bool {
+        guard arguments.count != 3 else { return take(&shard, arguments[1], hash, arguments[2]) }
         var first = 1
         while first < arguments.count {
             let group = KeyGroup(of: self, from: first, step: 2, on: shard)

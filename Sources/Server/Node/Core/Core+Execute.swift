@@ -85,6 +85,7 @@ extension Core where Ring: ~Copyable {
                 progress = done
             } else {
                 progress = state.execute(request, arguments)
+                if progress != .stopBefore { state.endAsking(after: request) }
                 isPlain = state.isPlain
             }
             switch progress {

@@ -1,3 +1,4 @@
+import Buffers
 import Caching
 import Cluster
 import ClusterProtocol
@@ -162,8 +163,17 @@ extension CoreState {
     private mutating func redirect(_ connection: ConnectionIndex, _ command: CommandID, _ error: String)
         -> Progress
     {
-        connections[connection].flags.remove(.asking)
-        return reject(connection, StatIndex(command)) { $0.error(error) }
+        reject(connection, StatIndex(command)) { $0.error(error) }
+    }
+
+    /// ASKING holds for one request, whatever becomes of it.
+    @inline(__always)
+    mutating func endAsking(after request: PendingRequest) {
+        let index = request.connection
+        guard connections[index].flags.contains(.asking) else { return }
+        // A renamed command is known only once it has run.
+        let command = request.command.map { StatIndex($0) } ?? connections[index].lastCommand
+        if command != StatIndex(.asking) { connections[index].flags.remove(.asking) }
     }
 
     // MARK: Execution
@@ -186,14 +196,13 @@ extension CoreState {
     private mutating func routeSpecially(_ connection: ConnectionIndex, _ call: borrowing Call) -> Progress? {
         if call.command.runsScript { return nil }
         guard case .checkedCore(let owner) = cluster.target else {
-            if connections[connection].flags.remove(.asking) != nil, call.command == .multi {
+            if connections[connection].flags.contains(.asking), call.command == .multi {
                 transaction(of: connection).routing.isAsking = true
             }
             return nil
         }
         // It travels as mail even to this core, so nothing else of the connection may be under way.
         guard connections[connection].order.isEmpty else { return stopUntilAnswered(connection) }
-        connections[connection].flags.remove(.asking)
         if call.command.isContainer, refusesSubcommand(connection, call) { return .goOn }
         var flags = call.flags.union(.checksKeys)
         if connections[connection].flags.contains(.corePort) { flags.insert(.redirectsToCore) }

@@ -42,9 +42,10 @@ extension CoreState {
     mutating func executeOnLoan(_ index: ConnectionIndex, _ call: borrowing Call, of core: CoreID) -> Bool {
         guard usesLoans(index), let loan = handOver.loans[core] else { return false }
         if shard.observation.isActive { loan.shard.observation.author = shard.observation.author }
-        if effects.isOn || replication.isReplica {
+        if effects.isOn {
             withShard(of: core) { $0.executeHere(index, call) }
         } else {
+            if choosesExpiryView { loan.shard.chooseExpiryView(for: call.flags) }
             answer(index, call) { Executor.execute(call, on: &loan.shard, reply: &$1) }
             noteUse(of: loan)
         }

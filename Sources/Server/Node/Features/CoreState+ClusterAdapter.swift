@@ -172,7 +172,10 @@ extension CoreState {
     /// ASKING
     mutating func asking(_ index: ConnectionIndex) {
         guard hasCluster else { return refuseCluster(index) }
-        if cluster.isOn { connections[index].flags.insert(.asking) }
+        // Inside a transaction it has no next request.
+        if cluster.isOn, !connections[index].flags.contains(.executing) {
+            connections[index].flags.insert(.asking)
+        }
         connections[index].reply.ok()
     }
 

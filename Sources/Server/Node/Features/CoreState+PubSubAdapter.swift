@@ -91,7 +91,15 @@ extension CoreState {
             if !followsOnlyMessages { requestFence() }
         }
         if pause.isTimed, mustPause(index, call.command, .write) { return .stopBefore }
-        let usesBus = cluster.isOn && !isPrimaryLink(index)
+        guard !isPrimaryLink(index) else {
+            // Nobody reads the number of receivers, so the other cores need not answer.
+            publishReplayed(call.arguments, isSharded: call.command == .spublish)
+            let start = beginReply(index)
+            connections[index].reply.integer(0)
+            endReply(index, since: start)
+            return .goOn
+        }
+        let usesBus = cluster.isOn
         if usesBus, node.cluster?.refusesMessages.load(ordering: .relaxed) == true {
             return reject(index, StatIndex(call.command)) {
                 $0.error(
@@ -103,7 +111,7 @@ extension CoreState {
         let message = Publication(
             channel: call.arguments[1].copied(), payload: call.arguments[2].copied(),
             isSharded: call.command == .spublish)
-        if !isPrimaryLink(index) { sendToOtherNodes(message, from: index) }
+        sendToOtherNodes(message, from: index)
         holdPushes(of: index)
         defer { releasePushes(of: index) }
         let receivers = deliver(message)

@@ -158,12 +158,10 @@ extension CoreState {
     /// Before a call touches the shard. On a replica the primary's commands see expired keys, which clients do not.
     @inline(__always)
     mutating func chooseExpiryView(for flags: CallFlags) {
-        if replication.isReplica, !conditions.contains(.loading) {
-            (shard.isReplaying, shard.servesLocalClient) = (
-                flags.contains(.replays), !flags.contains(.replays)
-            )
-        }
+        if choosesExpiryView { shard.chooseExpiryView(for: flags) }
     }
+
+    @inline(__always) var choosesExpiryView: Bool { replication.isReplica && !conditions.contains(.loading) }
 
     // MARK: Commands
 
@@ -354,5 +352,12 @@ extension ReplicationTuning {
             tuning.replication, databases: tuning.databases, usesTLS: tuning.tls.coversReplication,
             hasStrictOrder: tuning.hasStrictOrder, outputLimit: tuning.outputLimits.replica,
             maxMemory: tuning.maxMemory)
+    }
+}
+
+extension Shard {
+    @inline(__always)
+    mutating func chooseExpiryView(for flags: CallFlags) {
+        (isReplaying, servesLocalClient) = (flags.contains(.replays), !flags.contains(.replays))
     }
 }

@@ -169,20 +169,24 @@ extension CoreState {
                 guard let divided = reader.writeNext(of: contents, using: &ordering.merge, to: &reply),
                     member.form != .repeatedRead
                 else { continue }
-                let call = contents.divided.call(
-                    of: contents.divided.requests[divided.number], at: now, tuning)
-                let client = member.client.socket
+                let (request, client) = (contents.divided.requests[divided.number], member.client.socket)
+                let arguments = contents.divided.arguments(of: request)
                 if divided.wasStoredFirst {
                     let isRefused = !refused.isEmpty && refused.contains(Int32(divided.number))
-                    if isRefused { MultiKey.refuseForMemory(call, reply: &reply) } else { reply.ok() }
+                    if isRefused {
+                        MultiKey.refuseForMemory(
+                            contents.divided.call(of: request, at: now, tuning), reply: &reply)
+                    } else {
+                        reply.ok()
+                    }
                     let share = cycles / UInt64(member.commandCount)
                     noteShared(StatIndex(.mset), cycles: share, reply: reply.buffer.bytes.from(start))
-                    noteDone(share, .mset, call.arguments, reply.buffer.count - start, of: client)
+                    noteDone(share, .mset, arguments, reply.buffer.count - start, of: client)
                 } else {
                     // The shards have counted it, and its time.
-                    noteDone(0, call.command, call.arguments, reply.buffer.count - start, of: client)
+                    noteDone(0, request.command, arguments, reply.buffer.count - start, of: client)
                     if divided.slowCycles > 0 {
-                        logSlow(divided.slowCycles, call.command, call.arguments, of: client)
+                        logSlow(divided.slowCycles, request.command, arguments, of: client)
                     }
                 }
             }

@@ -16,7 +16,6 @@ extension CoreState {
             request = try self.request(index, call)
             if let progress = try admit(&request, index, call) { return progress }
         } catch {
-            connections[index].flags.remove(.asking)
             return reject(index, StatIndex(call.command)) { $0.error(error.text) }
         }
         let arguments = call.arguments
@@ -62,7 +61,7 @@ extension CoreState {
         if holder != nil || core == id && !request.isExclusive && mayRunWithoutLock(request, arguments) {
             holdPushes(of: index)
             defer { releasePushes(of: index) }
-            if runScript(request, arguments, under: holder, replying: .atOnce) { return .goOn }
+            if runScript(consume request, arguments, under: holder, replying: .atOnce) { return .goOn }
             let ticket = awaitPlace(index, for: call)
             scripting.suspended?.request.ticket = ticket
         } else {

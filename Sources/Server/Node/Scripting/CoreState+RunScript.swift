@@ -109,35 +109,37 @@ extension CoreState {
     /// Begins a script. Returns whether it has ended; if not, it is `scripting.suspended`.
     @discardableResult
     mutating func runScript(
-        _ request: ScriptRequest, _ arguments: Arguments, under holder: Hold?, replying: ScriptReplying
+        _ request: consuming ScriptRequest, _ arguments: Arguments, under holder: Hold?,
+        replying: ScriptReplying
     ) -> Bool {
         precondition(scripting.suspended == nil, "a core runs one script at a time")
+        let interpreter = scripting.code.idleInterpreter(
+            for: request.script, limit: tuning.scripts.memoryLimit)
         var run = RunningScript(
-            request: request,
-            interpreter: scripting.code.idleInterpreter(
-                for: request.script, limit: tuning.scripts.memoryLimit), time: holder?.time ?? now,
-            beganCycles: Cycles.now(), holder: holder)
+            request: consume request, interpreter: interpreter, time: holder?.time ?? now,
+            beganCycles: Cycles.now(),
+            holder: holder)
         if holder == nil, !ordering.locks.isIdle {
-            run.keysBesideSteps = (3..<(3 + request.keyCount)).map {
+            run.keysBesideSteps = (3..<(3 + run.request.keyCount)).map {
                 Locks.Key(hash: shard.hash(arguments[$0]).rawValue)
             }
         }
         let client = scriptClient
         connections[client].flags.remove([.readOnly, .asking])
-        connections[client].database = request.database
+        connections[client].database = run.request.database
         connections[client].hold = holder
-        handOver.isAllowed = coreCount > 1 && request.isExclusive && request.mayBorrowShards
+        handOver.isAllowed = coreCount > 1 && run.request.isExclusive && run.request.mayBorrowShards
         scripting.reply.buffer.removeAll(keepingCapacity: scripting.reply.buffer.capacity <= 64 << 10)
-        if cluster.isOn, request.keyCount > 0 { run.slot = Slot.of(key: arguments[3]) }
+        if cluster.isOn, run.request.keyCount > 0 { run.slot = Slot.of(key: arguments[3]) }
         if holder == nil, effects.isOn {
             effects.noteRemovals(of: &shard, at: now)
             swap(&effects, &journaling.spare)
             journaling.isCollecting = true
         }
         do throws(ScriptError) {
-            if let check = request.checksKeys {
+            if let check = run.request.checksKeys {
                 let call = Call(
-                    request.command, arguments, hash: .none, database: request.database, now: now,
+                    run.request.command, arguments, hash: .none, database: run.request.database, now: now,
                     flags: check.isOnCorePort ? .redirectsToCore : [])
                 if let error = redirection(of: call, usesOtherPort: check.usesOtherPort) {
                     run.request.marksError = false
@@ -145,7 +147,7 @@ extension CoreState {
                 }
             }
             // A forced failover does not wait for scripts that are on their way.
-            if let route = request.ownedRoute, !cluster.routes.table.served.contains(route.slot),
+            if let route = run.request.ownedRoute, !cluster.routes.table.served.contains(route.slot),
                 case .refuse(let error) = cluster.routes.table.verdict(on: route)
             {
                 run.request.marksError = false
@@ -153,8 +155,9 @@ extension CoreState {
             }
             run.next = .event(
                 try run.interpreter.run(
-                    request.script, arguments, keyCount: request.keyCount, version: request.version,
-                    replyBytesMax: request.replyBytesMax))
+                    run.request.script, arguments, keyCount: run.request.keyCount,
+                    version: run.request.version,
+                    replyBytesMax: run.request.replyBytesMax))
             guard runSlice(of: &run, from: run.beganCycles) else {
                 run.arguments = RequestCopy(arguments)
                 suspend(run)

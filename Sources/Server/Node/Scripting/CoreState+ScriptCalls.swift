@@ -185,7 +185,7 @@ extension CoreState {
             }
         }
         if publishes { run.hasPublished = true }
-        if flags.contains(.denyOOM), mayEvict, isTooLarge(command, words) {
+        if flags.contains(.denyOOM), isTooLarge(command, words), mayEvict {
             throw ScriptError("\(Refusal.outOfMemory)")
         }
         if flags.contains(.denyOOM), words.byteCount > shard.entryBytesSure,

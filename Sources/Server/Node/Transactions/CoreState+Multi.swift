@@ -88,8 +88,10 @@ extension CoreState {
             requestClose(connections[index].socket)
             return .stopAfter
         }
+        // Nothing makes it divisible again, so the owners of further keys are of no interest.
+        let division = transaction.division == .indivisible ? .indivisible : division(of: call, profile)
         transaction.queue(
-            call, profile, division(of: call, profile).orWhole(on: id), from: connections[index].socket,
+            call, profile, division.orWhole(on: id), from: connections[index].socket,
             version: connections[index].reply.version)
         let flags = flags(of: call.command, profile, call.arguments) ?? []
         transaction.flags = transaction.flags.including(flags)

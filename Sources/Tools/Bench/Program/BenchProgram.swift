@@ -38,12 +38,10 @@ public enum BenchProgram {
         _ = try Plan(options, core: 0, of: cores)
         var source = MapSource(options)
         let map = try source.first()
-        let allowed = Affinity.pinnableCPUs().map(\.number)
-        try check(options.cpus, of: "--cpus", among: allowed)
-        try check(options.probeCPUs ?? [], of: "--probe-cpus", among: allowed)
+        let watched = try probeCPUs(options)
         var (probe, probeError): (PauseProbe?, String?) = (nil, nil)
         do throws(OptionError) {
-            if options.rate != nil { probe = try PauseProbe.start(on: options.probeCPUs ?? allowed) }
+            if options.rate != nil { probe = try PauseProbe.start(on: watched) }
         } catch {
             probeError = error.description
         }
@@ -85,16 +83,27 @@ public enum BenchProgram {
         if !options.quiet { Output.write(text, to: jsonToOutput ? 2 : 1) }
         if jsonToOutput {
             Output.write(json, to: 1)
-        } else if let path = options.json, let failure = Output.write(json, toFile: path) {
-            throw OptionError("cannot write \(path): \(failure)")
+        } else if let path = options.json {
+            try write(json, to: path)
         }
         if options.quiet, isFailure { Output.write(text, to: 2) }
     }
 
-    private static func check(_ cpus: [Int], of option: String, among allowed: [Int]) throws(OptionError) {
-        for cpu in cpus where !allowed.contains(cpu) {
-            throw OptionError("\(option): this process may not use processor \(cpu)")
+    static func write(_ text: String, to path: String) throws(OptionError) {
+        if let failure = Output.write(text, toFile: path) {
+            throw OptionError("cannot write \(path): \(failure)")
         }
+    }
+
+    /// Throws if they, or the generator's, are not this process's to use.
+    static func probeCPUs(_ options: BenchOptions) throws(OptionError) -> [Int] {
+        let allowed = Affinity.pinnableCPUs().map(\.number)
+        for (option, cpus) in [("--cpus", options.cpus), ("--probe-cpus", options.probeCPUs ?? [])] {
+            for cpu in cpus where !allowed.contains(cpu) {
+                throw OptionError("\(option): this process may not use processor \(cpu)")
+            }
+        }
+        return options.probeCPUs ?? allowed
     }
 }
 

@@ -12,7 +12,7 @@ extension Summary {
         lines.append("")
         lines.append(row("latency, µs", ["p50", "p90", "p99", "p99.9", "max", "mean", "operations"]))
         lines.append(row("all", LatencyFigures(latency), operations))
-        if let outside = tally.outsidePauses?.latency {
+        if let outside = tally.outsidePauses?.latency, outside.totalCount > 0 {
             lines.append(row("outside pauses", LatencyFigures(outside), outside.totalCount))
         }
         if tally.commands.count > 1 {
@@ -28,6 +28,11 @@ extension Summary {
             lines.append(
                 "pauses of this host: \(grouped(pauses.pauses)), the longest \(fixed(Double(pauses.longestNanos) / 1e6, digits: 1)) ms; "
                     + "\(percent(leftOutShare)) of the requests were due around them")
+            if leftOutShare > 0.1 {
+                lines.append(
+                    "if a run at a low rate has fewer pauses, the load provokes them: then go by all requests"
+                )
+            }
         }
         if let probeError { lines.append("pauses of this host are not told apart: \(probeError)") }
         if tally.hits + tally.misses > 0 {

@@ -22,6 +22,8 @@ struct RateSearch {
         case generator
         case host
         case errors
+        /// Every rate has passed, up to that of a closed loop.
+        case peak
         /// The user has allowed no higher rate.
         case rate
     }
@@ -71,9 +73,9 @@ struct RateSearch {
         let trial = failed.typical(for: figure)
         if trial.error != nil { return .errors }
         if trial.isMostlyLeftOut || passes(failed, .outsidePauses) { return .host }
-        if trial.generatorShare ?? 0 >= Self.generatorShareMax || trial.ownDelay >= boundMicros / 2 {
-            return .generator
-        }
+        if trial.generatorShare ?? 0 >= Self.generatorShareMax { return .generator }
+        // No generator would help a server that is usually slower than the bound.
+        if trial.ownDelay >= boundMicros / 2, trial.p50 < boundMicros { return .generator }
         return trial.p99 - trial.sendDelay < boundMicros / 2 ? .connections : .server
     }
 

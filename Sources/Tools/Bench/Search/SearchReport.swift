@@ -19,6 +19,7 @@ struct SearchReport {
 
     /// As `--p99-under` takes it.
     static func time(_ nanoseconds: UInt64) -> String {
+        if nanoseconds % 1_000_000_000 == 0 { return "\(nanoseconds / 1_000_000_000)s" }
         if nanoseconds % 1_000_000 == 0 { return "\(nanoseconds / 1_000_000)ms" }
         return fixed(Double(nanoseconds) / 1000, digits: nanoseconds % 1000 == 0 ? 0 : 3) + "us"
     }
@@ -28,7 +29,8 @@ struct SearchReport {
     static func progress(of trial: Trial, at rate: Double) -> String {
         var line = "\(whole(rate)) ops/s: p99 \(whole(trial.p99)) µs"
         if let share = trial.leftOutShare {
-            line += ", outside pauses \(whole(trial.p99OutsidePauses)) µs (\(percent(share)) left out)"
+            let outside = trial.p99OutsidePauses.map { "\(whole($0)) µs" } ?? "unknown"
+            line += ", outside pauses \(outside) (\(percent(share)) left out)"
         }
         return line + (remark(on: trial).map { "; \($0)" } ?? "")
     }
@@ -72,15 +74,17 @@ struct SearchReport {
             case .connections:
                 "the server, with every connection busy; if it has CPU time to spare, add --connections"
             case .generator: "the generator; give it more --cpus, which nothing else uses"
-            case .host: "this host, which pauses"
+            case .host: "pauses of this host, which the load may provoke"
             case .errors: "errors"
+            case .peak: "the peak rate of these --connections and this --pipeline"
             case .rate: "--rate"
             }
         return "\(rate) (limit: \(limit))"
     }
 
     private static func remark(on trial: Trial) -> String? {
-        trial.isOverloaded ? "not all requests could be sent" : trial.error.map { "errors: \($0)" }
+        trial.error.map { "errors: \($0)" }
+            ?? (trial.isOverloaded ? "failed: the server fell behind or stopped answering" : nil)
     }
 
     private static func whole(_ number: Double?) -> String {

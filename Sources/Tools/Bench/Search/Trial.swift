@@ -21,7 +21,7 @@ struct Trial: Equatable {
     var ownDelay = 0.0
     /// The most frequent error. Such requests are in no percentile, so the trial has failed.
     var error: String?
-    /// Some requests could not be sent before the end.
+    /// The server has fallen behind: requests could not be sent, or were answered long after the end.
     var isOverloaded = false
 
     /// Infinite if not every request has been answered.
@@ -43,7 +43,10 @@ extension Trial {
         generatorShare = summary.options.spin ? nil : summary.generatorShare
         sendDelay = LatencyFigures(tally.lateness).p99
         ownDelay = LatencyFigures(tally.outsidePauses?.ownDelay ?? tally.ownDelay).p99
-        isOverloaded = tally.unsent > 0
-        if !isOverloaded { error = tally.errorSamples.max { ($0.value, $0.key) < ($1.value, $1.key) }?.key }
+        let duration = summary.options.duration
+        isOverloaded = tally.unsent > 0 || summary.elapsedSeconds - duration > max(duration / 10, 0.2)
+        if tally.unsent == 0 {
+            error = tally.errorSamples.max { ($0.value, $0.key) < ($1.value, $1.key) }?.key
+        }
     }
 }

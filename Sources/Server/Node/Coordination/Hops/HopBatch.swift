@@ -79,7 +79,7 @@ extension HopBatch.Body {
         let firstRange = ranges.count
         // As it came, frame and all: one copy, and the ranges hold as they are.
         bytes.append(call.arguments.bytes)
-        for index in 0..<call.arguments.count { ranges.append(call.arguments.ranges[index]) }
+        ranges.append(copying: call.arguments.ranges)
         finish(call, base, firstRange, call.hash, asker, version)
     }
 
@@ -133,7 +133,7 @@ extension HopBatch.Body {
             ranges.append(call.arguments.ranges[0])
             for place in places {
                 let index = split.keyIndex(at: place)
-                for offset in 0..<step { ranges.append(call.arguments.ranges[index + offset]) }
+                ranges.append(copying: call.arguments.ranges.extracting(index..<index + step))
             }
         } else {
             append(call.arguments[0], base: base)

@@ -163,15 +163,17 @@ struct OpenRun: ~Copyable {
         return Int(partOfCore[core.index]) - 1
     }
 
+    @inline(__always)
     private mutating func endShare(
         of part: Int, _ account: OutputAccount?, isTracked: Bool, isStoredFirst: Bool
     ) {
         let last = shares[part].requests.count - 1
         shares[part].requests[last].joinRun(isTracked: isTracked, isStoredFirst: isStoredFirst)
-        shares[part].charge(to: account)
+        if account != nil { shares[part].charge(to: account) }
         contents.partOfShare.append(UInt16(part))
     }
 
+    @inline(__always)
     private mutating func endCommand(_ call: borrowing Call, shareCount: Int, kind: Run.Kind) {
         contents.shareCounts.append(UInt16(shareCount))
         contents.kind = contents.kind ?? kind == kind ? kind : .mixed
