@@ -70,7 +70,7 @@ def assert_the_stall_counts(report):
 
 @needs_probe
 @pytest.mark.parametrize("server_kind", ["coronet", "real-time coronet", "redis"])
-@pytest.mark.parametrize("stall", [("DEBUG", "SLEEP", STALL_SECONDS), ("EVAL", BUSY_SCRIPT, 0, STALL_SECONDS)], ids=["sleep", "long command"])
+@pytest.mark.parametrize("stall", [("DEBUG", "SLEEP", STALL_SECONDS), ("EVAL", BUSY_SCRIPT, 0, STALL_SECONDS)], ids=["sleep", "script"])
 def test_a_stall_of_the_server_is_not_left_out(start, server_kind, stall):
     directives = {"core-realtime": "yes"} if server_kind == "real-time coronet" else {}
     server = start(directives, cores=1, **({"binary": settings.REDIS} if server_kind == "redis" else {}))

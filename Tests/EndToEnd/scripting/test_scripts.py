@@ -261,7 +261,8 @@ SANDBOX = {
 
 
 @pytest.mark.parametrize("change", [
-    "", "T[1] = nil", "T[1] = {}", "T[#T + 1] = 'more'", "T.field = 'secret'", "T[0] = 'zero'", "table.remove(T)", "T[100] = 1 T[100] = nil",
+    "", "T[1] = nil", "T[1] = {}", "T[#T + 1] = 'more'", "T.field = 'secret'", "T[0] = 'zero'", "table.remove(T)",
+    "T[100] = 1 T[100] = nil",
     "setmetatable(T, {__index = function() return 'secret' end})", "T.a = 1 T.a = nil", "T.a = 1 error('stop')", "collectgarbage()",
 ])  # fmt: skip
 def test_a_script_sees_nothing_of_the_arguments_of_the_one_before(node1, change):

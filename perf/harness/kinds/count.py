@@ -27,6 +27,9 @@ def measure(scenario, cells, servers, run):
 
 
 def _measure(server, cell, run, answer: Path) -> tuple:
+    if "script" in cell.options:
+        with server.connect() as connection:
+            connection.ask("SCRIPT", "LOAD", cell.options["script"])
     run.generator.populate(server, cell.load)
     run.generator.run(server, cell.load, cell.load.seconds)  # arrays and buffers reach their size
     calls, metrics = run.generator.calls(server, cell.load, cell.load.seconds)

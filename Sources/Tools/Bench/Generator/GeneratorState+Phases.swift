@@ -159,7 +159,10 @@ extension GeneratorState {
         case .connecting, .populating,
             .draining where pacer == nil:
             return longest
-        case .ready: return now.advanced(byMillis: 1)
+        case .ready:
+            // To wake after the start would make the first requests late.
+            let start = board.startAt.load(ordering: .relaxed)
+            return start > 0 ? min(longest, Instant(nanoseconds: start)) : now.advanced(byMillis: 1)
         case .running, .draining:
             if let pacer {
                 guard hasDueMoments, freeLanes.contains(where: { !$0.isEmpty }) else { return longest }
