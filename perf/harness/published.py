@@ -82,13 +82,13 @@ def _under_bound(result: Result, server: str, metric: str, limit: str) -> str:
 
 def _verdict(result: Result) -> str:
     if _latency(result, GOAL, "coronet", P99) < BOUND_MICROS:
-        outcome = "is reached with pipelines of 16, for all requests"
+        outcome = "is reached with everything on and pipelines of 16, over all requests"
     elif _latency(result, GOAL, "coronet", OUTSIDE_P99) < BOUND_MICROS:
         outcome = "is reached with pipelines of 16 outside this machine's pauses, but not over all requests"
     else:
         outcome = "is not reached on this machine"
     unpipelined = _median(result, _one_core(1024, 1), "operationsPerSecond")
-    rest = ", and not without pipelining" if unpipelined < 200_000 and "not reached" not in outcome else ""
+    rest = "; without pipelining, one core does not reach that rate" if unpipelined < 200_000 and "not reached" not in outcome else ""
     return f"The design's goal of 200,000 requests/s per core with a p99 under 1 ms {outcome}{rest}."
 
 
@@ -129,7 +129,8 @@ def headline(result: Result) -> str:
     }
     titles = _titles(result)
     rows = [[title.strip(), *map(cell, titles)] for title, cell in cells.items()]
-    method = f"One run of `perf/headline` on {_machine(result)}. ≥ marks a rate that the load generator limited."
+    method = f"Medians of one run of `perf/headline` on {_machine(result)}. Rates vary by about a fifth between repetitions."
+    method += " ≥ marks a rate that the load generator limited." * any("≥" in cell for row in rows for cell in row)
     picture = f"![p99 against the rate, with everything on]({CHART})"
     return "\n\n".join([_verdict(result), picture, _table(["", *titles.values()], rows), method])
 
@@ -207,7 +208,7 @@ PAGES = {
     "README.md": {"headline": headline},
     "docs/performance.md": {"ratios": ratios},
     "docs/capacity.md": {"inputs": inputs, "bound": bound, "example": example},
-    "perf/results.md": {"figures": table.whole},
+    "perf/results.md": {"figures": lambda result: table.whole(result, has_targets=False)},
 }
 
 

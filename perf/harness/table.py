@@ -55,11 +55,11 @@ COLUMNS["loaded"] = [column for column in COLUMNS["latency"] if column[0] not in
 COMPARED = {"generator": [("CPU", "generatorMicrosPerOperation"), ("offered", "operationsPerSecond")], "steady": [("p99", "latencyMicrosP99")]}
 
 
-def whole(result: Result) -> str:
+def whole(result: Result, has_targets: bool = True) -> str:
     """The environment and a section a scenario, then the targets if there are any."""
     head, verdicts = targets.rows(result)
     sections = [section(result, name) for name in result.measured_scenarios()]
-    return "\n\n".join([environment(result), *sections] + (["### Targets", markdown(head, verdicts)] if verdicts else []))
+    return "\n\n".join([environment(result), *sections] + (["### Targets", markdown(head, verdicts)] if verdicts and has_targets else []))
 
 
 def environment(result: Result) -> str:

@@ -31,6 +31,16 @@ def test_a_call_more_a_turn_is_found_when_times_hide_it(result):
     assert "worse" not in verdicts(before, after)
 
 
+def test_a_lower_rate_under_the_latency_bound_is_found():
+    metric = "microsPerOperationUnderBound"
+    before, after = (results.read(COMPARE.parent / "charts/headline.json") for _ in range(2))
+    for result, factor in ((before, 1), (after, 2)):
+        for each in result.measurements:
+            if metric in each.metrics:
+                each.metrics[metric] = (1 + each.repetition) * (factor if each.server == "coronet" else 1)
+    assert verdicts(before, after, metric) == {"worse"} and verdicts(before, before, metric) == {"same"}
+
+
 def test_an_improvement_is_told(result):
     assert verdicts(result(seed=1), result(seed=2, node=0.6)) == {"better"}
 

@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from harness import capacity, published, results, servers
+from harness import capacity, published, results, servers, table
 from support import peers, settings
 
 
@@ -28,6 +28,7 @@ def test_the_capacity_formula():
 
 
 @pytest.mark.long
+@pytest.mark.timeout(900)
 def test_the_pages_and_the_chart_show_the_samples(tmp_path):
     peers.redis8()
     peers.valkey9()
@@ -35,11 +36,23 @@ def test_the_pages_and_the_chart_show_the_samples(tmp_path):
     subprocess.run([sys.executable, servers.ROOT / "perf/headline", *options], check=True)
     result = results.read(tmp_path / published.SAMPLES)
     assert {"coronet", "redis", "valkey"} <= set(result.programs)
+    readme = (tmp_path / "README.md").read_text()
+    loads = [("headline-cpu", "1024 B, pipeline 1"), ("headline-cpu", "1024 B, pipeline 16"), ("headline-production", "pipeline 1")]
     for server in result.programs:
-        for cell in ("64 B, pipeline 1", "64 B, pipeline 16"):
-            [rate] = result.values("headline-cpu", cell, server, "operationsPerSecond").values()
-            [micros] = result.values("headline-cpu", cell, server, "cpuMicrosPerOperation").values()
-            assert f" {round(rate, -3):,.0f} |" in (tmp_path / "README.md").read_text()
-            assert f"{micros:.2f} µs" in (tmp_path / published.CHART).read_text()
+        for scenario, cell in loads:
+            rates = result.values(scenario, cell, server, "operationsPerSecond").values()
+            assert len(rates) == (server != "floor" or scenario == "headline-cpu")
+            assert all(f" {round(rate, -3):,.0f} |" in readme for rate in rates)
+        [rate] = result.values(published.LOADED, published.BOUND, server, "underBoundPerSecond").values()
+        assert (f" {round(rate, -3):,.0f} |" if rate else " none |") in readme
+    assert "1 ms" in (tmp_path / published.CHART).read_text()
+    # A figure has one method.
+    for line in (tmp_path / "docs/performance.md").read_text().splitlines():
+        if line.startswith("| 1 KiB, no pipelining |"):
+            [row] = [row for row in table.rows(result, "headline-cpu")[1] if row[0] == "1024 B, pipeline 1"]
+            assert line.split("|")[2].strip() == row[table.rows(result, "headline-cpu")[0].index("/ best peer")].rstrip("~")
+            break
+    else:
+        pytest.fail("docs/performance.md has no ratios")
     [micros] = result.values("headline-cores", "64 B, pipeline 16, core ports", "coronet", "cpuMicrosPerOperation").values()
     assert f" {micros:.2f} |" in (tmp_path / "docs/capacity.md").read_text()
