@@ -160,6 +160,7 @@ def test_no_rate_keeps_an_impossible_bound(node1):
 
 def test_a_rate_that_the_server_cannot_deliver_fails_under_any_bound():
     def slowly(words, right):
+        # Not a wait: under the server's lock, it caps the rate at 1,000 a second.
         time.sleep(0.001)
         return right
 

@@ -48,6 +48,7 @@ final class PauseProbe {
                 throw OptionError(error.description)
             }
         }
+        // The main thread has nothing else to do, and each probe reports within microseconds of its start.
         while control.started.load(ordering: .acquiring) < cpus.count { usleep(sleepMicros) }
         let refusal = control.refusal.load(ordering: .relaxed)
         guard refusal != 0 else { return probe }
@@ -71,6 +72,7 @@ final class PauseProbe {
         var (waited, sleeps) = (Affinity.waitedNanosOfThisThread, 0)
         var from = SystemClock.monotonic.nanoseconds
         while refusal == 0, !control.isStopped.load(ordering: .relaxed) {
+            // The sleep is the measurement.
             usleep(sleepMicros)
             let now = SystemClock.monotonic.nanoseconds
             let isLate = now - from > lateNanos
