@@ -66,7 +66,7 @@ final class AOFBench {
             let bytes = Self.copy(batch.block.bytes)
             while let record = replay.record {
                 records.append(String(decoding: bytes[record.bytes], as: UTF8.self))
-                _ = replay.advance(past: record, until: .max)
+                _ = replay.advance(past: record, until: .max, hasRoom: true)
             }
         }
         run()

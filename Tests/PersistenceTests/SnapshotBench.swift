@@ -116,7 +116,8 @@ final class SnapshotBench {
                     performActions(of: core)
                 }
                 _ = core.snapshots.runSlice(on: &core.shard, requestCount: 0, at: world.now)
-                core.snapshots.continueLoading(into: &core.shard, stripeWidth: nil, at: moment.now)
+                core.snapshots.continueLoading(
+                    into: &core.shard, upTo: .max, stripeWidth: nil, at: moment.now)
                 performActions(of: core)
                 _ = core.snapshots.submitOperations(to: &core.ring, sharesLockedMemory: false)
             }

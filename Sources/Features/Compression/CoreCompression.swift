@@ -104,11 +104,15 @@ package struct CoreCompression {
         }
     }
 
-    /// A load waits for its values to be compressed, so that data which fitted before fits again.
-    package var holdsLoad: Bool {
-        guard settings.isOn, situation.isLoading else { return false }
+    /// The size of the shard at which a load ends its slice of this turn; nil while it waits for its values to be compressed. So data
+    /// which fitted before fits again, however much a fast core can load in the time of a slice.
+    package func loadCeiling(of shard: borrowing Shard) -> Int? {
+        guard settings.isOn else { return .max }
         let isTight = situation.needsRoom(hasBeen: false) || unsweptBytes > LoadPace.unsweptBytesMax
-        return isTight ? sweep != nil || schedule.wantsRetry || node.isMakingFirst : sweep != nil && maySweep
+        let waits =
+            isTight ? sweep != nil || schedule.wantsRetry || node.isMakingFirst : sweep != nil && maySweep
+        if situation.isLoading, waits { return nil }
+        return situation.limit > 0 ? shard.usedBytes + max(1, situation.limit / 64 / coreCount) : .max
     }
 
     /// A primary's writes wait likewise.

@@ -213,6 +213,23 @@ def test_data_that_fitted_fits_on_a_replica_and_after_a_restart(start, full, cor
         assert_holds(redis, values)
 
 
+@pytest.mark.parametrize("source", ["snapshot", "AOF", "primary"])
+@pytest.mark.parametrize("cores, count, size", [(1, 4000, 2000), (2, 4000, 2000), (1, 400, 30_000), (2, 400, 30_000)])
+def test_a_fast_load_stays_under_a_small_limit(start, source, cores, count, size):
+    """A core can load more than this limit's headroom in the time of one slice."""
+    node = start({**ON, "appendonly": "yes", "rdbcompression": "no"}, cores=cores)
+    store(node, {f"key:{n}": (b"%08d" % n).ljust(size, b"x") for n in range(count)})
+    directives = {**ON, "maxmemory": 4 * MB, "value-compression-idle": 3600}
+    if source == "primary":
+        copy = follow(start(directives, cores=cores), node)
+    else:
+        ask(node, "SAVE")
+        node.stop()
+        copy = start({**directives, "dir": node.directory, "appendonly": "yes" if source == "AOF" else "no"}, cores=cores)
+    assert ask(copy, "DBSIZE") == count
+    assert number(copy, "used_memory_peak") <= 4 * MB
+
+
 def test_turning_it_off_at_the_limit_loses_nothing(full):
     node, _, values = full
     ask(node, "CONFIG", "SET", "value-compression-idle", 0)

@@ -25,8 +25,10 @@ extension Snapshots {
     private static var itemsPerStore: Int { 128 }
     private static var itemsPerSplit: Int { 4096 }
 
-    /// A slice of loading. Reading blocks: there is nothing else to do.
-    package mutating func continueLoading(into shard: inout Shard, stripeWidth: Int?, at now: UnixMillis) {
+    /// A slice of loading, which ends early when the shard has `ceiling` bytes. Reading blocks: there is nothing else to do.
+    package mutating func continueLoading(
+        into shard: inout Shard, upTo ceiling: Int, stripeWidth: Int?, at now: UnixMillis
+    ) {
         guard let share = load else { return }
         let queues = share.job.queues
         var end = Cycles.now() &+ Cycles.ticks(micros: Self.loadSliceMicros)
@@ -55,7 +57,7 @@ extension Snapshots {
             case .wait: share.isStarved = true
             case .done: return endLoading(share, on: &shard)
             }
-        } while Cycles.now() < end && !share.isStarved
+        } while Cycles.now() < end && !share.isStarved && shard.usedBytes < ceiling
         noteProgress(of: share)
     }
 

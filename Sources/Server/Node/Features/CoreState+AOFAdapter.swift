@@ -18,7 +18,9 @@ extension CoreState {
     var writesAOF: Bool { if case .off = aof.writer.standing { false } else { true } }
 
     mutating func runAOFFeature() {
-        if aof.hasReplayWork, !compression.holdsLoad { continueReplay() }
+        if aof.hasReplayWork, let ceiling = compression.loadCeiling(of: shard) {
+            continueReplay(upTo: ceiling)
+        }
         if !aof.waits.isEmpty {
             let offsets = aof.waitsForReplicas ? replication.offsetsAwaitingAck() : node.replication.offsets
             aof.endWaits(offsets, isReplica: replication.isReplica, isStopping: isStopping, at: instant)

@@ -20,8 +20,8 @@ extension CoreState {
             performSnapshotActions()
             followCongestion()
         }
-        if !compression.holdsLoad {
-            snapshots.continueLoading(into: &shard, stripeWidth: cluster.stripeWidth, at: now)
+        if let ceiling = compression.loadCeiling(of: shard) {
+            snapshots.continueLoading(into: &shard, upTo: ceiling, stripeWidth: cluster.stripeWidth, at: now)
         }
         performSnapshotActions()
     }

@@ -8,21 +8,23 @@ extension CoreState {
     /// What a turn spends on the replay before it looks at its clients.
     private static var replaySliceMicros: Int64 { 2000 }
 
-    mutating func continueReplay() {
+    /// A slice, which ends early when the shard has `ceiling` bytes.
+    mutating func continueReplay(upTo ceiling: Int) {
         let end = Cycles.now() &+ Cycles.ticks(micros: Self.replaySliceMicros)
         while let (replay, batch) = aof.nextBatch(until: end, at: instant) {
             let block = batch.block
             do throws(ReplayFailure) {
-                try execute(replay, block.bytes, batch.ranges, until: end)
+                try execute(replay, block.bytes, batch.ranges, until: end, upTo: ceiling)
             } catch {
                 return aof.replayFailed(error, at: instant)
             }
-            if replay.isAwaiting || Cycles.now() >= end { return }
+            if replay.isAwaiting || Cycles.now() >= end || shard.usedBytes >= ceiling { return }
         }
     }
 
     private mutating func execute(
-        _ replay: Replay, _ window: borrowing ByteBuffer, _ ranges: [ArgumentRange], until end: UInt64
+        _ replay: Replay, _ window: borrowing ByteBuffer, _ ranges: [ArgumentRange], until end: UInt64,
+        upTo ceiling: Int
     ) throws(ReplayFailure) {
         var reply = ReplyWriter(version: .v2)
         let empty = reply.place()
@@ -46,7 +48,7 @@ extension CoreState {
             case .skip: replay.skip(record, arguments)
             case .removeKey: replay.removeKey(record, arguments, on: &shard, at: now)
             }
-            guard replay.advance(past: record, until: end) else { return }
+            guard replay.advance(past: record, until: end, hasRoom: shard.usedBytes < ceiling) else { return }
         }
     }
 }

@@ -39,14 +39,16 @@ package final class Replay {
     package var record: ReplayRecord? { batch?.records[index] }
 
     /// The record has been executed, or must be tried again when other cores have caught up.
-    /// - Returns: whether to go on: false then, at the end of the batch, and when the cycle counter has reached `end`.
-    package func advance(past record: ReplayRecord, until end: UInt64) -> Bool {
+    /// - Returns: whether to go on: false then, at the end of the batch, without room, and when the cycle counter has reached `end`.
+    package func advance(past record: ReplayRecord, until end: UInt64, hasRoom: Bool) -> Bool {
         if !isAwaiting {
             if record.reports { bytesDone += record.bytes.count }
             index += 1
             if index == batch?.records.count { batch = nil }
         }
-        let goesOn = !isAwaiting && batch != nil && (index % Self.recordsPerCheck != 0 || Cycles.now() < end)
+        let goesOn =
+            hasRoom && !isAwaiting && batch != nil
+            && (index % Self.recordsPerCheck != 0 || Cycles.now() < end)
         if !goesOn {
             job.note(bytesDone, by: core)
             bytesDone = 0
