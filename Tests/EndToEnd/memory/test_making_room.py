@@ -123,6 +123,15 @@ def test_a_tool_says_that_its_move_has_evicted_keys(cluster):
     assert "have evicted" in admin("remove", source.endpoint, "--yes")
 
 
+def test_a_tool_says_that_it_cannot_tell_whether_keys_were_evicted(cluster):
+    source = cluster.start(1)[0]
+    cluster.form(primaries=1)
+    target = cluster.start(1)[-1]
+    admin("add", target.endpoint, source.endpoint, "--no-slots", "--yes")
+    target.run("ACL", "SETUSER", "default", "-info", "+info|server", "+info|coronet")
+    assert "cannot tell whether" in admin("remove", source.endpoint, "--yes")
+
+
 @pytest.mark.parametrize("count", [1, 2, 8])
 def test_a_value_that_can_never_fit_its_group_costs_no_key(start, count):
     node = start(with_cores(count, **{"key-group": "pages page: max 2mb", "maxmemory-policy": "allkeys-lru"}))

@@ -58,15 +58,11 @@ extension ChangePlan {
                 }
             case .move(let moves):
                 try waitForAgreement(among: members, isUp: true, seconds: timeoutSeconds)
-                let evicted = evictedKeys(on: moves)
+                let evicted = Result { try evictedKeys(on: moves) }
                 try SlotMover(
                     self, bytesPerSecond: bytesPerSecond, timeoutSeconds: timeoutSeconds, report: progress
                 ).run(moves, onInterrupt: onInterrupt)
-                if case let count = evictedKeys(on: moves) - evicted, count > 0 {
-                    say(
-                        "Warning: the nodes that got slots have evicted \(counted(count, "key")) meanwhile; raise maxmemory to keep all."
-                    )
-                }
+                if let warning = evictionWarning(for: moves, since: evicted) { say(warning) }
                 try waitForAgreement(among: members, seconds: timeoutSeconds)
             case .replicate(let node, let primary):
                 try client.persist(for: "\(node.address) to sync", seconds: timeoutSeconds) {
@@ -108,12 +104,24 @@ extension ChangePlan {
         say("Done.")
     }
 
-    /// By the targets of some moves, so far. One that does not answer is reported by the steps that need it.
-    private func evictedKeys(on moves: [SlotMove]) -> Int {
+    /// A node that does not answer is no reason to stop: the slots have moved.
+    private func evictionWarning(for moves: [SlotMove], since before: Result<Int, any Error>) -> String? {
+        do {
+            let count = try evictedKeys(on: moves) - before.get()
+            guard count > 0 else { return nil }
+            return
+                "Warning: the nodes that got slots have evicted \(counted(count, "key")) meanwhile; raise maxmemory to keep all."
+        } catch {
+            return "Warning: cannot tell whether the nodes that got slots have evicted keys: \(error)"
+        }
+    }
+
+    /// By the targets of some moves, so far.
+    private func evictedKeys(on moves: [SlotMove]) throws -> Int {
         let targets = Set(moves.map(\.target))
-        return nodes.filter { targets.contains($0.id) }.reduce(0) { sum, node in
-            let fields = (try? client.run(["INFO", "stats"], on: node.address)).map(NodeState.fields)
-            return sum &+ (NodeState.count(fields?["evicted_keys"]) ?? 0)
+        return try nodes.filter { targets.contains($0.id) }.reduce(0) { sum, node in
+            let fields = NodeState.fields(of: try client.run(["INFO", "stats"], on: node.address))
+            return sum &+ (NodeState.count(fields["evicted_keys"]) ?? 0)
         }
     }
 
