@@ -73,6 +73,15 @@ def test_check_finds_misplaced_keys(cluster):
     assert f"{second.endpoint} holds 1 key in slots" in admin("check", first.endpoint, status=1)
 
 
+def test_asking_ends_with_a_request_that_may_wait_for_a_lease(cluster):
+    first, second = cluster.start(2, PATIENT, cores=2)
+    cluster.form(primaries=2)
+    second.run("CLUSTER", "SETSLOT", 3300, "IMPORTING", first.id)
+    with second.connect() as client:
+        _, lease, later = client.pipeline([("ASKING",), ("LEASE.GET", "b", 1000, "WAIT", 100), ("SET", "b", 1)])
+    assert not lease.startswith(b"-") and later.startswith(b"-MOVED")
+
+
 def test_a_redis_node_is_filled_and_drained_key_by_key(cluster):
     ours = cluster.add({**PATIENT, "cluster-weight": 511})
     cluster.form(primaries=1)

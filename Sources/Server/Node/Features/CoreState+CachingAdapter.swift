@@ -170,7 +170,6 @@ extension CoreState {
 
     /// A client's current command as a batch of its own.
     private mutating func singleBatch(_ call: borrowing Call, of index: ConnectionIndex) -> HopBatch {
-        connections[index].flags.remove(.asking)
         connections[index].lastCommand = .init(call)
         let asker = Asker.connection(connections[index].socket, ticket: awaitPlace(index, for: call))
         return singleBatch(call, from: asker, version: connections[index].reply.version, of: index)

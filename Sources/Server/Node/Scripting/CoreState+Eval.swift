@@ -49,7 +49,6 @@ extension CoreState {
         {
             return progress
         }
-        connections[index].flags.remove(.asking)
         connections[index].lastCommand = StatIndex(call.command)
         // Scripts that hold all shards run one at a time anyway. On one core they share their steps.
         let holdsAll = request.isExclusive && request.script.reach != .declared
