@@ -5,6 +5,7 @@ import re
 import pytest
 
 from support import settings
+from support.replication import follow
 from support.resp import encode
 from support.slots import keys_on_each_core
 from support.waiting import wait_for
@@ -236,3 +237,11 @@ def test_who_is_not_let_in_is_no_connection(start, binary):
         after = connection.ask("INFO", "stats").decode()
     received = [re.search(r"total_connections_received:(\d+)", text)[1] for text in (before, after)]
     assert received[0] == received[1]
+
+
+@pytest.mark.parametrize("binary", [None, settings.REDIS], ids=["coronet", "redis"])
+def test_a_replica_is_no_client_but_its_primary_is(start, binary):
+    primary = start({"repl-diskless-sync-delay": 0}, binary=binary)
+    replica = follow(start(binary=binary), primary)
+    wait_for(lambda: primary.info("clients")["connected_clients"] == "1", "the replica is counted")
+    wait_for(lambda: replica.info("clients")["connected_clients"] == "2", "the primary is not counted")

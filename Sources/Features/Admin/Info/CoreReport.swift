@@ -20,6 +20,8 @@ package struct CoreReport: Sendable {
     /// It tells clients to wait: the data is not there yet.
     package var isLoading = false
     package var clients = 0
+    /// Those of them that are replicas.
+    package var replicas = 0
     /// Bytes of the table of connections and of their buffers.
     package var clientBytes = 0
     /// The part of them that scripts and functions take.

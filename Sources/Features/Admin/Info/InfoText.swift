@@ -70,7 +70,7 @@ package struct InfoText {
 
 extension InfoText {
     private mutating func writeClients() {
-        field("connected_clients", report.sum(\.clients))
+        field("connected_clients", report.sum(\.clients) - report.sum(\.replicas))
         field("cluster_connections", report.features.clusterLinks.count)
         field("maxclients", report.settings.maxClients)
         field("client_recent_max_input_buffer", report.largest(\.inputBufferMax))

@@ -140,6 +140,7 @@ extension CoreState {
             report.inputBufferMax = max(report.inputBufferMax, connections[index].inputCapacity)
             report.outputBufferMax = max(report.outputBufferMax, connections[index].outputCapacity)
             if connections[index].flags.contains(.monitor) { report.monitors += 1 }
+            if connections[index].flags.contains(.replicaLink) { report.replicas += 1 }
             if connections[index].flags.contains(.subscribed) { report.subscribers += 1 }
             report.watching.clients += min(1, watched(index).count)
             report.watching.keys += watched(index).count
