@@ -16,6 +16,10 @@ struct SimulatedReplicationTests {
         return choices[random.below(choices.count)]
     }
 
+    private func isLinkUp(of replica: Int, in network: SimulatedNetwork) -> Bool {
+        network.ask(replica, "INFO", "replication").contains("master_link_status:up")
+    }
+
     @Test(arguments: 1...UInt64(TestTier.isLong ? 200 : 8))
     func replicasConvergeAndShowWholeTransactions(seed: UInt64) throws {
         let network = SimulatedNetwork(seed: seed)
@@ -44,6 +48,10 @@ struct SimulatedReplicationTests {
             network.run(millis: network.random.below(80))
         }
         network.run(millis: 4000)
+        // After a failed sync, a replica waits up to 30 seconds. Its own replica waits for it, and then as long again.
+        for _ in 0..<120 where !(1...2).allSatisfy({ isLinkUp(of: $0, in: network) }) {
+            network.run(millis: 500)
+        }
         let digests = network.indices.map { network.ask($0, "DEBUG", "DIGEST") }
         #expect(Set(digests).count == 1 && digests[0].hasPrefix("+") && !digests[0].hasPrefix("+00000000"))
         let leftOvers: [String] = network.indices.flatMap { network[$0]?.leftOvers ?? [] }
