@@ -54,7 +54,8 @@ package struct NodeReport: Sendable {
 
     /// What the clients take that are there.
     var bytesOfClients: Int {
-        sum(\.clientBytes) - sum(\.spareBufferBytes) - features.cachingBytes - sum(\.scriptBytes)
+        // The total is counted once a second, and the caching tables may have grown since.
+        max(0, sum(\.clientBytes) - sum(\.spareBufferBytes) - features.cachingBytes - sum(\.scriptBytes))
             - features.compressionBytes
     }
 
