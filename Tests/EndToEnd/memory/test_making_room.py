@@ -65,13 +65,23 @@ def stream(start, source, directives, _):
     return replica
 
 
+def failover(start, source, directives, _):
+    """At the moment when the replica has the last write."""
+    ask(source, "FLUSHALL")
+    replica = follow(start(directives), source)
+    with source.connect(timeout=60) as writer, replica.connect() as operator:
+        assert writer.pipeline([*(("SET", *pair) for pair in VALUES.items()), ("WAIT", 1, 50_000)])[-1] == b":1\r\n"
+        assert operator.ask("REPLICAOF", "NO", "ONE") == b"OK"
+    return replica
+
+
 def restore(start, source, directives, _):
     target, payloads = start(directives), run_all(source, [("DUMP", key) for key in VALUES])
     run_all(target, [("RESTORE", key, 0, payload) for key, payload in zip(VALUES, payloads, strict=True)])
     return target
 
 
-WAYS = [restart, replay, full_sync, stream, restore, "slot move"]
+WAYS = [restart, replay, full_sync, stream, restore, "slot move", failover]
 KINDS = list(itertools.product(["maxmemory", "group"], ["yes", "no"], ["allkeys-lru", "noeviction"], [1, 2, 8]))
 # In the quick tier each way meets each limit with compression, and each value of the other columns.
 TABLE = [

@@ -32,7 +32,8 @@ extension CoreState {
         if conditions.contains(.loading) || compression.isFinishingLoad { memory.noteCopy(at: instant) }
         guard !conditions.contains(.loading), !pause.isTimed else { return nil }
         guard memory.isCopying(at: instant) else { return .ahead }
-        return compression.isFinishingLoad || compression.isFreeingMemory(of: shard) ? .onDemand : .atLimit
+        // No core can tell that compression is done: another may not have had its turn yet.
+        return compression.isInUse ? .onDemand : .atLimit
     }
 
     mutating func memoryFeatureDeadline() -> Instant? {

@@ -147,6 +147,8 @@ extension CoreState {
         conditions.subtract(ReplicationState.ownConditions)
         conditions.formUnion(replication.conditions(at: instant))
         if shard.isReplica != replication.isReplica { shard.observation.leases.voidAll { _, _ in true } }
+        // The limits begin to hold, and compression may not have got to the former primary's last writes.
+        if shard.isReplica, !replication.isReplica { memory.noteCopy(at: instant) }
         shard.isReplica = replication.isReplica
         shard.keepsExpired = pause.isTimed || replication.keepsExpiredKeys
     }
