@@ -88,7 +88,8 @@ def test_a_region_link_stays_with_a_cluster_that_lists_a_primary_without_an_addr
     port = free_port()
     west = {"region": "west", "region-peer": ["east", "127.0.0.1", port], "region-prefix": "m:", "cluster-require-full-coverage": "no"}
     with Cluster() as ours, Cluster() as theirs:
-        kept, gone = ours.start(2, west, cores=1)
+        # One of two primaries is no majority, so it would stop serving after the node time-out.
+        kept, gone = ours.start(2, {**west, "cluster-node-timeout": 600_000}, cores=1)
         [stranger] = theirs.start(1, west, cores=1)
         ours.form(primaries=2)
         theirs.form(primaries=1)

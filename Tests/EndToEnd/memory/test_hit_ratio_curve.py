@@ -64,5 +64,17 @@ def test_a_larger_cache_loses_invalidated_keys_too(start):
             for first in range(0, 2000, 20):
                 client.run_all([command for key in range(first, first + 20) for command in [
                     ("STRLEN", key), ("TAG.SET", key, VALUE, "TAGS", f"part{key % 2}:{key % 10}")]])
+            # These are never read. Without them the cache would be empty, and the curve would start anew.
+            client.run_all([("SET", f"kept:{key}", VALUE) for key in range(100)])
             client.run_all([("TAG.INVALIDATE", *[f"part0:{n}" for n in range(10)]), ("TAG.INVALIDATEPREFIX", "part1:")])
+        wait_for(lambda: client.run("DBSIZE") <= 100, "the invalidated keys are not removed")
         assert max(curve(client).values()) < 0.02
+
+
+def test_it_starts_anew_when_the_cache_is_emptied(start):
+    with Client(start(ON)) as client:
+        for _ in range(2):
+            read_through(client, [number % 1000 for number in range(8000)])
+            assert abs(curve(client)[16] - 7 / 8) < 0.02
+            client.run("FLUSHALL")
+            wait_for(lambda: "too little traffic" in client.ask("MEMORY", "CURVE"))
