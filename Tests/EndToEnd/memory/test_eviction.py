@@ -228,7 +228,7 @@ def test_nobody_waits_for_keys_that_may_go_no_more(start):
 @pytest.mark.parametrize("policy", ["noeviction", "allkeys-lru"])
 def test_what_is_flushed_makes_room_during_a_snapshot(start, policy):
     """The snapshot still needs the old data; new data may take its place all the same."""
-    server = start({"maxmemory": "12mb", "maxmemory-policy": policy, "rdb-key-save-delay": "3000"})
+    server = start({"maxmemory": "12mb", "maxmemory-policy": policy, "rdb-key-save-delay": "1000000"})
     with server.connect(timeout=30) as connection:
         _write(connection, range(1_000), 10_000)
         connection.command("BGSAVE")

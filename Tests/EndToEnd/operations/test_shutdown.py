@@ -102,7 +102,7 @@ def _wait_until_refused(server):
 
 @pytest.mark.parametrize("ask", ["signal", "command"])
 def test_nobody_comes_in_while_the_last_snapshot_is_written(start, cores, ask):
-    server = start({"save": "3600 1", "rdb-key-save-delay": 1000}, cores=cores)
+    server = start({"save": "3600 1", "rdb-key-save-delay": 5000 * cores}, cores=cores)
     with server.connect() as connection:
         connection.send(b"".join(encode("SET", f"k{key}", "v") for key in range(3000)))
         connection.read_many(3000)
@@ -160,7 +160,7 @@ def test_an_interrupt_does_not_wait_for_what_the_first_began(start, cores):
 
 def test_two_who_want_a_stop_whose_snapshot_fails(start, cores, folder):
     """Both are told, and the node goes on for everybody."""
-    server = start({"save": "3600 1", "dir": folder, "rdb-key-save-delay": 100}, cores=cores)
+    server = start({"save": "3600 1", "dir": folder, "rdb-key-save-delay": 4000 * cores}, cores=cores)
     with server.connect() as one, server.connect() as two, server.connect() as writer:
         writer.send(b"".join(encode("SET", f"k{key}", "v") for key in range(3000)))
         writer.read_many(3000)
@@ -170,6 +170,7 @@ def test_two_who_want_a_stop_whose_snapshot_fails(start, cores, folder):
         two.send(encode("SHUTDOWN"))
         assert one.read().startswith(b"-ERR Errors trying to SHUTDOWN") and two.read().startswith(b"-ERR Errors trying to SHUTDOWN")
         assert writer.command("SET", "k", "v") == b"+OK\r\n" and not _is_refused(server)
+        assert writer.ask("CONFIG", "SET", "rdb-key-save-delay", 0) == b"OK"
         (folder / "dump.rdb").rmdir()
 
 

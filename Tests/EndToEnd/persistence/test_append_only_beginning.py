@@ -3,7 +3,7 @@
 import shutil
 import threading
 import time
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager, nullcontext
 from pathlib import Path
 
 import pytest
@@ -12,6 +12,7 @@ import redis
 from support.append_log import (
     accepts_connections, client, kill, refuses_to_start, start_in, wait_for_rewrite, write_snapshot)
 from support.resp import encode
+from support.snapshots import held_snapshot
 from support.waiting import wait_for
 
 MANY = 3000
@@ -24,9 +25,9 @@ def make_snapshot(folder, count=1, database=0):
     server.stop()
 
 
-def start_slow(folder, cores):
-    """A node without a log that takes more than a second for a snapshot of what it holds."""
-    server = start_in(folder, cores, appendonly="no", save="", rdb_key_save_delay=800 * cores)
+def start_slow(folder, cores, delay=800):
+    """A node without a log. With the usual delay, a snapshot of what it holds takes about half a second."""
+    server = start_in(folder, cores, appendonly="no", save="", rdb_key_save_delay=delay * cores)
     client(server).mset({f"k{number}": "old" for number in range(MANY)})
     return server
 
@@ -61,7 +62,7 @@ def elsewhere(tmp_path):
 def test_clients_wait_for_a_log_that_needs_a_base_of_its_own(folder, elsewhere):
     make_snapshot(folder, MANY)
     (folder / "appendonlydir").symlink_to(elsewhere)
-    server = start_in(folder, wait=False, appendfsync="always", rdb_key_save_delay=500)
+    server = start_in(folder, wait=False, appendfsync="always", rdb_key_save_delay=10_000)
     waited = False
     while True:
         try:
@@ -94,12 +95,13 @@ def waiting_for_log(server):
 def test_waitaof_waits_for_the_first_base_too(cores, has_begun, folder):
     """Without it the log is nothing, whatever is on the disk. While another snapshot is written the log has no file yet."""
     server = start_slow(folder, cores)
-    if not has_begun:
-        client(server).bgsave()
-    client(server).config_set("appendonly", "yes")
-    client(server).set("new", 1)
-    assert (folder / "appendonlydir").exists() == has_begun
-    assert client(server).execute_command("WAITAOF", 1, 0, 0) == [1, 0]
+    with ExitStack() as connections:
+        with nullcontext() if has_begun else held_snapshot(server):
+            client(server).config_set("appendonly", "yes")
+            client(server).set("new", 1)
+            assert (folder / "appendonlydir").exists() == has_begun
+            connection = connections.enter_context(waiting_for_log(server))
+        assert connection.read() == b"*2\r\n:1\r\n:0\r\n"
     kill(server)
     server = start_in(folder, cores)
     assert client(server).dbsize() == MANY + 1
@@ -112,10 +114,8 @@ def test_info_says_when_the_log_has_begun(cores, has_begun, folder):
     """Not before what is written from then on survives. Another snapshot that is under way puts the log off."""
     server = start_slow(folder, cores)
     connection = client(server)
-    if not has_begun:
-        connection.bgsave()
-    connection.config_set("appendonly", "yes")
-    info = connection.info("persistence")
+    with nullcontext() if has_begun else held_snapshot(server):
+        _, info = connection.pipeline(transaction=False).config_set("appendonly", "yes").info("persistence").execute()
     assert (info["aof_enabled"], info["aof_rewrite_in_progress"], info["aof_rewrite_scheduled"]) == (1, has_begun, not has_begun)
     wait_for_rewrite(connection)
     connection.set("new", 1)
@@ -148,18 +148,18 @@ def test_the_log_is_switched_only_when_all_is_loaded(folder):
 @pytest.mark.parametrize("cores", [1, 2])
 def test_waitaof_ends_when_there_is_to_be_no_log_after_all(cores, folder):
     server = start_slow(folder, cores)
-    client(server).bgsave()
-    client(server).config_set("appendonly", "yes")
-    with waiting_for_log(server) as connection:
-        client(server).config_set("appendonly", "no")
-        assert b"appendonly is disabled" in connection.read()
+    with held_snapshot(server):
+        client(server).config_set("appendonly", "yes")
+        with waiting_for_log(server) as connection:
+            client(server).config_set("appendonly", "no")
+            assert b"appendonly is disabled" in connection.read()
     kill(server)
 
 
 @pytest.mark.parametrize("cores", [1, 2])
 def test_waitaof_fails_when_the_first_base_does(cores, folder):
     """What is on the disk is nothing then."""
-    server = start_slow(folder, cores)
+    server = start_slow(folder, cores, delay=8000)
     client(server).config_set("appendonly", "yes")
     client(server).set("new", 1)
     with waiting_for_log(server) as connection:
@@ -172,7 +172,7 @@ def test_waitaof_fails_when_the_first_base_does(cores, folder):
 @pytest.mark.parametrize("cores", [1, 2])
 def test_killed_while_a_log_begins_the_snapshot_counts(cores, folder):
     make_snapshot(folder, MANY)
-    server = start_in(folder, cores, appendonly="no", save="", rdb_key_save_delay=1000)
+    server = start_in(folder, cores, appendonly="no", save="", rdb_key_save_delay=1_000_000)
     client(server).config_set("appendonly", "yes")
 
     def is_logged():

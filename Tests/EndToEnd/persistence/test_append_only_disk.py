@@ -12,6 +12,7 @@ from support import faulty_disk, programs
 from support.append_log import accepts, client, kill, last_increment, start_in, wait_for_rewrite
 from support.resp import Connection, encode
 from support.slots import keys_on_each_core
+from support.snapshots import held_snapshot
 from support.waiting import wait_for
 
 
@@ -43,15 +44,17 @@ def test_a_failed_sync_under_always_ends_the_node_with_the_reason(disk, method, 
 def test_after_a_failed_sync_writes_wait_for_a_rewrite(disk):
     server = start_in(disk.path, cores=2, appendfsync="everysec")
     connection = client(server)
-    connection.set("first", "1")
-    disk.fail_syncs()
-    # The sync of the second in which it fails.
-    wait_for(lambda: not accepts(lambda: connection.set("more", "1")), "the failure is not noticed")
-    with pytest.raises(redis.ResponseError, match="MISCONF Errors writing to the AOF file"):
-        connection.set("more", "1")
-    assert connection.get("first") == b"1"
-    rewrites = connection.info("persistence")["aof_rewrites"]
-    disk.heal()
+    connection.mset({"first": "1", **{f"k{number}": "v" for number in range(100)}})
+    # Only the syncs of increments fail, so a rewrite could succeed at once.
+    with held_snapshot(server):
+        disk.fail_syncs()
+        # The sync of the second in which it fails.
+        wait_for(lambda: not accepts(lambda: connection.set("more", "1")), "the failure is not noticed")
+        assert connection.get("first") == b"1"
+        rewrites = connection.info("persistence")["aof_rewrites"]
+        disk.heal()
+        with pytest.raises(redis.ResponseError, match="MISCONF Errors writing to the AOF file"):
+            connection.set("more", "1")
     wait_for(lambda: accepts(lambda: connection.set("again", "1")), "no rewrite mends it")
     assert connection.info("persistence")["aof_rewrites"] > rewrites
     kill(server)

@@ -143,7 +143,7 @@ def test_a_stop_says_that_the_log_could_not_begin(mount):
 
 def test_whoever_gives_up_a_log_that_is_beginning_writes_on(mount):
     """Writes are refused since the first base did not fit; then there is room, and while the next is written the log is given up."""
-    server = start_in(mount, appendonly="no", save="", rdb_key_save_delay=1000)
+    server = start_in(mount, appendonly="no", save="", rdb_key_save_delay=10_000)
     client(server).mset({f"k{number}": "v" for number in range(4000)})
     filler = mount / "filler"
     _fill(filler)

@@ -95,9 +95,8 @@ def test_shutdown_waits_for_the_first_base(folder):
     for number in range(300):
         commands.set(number, number)
     commands.execute()
-    client(server).config_set("appendonly", "yes")
     with pytest.raises(redis.ResponseError, match="Errors trying to SHUTDOWN"):
-        client(server).execute_command("SHUTDOWN", "NOSAVE")
+        commands.config_set("appendonly", "yes").execute_command("SHUTDOWN", "NOSAVE").execute()
     assert server.stop() == 0
     server = start_in(folder)
     assert client(server).dbsize() == 300

@@ -74,7 +74,7 @@ def test_waitaof_waits_for_the_log_that_follows(folder):
 
 def test_a_base_that_no_manifest_names_is_removed(folder):
     """It has its name when the manifest fails: left there, it would take as much room as the data."""
-    server = start_in(folder, rdb_key_save_delay=1000)
+    server = start_in(folder, rdb_key_save_delay=60_000)
     connection = client(server)
     connection.mset({f"k{number}": "v" for number in range(500)})
     connection.execute_command("BGREWRITEAOF")

@@ -12,7 +12,7 @@ import pytest
 from support import sandbox, settings
 from support.resp import encode
 from support.server import Server
-from support.snapshots import CORES, call, check_rdb, contents, fill, info, refused, wait_for_save
+from support.snapshots import CORES, call, check_rdb, contents, fill, held_snapshot, info, refused, wait_for_save
 from support.waiting import wait_for
 
 # From how much data on a file is written past the page cache: all of these, or none.
@@ -95,11 +95,9 @@ def test_fields_of_info(cores):
 def test_a_rewrite_that_had_to_wait_comes_without_a_log_too(cores):
     with Server(cores=cores) as node:
         fill(node, keys=1000)
-        call(node, "CONFIG", "SET", "rdb-key-save-delay", 1000)
-        call(node, "BGSAVE")
-        assert call(node, "BGREWRITEAOF") == b"Background append only file rewriting scheduled"
-        assert info(node)["aof_rewrite_scheduled"] == "1"
-        call(node, "CONFIG", "SET", "rdb-key-save-delay", 0)
+        with held_snapshot(node):
+            assert call(node, "BGREWRITEAOF") == b"Background append only file rewriting scheduled"
+            assert info(node)["aof_rewrite_scheduled"] == "1"
         wait_for(lambda: info(node)["aof_rewrites"] == "1")
         assert info(node)["aof_rewrite_scheduled"] == info(node)["aof_enabled"] == "0"
         call(node, "CONFIG", "RESETSTAT")
@@ -111,10 +109,11 @@ def test_a_snapshot_that_waits_for_a_rewrite(cores):
     with Server(cores=cores) as node:
         fill(node, keys=1000)
         call(node, "CONFIG", "SET", "rdb-key-save-delay", 1000)
-        call(node, "BGREWRITEAOF")
-        assert "Use BGSAVE SCHEDULE" in refused(node, "BGSAVE")
-        assert call(node, "BGSAVE", "SCHEDULE") == b"Background saving scheduled"
-        assert info(node)["rdb_bgsave_in_progress"] == info(node)["rdb_saves"] == "0"
+        with node.connect() as client:
+            _, refusal, scheduled, state = client.pipeline([("BGREWRITEAOF",), ("BGSAVE",), ("BGSAVE", "SCHEDULE"), ("INFO", "persistence")])
+        assert b"Use BGSAVE SCHEDULE" in refusal
+        assert scheduled == b"+Background saving scheduled\r\n"
+        assert {b"rdb_bgsave_in_progress:0", b"rdb_saves:0"} <= set(state.splitlines())
         call(node, "CONFIG", "SET", "rdb-key-save-delay", 0)
         wait_for(lambda: info(node)["rdb_saves"] == "1")
         assert info(node)["aof_rewrites"] == "1" and (node.directory / "dump.rdb").exists()
@@ -152,7 +151,7 @@ def test_bgsave_comes_after_the_save_of_somebody_else(cores):
 
 @CORES
 def test_a_second_bgsave_is_refused(cores):
-    with Server(cores=cores, directives={"rdb-key-save-delay": 50000}) as node:
+    with Server(cores=cores, directives={"rdb-key-save-delay": 1_000_000}) as node:
         fill(node, keys=200)
         assert call(node, "BGSAVE") == b"Background saving started"
         assert info(node)["rdb_bgsave_in_progress"] == "1"
@@ -210,19 +209,16 @@ def test_the_file_shows_one_instant(cores, direct):
 
 @CORES
 def test_flushes_and_swaps_during_a_snapshot(cores):
-    with Server(cores=cores, directives={"rdb-key-save-delay": 3000}) as node:
+    with Server(cores=cores, directives={"rdb-key-save-delay": 10_000 * cores}) as node:
         known = fill(node)
         call(node, "BGSAVE")
         # The instant comes after the reply, as soon as the file is open.
         wait_for(lambda: int(info(node)["current_save_keys_total"]) > 0)
         with node.connect() as client:
-            client.ask("SWAPDB", 0, 3)
-            client.ask("SET", "new", "value")
-            client.ask("FLUSHDB")
-            client.ask("SET", "newer", "value")
-            client.ask("FLUSHALL")
-            client.ask("SET", "newest", "value")
-        assert info(node)["rdb_bgsave_in_progress"] == "1"
+            *_, state = client.pipeline([
+                ("SWAPDB", 0, 3), ("SET", "new", "value"), ("FLUSHDB",), ("SET", "newer", "value"), ("FLUSHALL",),
+                ("SET", "newest", "value"), ("INFO", "persistence")])
+        assert b"rdb_bgsave_in_progress:1" in state
         wait_for_save(node)
         with Server(binary=settings.REDIS, directives={"dir": node.directory}) as redis:
             assert contents(redis) == known
@@ -392,7 +388,7 @@ def open_flags(server, part):
 @CORES
 @pytest.mark.parametrize("least, expected", [("20000", True), ("100mb", False)])
 def test_only_a_large_snapshot_goes_past_the_page_cache(cores, least, expected):
-    with Server(cores=cores, directives={"rdb-direct-min-size": least, "rdb-key-save-delay": 500}) as node:
+    with Server(cores=cores, directives={"rdb-direct-min-size": least, "rdb-key-save-delay": 6000 * cores}) as node:
         known = fill(node)
         call(node, "BGSAVE")
         wait_for(lambda: len(open_flags(node, "/temp-")) == cores)

@@ -1,5 +1,6 @@
 """What tests of snapshots share: data of every form, and what a server says of its file."""
 
+import contextlib
 import random
 import subprocess
 import time
@@ -41,6 +42,20 @@ def spoil(file):
 
 def wait_for_save(server):
     wait_for(lambda: info(server)["rdb_bgsave_in_progress"] == "0")
+
+
+@contextlib.contextmanager
+def held_snapshot(server):
+    """A BGSAVE that goes on until the block ends, and is then cancelled. Snapshots that follow it have the usual pace."""
+    with server.connect() as client:
+        _, delay = client.ask("CONFIG", "GET", "rdb-key-save-delay")
+        # Each core pauses after its first step, which is its last if it has hardly any keys.
+        assert client.ask("DBSIZE") >= 100
+        assert client.ask("CONFIG", "SET", "rdb-key-save-delay", 600_000_000) == b"OK"
+        assert client.ask("BGSAVE") == b"Background saving started"
+        assert client.ask("CONFIG", "SET", "rdb-key-save-delay", delay) == b"OK"
+        yield
+        assert client.ask("BGSAVE", "CANCEL") == b"Background saving cancelled"
 
 
 def fill(server, keys=2000, seed=1):
