@@ -69,7 +69,7 @@ extension Directive {
         .init(
             "rdb-key-save-delay", .integer(Int64(Int32.min)...Int64(Int32.max)), "0", .live, .honoured,
             .persistence,
-            "microseconds to wait for each key of a snapshot: for tests"),
+            "microseconds to wait after every few keys of a snapshot: for tests"),
         .init(
             "rdb-del-sync-files", .flag, "no", .live, .accepted(Reason.disk), .persistence,
             "delete files that only replication needed"),

@@ -239,7 +239,7 @@ public struct Settings: Sendable, Equatable {
     public var snapshotSyncsOnTheWay: Bool
     /// From so many bytes of data on it is written past the page cache.
     public var snapshotDirectBytesMin: Int
-    /// Microseconds to wait for each key: tests want snapshots that take their time.
+    /// Microseconds to wait after every few keys: tests want snapshots that take their time.
     public var keySaveDelayMicros: Int32
     /// Seconds for replies still on their way at a shutdown.
     public var shutdownSeconds: Int32

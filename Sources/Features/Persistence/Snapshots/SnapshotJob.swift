@@ -35,7 +35,7 @@ package final class SnapshotJob: Sendable {
     package let rewrite: AOFRewrite?
     /// The full sync that this is for.
     package let sync: SyncTarget?
-    /// Microseconds to wait for each key: for tests that want a snapshot to take its time.
+    /// Microseconds to wait after every few keys: for tests that want a snapshot to take its time.
     let delayMicros: UInt64
     let startedAt: Instant
 
