@@ -122,8 +122,9 @@ def test_invalidations_while_a_slot_moves_atomically(cluster):
     source.run(*NO_RECLAIMING)
     source.run("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 3300, 3300, "NODE", target.id, "MAXRATE", 500_000)
     eventually(lambda: "db0" in target.info("keyspace") or migrations(source)[0]["state"] == "success", "no key arrives")
-    invalidate(target, "gone")
     invalidate(source, "stale", "SOFT")
+    # The handover waits until this key is reclaimed, and invalidations wait for the handover: none may follow before reclaiming is on.
+    invalidate(target, "gone")
     source.run("DEBUG", "SET-ACTIVE-EXPIRE", 1)
     for turn in itertools.count():
         # What is stored after the reply stays, in the moving slot and in one of the target's own.

@@ -99,8 +99,8 @@ def test_never_seen_after_its_time(server):
     with server.connect() as connection:
         connection.command("DEBUG", "SET-ACTIVE-EXPIRE", "0")
         until = _now() + 1500
-        connection.pipeline([("SET", f"k{number}", "v", "PXAT", until) for number in range(100)])
-        assert connection.ask("EXISTS", *[f"k{number}" for number in range(100)]) == 100
+        keys = [f"k{number}" for number in range(100)]
+        assert connection.pipeline([*(("SET", key, "v", "PXAT", until) for key in keys), ("EXISTS", *keys)])[-1] == b":100\r\n"
         time.sleep(max(0.0, (until - _now()) / 1000) + 0.002)
         replies = connection.pipeline([("GET", "k0"), ("EXISTS", "k1"), ("TTL", "k2"), ("TYPE", "k3"), ("RENAME", "k4", "z"), ("STRLEN", "k5"),
                                        ("INCR", "k6"), ("SETNX", "k7", "n"), ("APPEND", "k8", "n"), ("DEL", "k9"), ("MGET", "k10", "k11"),

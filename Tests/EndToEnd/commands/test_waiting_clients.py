@@ -64,10 +64,8 @@ def test_a_pause_ends_on_time(start):
 
 
 def test_timeout_is_for_clients_that_are_silent(start):
-    server = start({"timeout": 1}, cores=1)
-    with server.connect() as control, server.connect() as writer:
-        control.ask("CLIENT", "PAUSE", "3000", "WRITE")
-        assert writer.ask("SET", "k", "v") == b"OK"
+    with start(cores=1).connect() as writer:
+        assert writer.pipeline([("CONFIG", "SET", "timeout", 1), ("CLIENT", "PAUSE", 3000, "WRITE"), ("SET", "k", "v")]) == [b"+OK\r\n"] * 3
 
 
 @pytest.mark.long
