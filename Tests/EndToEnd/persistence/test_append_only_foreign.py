@@ -100,10 +100,10 @@ def test_what_was_restored_with_an_expiry_may_have_been_prolonged(folder):
     connection = client(theirs)
     connection.set("value", "v")
     payload = connection.dump("value")
+    commands = connection.pipeline(transaction=False)
     for name in ("persisted", "prolonged", "gone"):
-        connection.restore(name, 500, payload)
-    connection.persist("persisted")
-    connection.expire("prolonged", 1000)
+        commands.restore(name, 500, payload)
+    commands.persist("persisted").expire("prolonged", 1000).execute()
     time.sleep(0.6)  # until the first expiry is over
     theirs.stop()
     ours = start_in(folder)

@@ -46,7 +46,8 @@ def test_a_clean_restart_of_either_side_needs_no_full_sync(start, files):
     old_id, offset = position(primary)
     assert primary.stop() == 0
     info = primary.start().info("replication")
-    assert (info["master_replid2"], info["master_repl_offset"]) == (old_id, offset)
+    # The replica may be back by now, and a PING to it moves the current offset.
+    assert (info["master_replid2"], int(info["second_repl_offset"])) == (old_id, int(offset) + 1)
     write_mix(primary, seed=2, count=100)
     assert_copies(primary, replica)
     assert syncs(primary) == (0, 1)
