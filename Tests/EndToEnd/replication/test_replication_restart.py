@@ -7,6 +7,7 @@ import subprocess
 import pytest
 from support import settings
 from support.replication import ask, assert_copies, fill, follow, position, syncs, wait_for_link, write_mix
+from support.resp import encode
 from support.waiting import wait_for
 
 FILES = {"rdb": {"save": [3600, 1]}, "aof": {"appendonly": "yes"}, "aof of commands": {"appendonly": "yes", "aof-use-rdb-preamble": "no"}}
@@ -46,8 +47,9 @@ def test_a_clean_restart_of_either_side_needs_no_full_sync(start, files):
     old_id, offset = position(primary)
     assert primary.stop() == 0
     info = primary.start().info("replication")
-    # The replica may be back by now, and a PING to it moves the current offset.
     assert (info["master_replid2"], int(info["second_repl_offset"])) == (old_id, int(offset) + 1)
+    # A replica that is back at once may have had its first PING.
+    assert int(info["master_repl_offset"]) - int(offset) in (0, len(encode("PING")))
     write_mix(primary, seed=2, count=100)
     assert_copies(primary, replica)
     assert syncs(primary) == (0, 1)
