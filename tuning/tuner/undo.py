@@ -29,7 +29,9 @@ def start(machine: Machine, pending: Pending, seconds: float) -> str:
     if machine.exists("/run/systemd/system"):
         try:
             machine.run(
-                "systemd-run", f"--unit={unit(pending)}", f"--on-active={seconds:g}s", "--timer-property=AccuracySec=1s", *command)
+                "systemd-run", f"--unit={unit(pending)}", f"--on-active={seconds:g}s", "--timer-property=AccuracySec=1s",
+                # The revert fails while another run holds the lock, and the host may be cut off until it succeeds.
+                "--property=Restart=on-failure", "--property=RestartSec=5", "--property=StartLimitIntervalSec=0", *command)
             return f"systemd timer {unit(pending)}"
         except Refused as error:
             print(f"cannot start a systemd timer: {error}", file=sys.stderr)
