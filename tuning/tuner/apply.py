@@ -4,16 +4,16 @@ The order, and why:
 1. lock; what the last boot took away is forgotten;
 2. every original into the journal and onto the disk: from here on a death can be undone;
 3. the clock for link-resetting changes, before the link may be gone;
-4. write each value and read it back: what counts is what the kernel took;
+4. write each value and read it back: what counts is what the kernel took, and what a driver refuses is skipped;
 5. a NIC that was reconfigured may have new queues and interrupts: plan again, and repeat 2 and 4 for them;
 6. with --persist, files for what was taken and for what was ours before.
 """
 
-from . import access, journal as journals, persist, resets, undo
+from . import access, journal as journals, link_files, persist, refusals, resets, undo
 from .journal import Journal
 from .machine import Absent, Machine, Refused
 from .persist import Again
-from .plan import CHANGE, MISSING, Setting, Wishes
+from .plan import CHANGE, MISSING, SKIPPED, Setting, Wishes
 from .report import line
 
 
@@ -38,7 +38,7 @@ def apply(machine: Machine, settings: list, wishes: Wishes, confirm_within: floa
         made = persist.write(machine, journal, persist.lines(journal, taken, again))
         for path in made:
             print(f"  wrote    {path}")
-        for advice in persist.link_advice(taken):
+        for advice in link_files.advice(machine, taken):
             print(advice)
         if not changes and not made and not failed:
             print("nothing to change")
@@ -69,16 +69,19 @@ def _change(machine: Machine, journal: Journal, changes: list, confirm_within: f
 
 
 def _set(machine: Machine, journal: Journal, setting: Setting) -> bool:
-    """One value: written, read back, told. False when the machine did not take it."""
+    """One value: written, read back, told. False when it has failed. One that a driver refuses becomes SKIPPED instead."""
     try:
         access.write(machine, setting.address, setting.wanted)
         taken = access.read(machine, setting.address)
-    except Absent as reason:
-        print(line("skipped", setting, str(reason)))
-        return True
-    except Refused as reason:
-        print(line("FAILED", setting, str(reason)))
-        return False
+    except Refused as error:
+        if cause := refusals.cause(machine, setting.address, error):
+            setting.state, setting.reason = SKIPPED, f"{error}; {cause}"
+            refusals.record(machine, setting.address, setting.wanted, setting.reason)
+            print(line("skipped", setting, setting.reason))
+            return True
+        print(line("skipped" if isinstance(error, Absent) else "FAILED", setting, str(error)))
+        return isinstance(error, Absent)
+    refusals.forget(machine, setting.address)
     if taken == setting.wanted:
         print(line("set", setting))
         return True

@@ -26,8 +26,8 @@ SYSCTL = "/etc/sysctl.d/90-coronet.conf"
 UNIT = "/etc/systemd/system/coronet-tune.service"
 WANTED = "/etc/systemd/system/multi-user.target.wants/coronet-tune.service"
 _SYS = "file:/proc/sys/"
-#: What systemd.link calls the settings that reset a link.
-_LINK_KEYS = {"channels combined": "CombinedChannels", "rings rx": "RxBufferSize", "rings tx": "TxBufferSize"}
+#: The exit status with which the unit asks systemd to run it again, because a NIC is not there yet.
+TRY_AGAIN = os.EX_TEMPFAIL
 
 
 @dataclass
@@ -74,15 +74,6 @@ def _lines(setting: Setting, again: Again) -> list:
     return [(UNIT, shlex.join(["--only", setting.knob.group, *again.where]), shlex.join(again.how))]
 
 
-def link_advice(settings: list[Setting]) -> list[str]:
-    """For each NIC, what the operator must add to the network configuration, because no link is reset at boot."""
-    keys: dict[str, list[str]] = {}
-    for setting in settings:
-        if setting.knob.resets_link and setting.knob.address in _LINK_KEYS:
-            keys.setdefault(setting.address.split(":")[1], []).append(f"{_LINK_KEYS[setting.knob.address]}={setting.wanted}")
-    return [f"  advice   {card}: to keep these after a boot, add them to its systemd.link file: {' '.join(keys[card])}" for card in keys]
-
-
 def texts(machine: Machine, files: dict) -> dict:
     """path -> text of those files that do not stand as they should. One that is not ours is `Refused`."""
     found = {path: _text(path, content) for path, content in files.items()}
@@ -112,8 +103,11 @@ def _unit(applies: list) -> str:
     command = " ".join(_quoted(word) for word in [sys.executable, str(script), "apply", *applies])
     return (
         f"{MARK}\n[Unit]\nDescription=Tuning for coronet: cards, interrupts, memory\n"
-        "Wants=network-online.target\nAfter=network-online.target systemd-sysctl.service\nBefore=coronet.service\n\n"
-        f"[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart={command}\n\n"
+        "Wants=network-online.target\nAfter=network-online.target systemd-sysctl.service\nBefore=coronet.service\n"
+        "StartLimitIntervalSec=0\n\n"
+        f"[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart={command}\n"
+        # Status 1 is a setting that has failed, and would fail again.
+        "Restart=on-failure\nRestartSec=5\nRestartPreventExitStatus=1\n\n"
         "[Install]\nWantedBy=multi-user.target\n")
 
 

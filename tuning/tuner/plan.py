@@ -3,7 +3,7 @@
 import re
 from dataclasses import dataclass
 
-from . import access, computed, cpulist, directives, layout, ports, values
+from . import access, computed, cpulist, directives, layout, ports, refusals, values
 from .computed import Place
 from .machine import Absent, Machine, natural_order
 from .profile import Knob
@@ -38,6 +38,8 @@ class Wishes:
     persist: bool = False
     siblings: str = "interrupts"
     keep_links: bool = False
+    #: Whether a change that a driver has refused before is tried again.
+    retries: bool = False
 
 
 def settings(machine: Machine, topology: Topology, knobs: list, wishes: Wishes) -> list:
@@ -142,6 +144,8 @@ def _judged(machine: Machine, topology: Topology, roles, wishes: Wishes, setting
         return setting
     if setting.wanted == setting.current:
         setting.state = HOLDS
+    elif not wishes.retries and (refusal := refusals.standing(machine, setting.address, setting.wanted)):
+        setting.state, setting.reason = SKIPPED, f"refused before, and `tune apply` tries again: {refusal}"
     elif setting.knob.way == "limit" and not wishes.persist:
         setting.state, setting.reason = SKIPPED, "needs --persist, which writes a systemd drop-in"
     elif setting.knob.resets_link and wishes.keep_links:

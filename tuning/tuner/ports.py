@@ -13,6 +13,17 @@ def chosen(machine: Machine, names: list[str] | None) -> list[str]:
     return list(dict.fromkeys(port for name in names for port in _behind(machine, name)))
 
 
+def are_up(machine: Machine, names: list[str] | None) -> bool:
+    """Whether each named interface has an enabled port. Without names, whether the machine has one."""
+    if not names:
+        return bool(chosen(machine, None))
+    try:
+        return all(any(_is_enabled(machine, port) for port in _behind(machine, name) if machine.exists(f"{_NET}/{port}")) for name in names)
+    except ValueError:
+        # A bond or bridge that has no port yet.
+        return False
+
+
 def is_hardware(machine: Machine, name: str) -> bool:
     return machine.exists(f"{_NET}/{name}/device")
 

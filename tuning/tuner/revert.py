@@ -3,7 +3,7 @@
 import syslog
 import time
 
-from . import access, journal as journals, persist, resets, undo
+from . import access, journal as journals, persist, refusals, resets, undo
 from .journal import DRIFT, GONE, ORIGINAL, OURS, Entry, Journal
 from .machine import Absent, Machine, Refused
 
@@ -21,6 +21,7 @@ def revert(machine: Machine, force: bool) -> int:
             undo.stop(machine, journal.pending)
             journal.pending = None
         left = _restore(machine, journal, list(journal.entries), force)
+        refusals.forget_all(machine)
         drift = persist.remove(machine, journal, force)
         for path, reason in drift:
             print(f"  drift    {path}: {reason}")

@@ -5,12 +5,14 @@ import re
 import shlex
 import sys
 from dataclasses import dataclass
+from fnmatch import fnmatch
 from pathlib import Path
 
 from .fake_machine import CPU_LAYOUT, FakeMachine
-from .model_nic import ModelNIC
+from .model_nic import ModelNIC, permanent_address
 
 UNIT = "etc/systemd/system/coronet-tune.service"
+DEFAULT_LINK = "[Match]\nOriginalName=*\n\n[Link]\nNamePolicy=keep kernel slot path\nMACAddressPolicy=persistent\n"
 
 
 @dataclass(frozen=True)
@@ -58,10 +60,10 @@ class ModelHost(FakeMachine):
         self.file("sys/devices/system/node/has_memory", listed(set(range(server.nodes)) - set(server.without_memory)))
         self.names = [f"ens1f{index}" for index in range(len(server.ports))]
         self.options = ["--siblings", server.siblings, *(["--nic", server.stack[-1]] if server.stack else [])]
-        self.link_files = {name: {} for name in self.names}
+        self.file("usr/lib/systemd/network/99-default.link", DEFAULT_LINK)
         self.boot_options, self.boots = "", 0
         self._wire()
-        self._start()
+        self.start()
         self.carrier(True)
 
     def _wire(self):
@@ -80,7 +82,7 @@ class ModelHost(FakeMachine):
             lower = [upper]
         self._append("proc/net/route", f"{lower[0]}\t00000000\t0102A8C0\t0003\t0\t0\t0\t00000000\t0\t0\t0")
 
-    def _start(self):
+    def start(self):
         self.boots += 1
         self.file("proc/sys/kernel/random/boot_id", f"boot-{self.boots}")
         self.file("proc/cmdline", f"ro quiet {self.boot_options}")
@@ -90,7 +92,33 @@ class ModelHost(FakeMachine):
         self.file("proc/self/status", f"Cpus_allowed_list:\t{listed(allowed)}")
         # Interrupts get other numbers at every boot.
         for index, name in enumerate(self.names):
-            ModelNIC.probe(self.root, name, self.server.driver, 1000 * self.boots + 100 * index, self.link_files[name])
+            path, settings = self.link_file(name)
+            self.file(f"sys/class/net/{name}/ifindex", str(index + 2))
+            self.file(f"run/udev/data/n{index + 2}", f"E:ID_PATH=pci-0000:81:00.{index}\nE:ID_NET_LINK_FILE={path}")
+            ModelNIC.probe(self.root, name, self.server.driver, 1000 * self.boots + 100 * index, settings)
+
+    def link_file(self, name: str) -> tuple[str, dict[str, str]]:
+        """The one file that udev applies to this port at a boot, and what that and its drop-ins set outside [Match]."""
+        index = self.names.index(name)
+        port = {"OriginalName": f"eth{index}", "PermanentMACAddress": permanent_address(name), "Driver": self.server.driver,
+                "Path": f"pci-0000:81:00.{index}"}
+
+        def files(pattern: str) -> list[Path]:
+            found = {path.name: path for top in ("usr/lib", "run", "etc") for path in self.root.glob(f"{top}/systemd/network/{pattern}")}
+            return [found[key] for key in sorted(found)]
+
+        for path in files("*.link"):
+            text = "".join(source.read_text() for source in [path, *files(f"{path.name}.d/*.conf")]).replace("\\\n", " ")
+            match, settings = {}, {}
+            for section, body in re.findall(r"\[(.+)\]\n([^[]*)", text):
+                (match if section == "Match" else settings).update(re.findall(r"^ *(\w+)=(.*)", body, re.MULTILINE))
+            if match and all(fnmatch(port[key], pattern) for key, pattern in match.items()):
+                return f"/{path.relative_to(self.root)}", settings
+        raise AssertionError(f"no file matches {name}")
+
+    def save_link_files(self, applied: str):
+        for path, text in re.findall(r"advice .*systemd.link file as /(\S+)\n((?: {11}.*\n)+)", applied):
+            self.file(path, text)
 
     @property
     def nics(self) -> list[ModelNIC]:
@@ -110,8 +138,7 @@ class ModelHost(FakeMachine):
         """Applies the plan, and does by hand what it advises, except for the reboot. Returns the lines for coronet.conf."""
         applied = self.tune("apply", "--persist", "--allow-link-reset")
         self.run("confirm", status=0 if "undone in" in applied else 1)
-        for name, keys in re.findall(r"advice +(\S+): .*systemd.link file: (.*)", applied):
-            self.link_files[name] = {key: int(value) for key, value in (pair.split("=") for pair in keys.split())}
+        self.save_link_files(applied)
         plan = self.tune("plan", "--only", "cpu")
         self.boot_options = "".join(re.findall(r"advice +boot.nohz_full: (.*)", plan))
         for path in self.root.glob("sys/devices/system/cpu/cpu*/cpufreq/scaling_governor"):
@@ -123,7 +150,7 @@ class ModelHost(FakeMachine):
 
     def reboot(self):
         """The boot unit runs before any port has a carrier. Sysctls stay as they are, since /etc/sysctl.d sets them again."""
-        self._start()
+        self.start()
         self.file("sys/kernel/mm/transparent_hugepage/enabled", "always")
         self.carrier(False)
         self.run(*shlex.split(re.search(r"^ExecStart=(.*)", self.text(UNIT), re.MULTILINE)[1])[2:])

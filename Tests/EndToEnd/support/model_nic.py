@@ -40,9 +40,10 @@ class ModelNIC:
         facts = DRIVERS[driver]
         cpus = len(list(root.glob("sys/devices/system/cpu/cpu[0-9]*")))
         state = {"driver": driver, "first_irq": first_irq, "most": min(cpus, facts["queues"][1]),
-                 "combined": link_file.get("CombinedChannels", min(cpus, facts["queues"][0])),
-                 "rx": link_file.get("RxBufferSize", facts["ring"][0]), "tx": link_file.get("TxBufferSize", facts["ring"][0]),
-                 "adaptive-rx": facts["adaptive"], "rx-usecs": facts["usecs"], "gro": "on", "lro": "off"}
+                 "combined": int(link_file.get("CombinedChannels", min(cpus, facts["queues"][0]))),
+                 "rx": int(link_file.get("RxBufferSize", facts["ring"][0])), "tx": int(link_file.get("TxBufferSize", facts["ring"][0])),
+                 "adaptive-rx": facts["adaptive"], "rx-usecs": facts["usecs"], "gro": "on", "lro": "off", "refuses": {},
+                 "address": permanent_address(name)}
         _put(root / "model" / f"{name}.json", json.dumps(state))
         nic = cls(root, name)
         nic.reset_link()
@@ -81,16 +82,29 @@ class ModelNIC:
             "-g": f"Pre-set maximums:\nRX:\t{ring}\nTX:\t{ring}\nCurrent hardware settings:\nRX:\t{state['rx']}\nTX:\t{state['tx']}",
             "-c": f"Adaptive RX: {state['adaptive-rx'] or 'n/a'}  TX: n/a\nrx-usecs: {state['rx-usecs']}",
             "-k": f"generic-receive-offload: {state['gro']}\nlarge-receive-offload: {state['lro']}",
+            "-P": f"Permanent address: {state['address']}",
             "-x": "\n".join([f"RX flow hash indirection table for {self.name}:", *rows, "RSS hash key:", "12:34:56:78"]),
         }[option]
 
+    def update(self, **state):
+        """`refuses` has ethtool's complaint for each setting that the driver does not change."""
+        self.state |= state
+        _put(self.file, json.dumps(self.state))
+
     def change(self, name: str, value: str):
+        if name == "combined" and self.state["driver"] == "ice" and any(self.folder.glob("device/infiniband/*")):
+            sys.exit("netlink error: Device or resource busy")
+        if name in self.state["refuses"]:
+            sys.exit(self.state["refuses"][name])
         if name == "rx-usecs" and self.driver.get("locks_usecs") and self.state["adaptive-rx"] == "on":
             sys.exit("netlink error: Invalid argument")
-        self.state[name] = int(value) if value.isdigit() else value
-        _put(self.file, json.dumps(self.state))
+        self.update(**{name: int(value) if value.isdigit() else value})
         if name in ("combined", "rx", "tx"):
             self.reset_link()
+
+
+def permanent_address(name: str) -> str:
+    return f"02:00:00:00:00:1{name[-1]}"
 
 
 def ethtool(root: str, option: str, name: str, *words: str):

@@ -46,7 +46,8 @@ def test_advice_that_is_followed_holds_before_and_after_a_reboot(tmp_path, name)
 def test_every_core_gets_connections_if_a_boot_restores_the_default_queues(tmp_path, name):
     host = ModelHost(tmp_path, SERVERS[name])
     configuration = host.follow_advice()
-    host.link_files = {port: {} for port in host.names}
+    for path in tmp_path.glob("etc/systemd/network/*.link"):
+        path.unlink()
     host.reboot()
     assert host.cores_without_connections(configuration) == set()
 
