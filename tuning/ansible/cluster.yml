@@ -1,7 +1,9 @@
 ---
 # Creates the inventory's cluster, or brings it up to date. docs/production.md describes it.
+# Every play names its strategy, because with `free` in ansible.cfg one host would act before all have been checked.
 - name: Check the scope
   hosts: coronet
+  strategy: linear
   gather_facts: false
   any_errors_fatal: true
   tasks:
@@ -17,6 +19,7 @@
 - name: Update the running nodes
   hosts: coronet
   become: true
+  strategy: linear
   gather_facts: false
   any_errors_fatal: true
   tasks:
@@ -30,6 +33,7 @@
   hosts: "{{ groups.coronet_restarting | default('!all') }}"
   serial: 1
   become: true
+  strategy: linear
   gather_facts: false
   any_errors_fatal: true
   tasks:
@@ -40,6 +44,7 @@
 
 - name: Complete the cluster
   hosts: coronet
+  strategy: linear
   gather_facts: false
   any_errors_fatal: true
   tasks:

@@ -16,6 +16,10 @@ from support.waiting import wait_for
 
 pytestmark = pytest.mark.long
 WRITES_MAX = 500_000
+PORT = 7379
+# test_production_guide.py has a cluster with the role's own paths and ports.
+OVERRIDES = {"dir": "/srv/cache", "cluster-config-file": "state/members.conf", "dbfilename": "cache.rdb", "tls-port": PORT,
+             "cluster-port": 7380, "metrics-port": 0, "unixsocket": "/run/coronet/node.sock"}
 
 
 class Site:
@@ -24,7 +28,7 @@ class Site:
     def __init__(self, fleet):
         self.fleet, self.secrets, self.runs = fleet, fleet.work / "secrets", 0
         self.zones = dict(zip(fleet.add_hosts(6), "aabbcc", strict=True))
-        self.settings, self.host_variables = dict(SMALL_NODE), {}
+        self.settings, self.host_variables = SMALL_NODE | OVERRIDES, {}
         self.variables = {"coronet_maxmemory": "256mb", "coronet_allow_link_reset": True, "coronet_timeout_seconds": 300}
 
     def play(self, *options, fails=False):
@@ -50,7 +54,8 @@ class Site:
 
     def login(self, user):
         password = (self.secrets / f"{user}.password").read_text().split()[0]
-        return {"username": user, "password": password, "ssl": True, "ssl_ca_certs": self.secrets / "ca.crt", "socket_timeout": 60}
+        return {"port": PORT, "username": user, "password": password, "ssl": True, "ssl_ca_certs": self.secrets / "ca.crt",
+                "socket_timeout": 60}
 
     def ask(self, host, *command, user="admin"):
         with redis.Redis(host, decode_responses=True, protocol=2, **self.login(user)) as client:
@@ -140,6 +145,7 @@ def test_one_command_makes_a_tuned_cluster_with_tls_and_users(site):
         irqbalance = site.fleet.on(host, "systemctl show -p ActiveState -p UnitFileState --value irqbalance")
         assert irqbalance.split() == ["inactive", "disabled"]
         assert site.fleet.on(host, "systemctl show -p TimeoutStopUSec --value coronet") == "15min"
+        site.fleet.on(host, "test -s /srv/cache/state/members.conf && test -S /run/coronet/node.sock")
         assert site.fleet.on(host, "find /etc/coronet -perm /o=r") == ""
         journal = site.fleet.on(host, "journalctl --no-pager")
         assert "coronet" in journal and not [secret for secret in site.secret_lines() if secret in journal]
@@ -204,7 +210,7 @@ def test_an_unhealthy_cluster_is_left_alone_and_a_stopped_node_is_started(site, 
         assert site.files() == files
     # By now the watchdog may have restarted it.
     site.fleet.on(replica, "systemctl kill --signal CONT coronet; systemctl stop coronet")
-    assert f"Problem: {replica}:6379" in output
+    assert f"fails at {replica}:{PORT}" in output
     site.play()
     assert site.restarted_since(before) == {replica}
 
@@ -214,15 +220,65 @@ def test_users_certificates_and_tuning_change_without_a_restart(site):
     site.variables["coronet_users"] = {"app": "~* &* +@all -@dangerous +info", "reports": "~* +@read +@connection"}
     (site.secrets / f"{host}.crt").unlink()
     site.fleet.on(host, "echo 60 >/model/proc/sys/vm/swappiness")
-    site.play()
+    assert "Removes the user proxy (connections: 0)" in site.play()[0]
     assert site.processes() == before
     assert all(site.ask(host, "PING", user="reports") for host in site.zones)
     assert served_certificate(site, host) == (site.secrets / f"{host}.crt").read_text().strip()
     assert site.fleet.on(host, "cat /model/proc/sys/vm/swappiness") == "1"
 
 
+def test_a_user_with_connections_is_removed_only_with_consent(site, monkeypatch):
+    users = {"app": "~* &* +@all -@dangerous +info"}
+    monkeypatch.setitem(site.variables, "coronet_users", users | {"reports": "~* +@read +@connection"})
+    site.play()
+    site.variables["coronet_users"] = users
+    with redis.Redis(site.replicas()[0], **site.login("reports")) as client:
+        client.ping()
+        with monkeypatch.context() as patch:
+            patch.delitem(site.settings, "dbfilename")
+            output, _ = site.play("--check", fails=True)
+        assert "Removes the user reports (connections: 1)" in output and "Removes the setting dbfilename" in output
+        assert "-e coronet_remove_users=reports" in site.play(fails=True)[0]
+        assert all("reports" in names for names in site.ask_all("ACL", "USERS").values())
+        site.play("-e", "coronet_remove_users=reports")
+    assert not any("reports" in names for names in site.ask_all("ACL", "USERS").values())
+
+
+def test_settings_that_would_cut_members_off_change_nothing(site, monkeypatch):
+    before = site.files(), site.processes()
+    monkeypatch.setattr(site, "settings", dict(SMALL_NODE))
+    output, _ = site.play(fails=True)
+    assert "identity is in /srv/cache/state/members.conf" in output and f"tls-port cannot change from {PORT} to 6379" in output
+    assert (site.files(), site.processes()) == before
+
+
+def test_a_node_that_becomes_a_primary_during_its_turn_is_not_restarted(site):
+    before, replicas = site.processes(), site.replicas()
+    # A replica's turn pauses after the installation, until the test removes the file.
+    hook = 'DPkg::Post-Invoke { "touch /run/installed; while [ -e /run/installed ]; do sleep 0.2; done"; };'
+    for host in replicas:
+        site.fleet.on(host, f"echo '{hook}' >/etc/apt/apt.conf.d/pause")
+    site.fleet.build_next_package()
+    with ThreadPoolExecutor(1) as pool:
+        playing = pool.submit(site.play, fails=True)
+        try:
+            [host] = wait_for(lambda: [host for host in replicas if site.fleet.on(host, "find /run -maxdepth 1 -name installed")],
+                              "no turn begins", seconds=600, every=2)
+            site.ask(host, "CLUSTER", "FAILOVER")
+            wait_for(lambda: host not in site.replicas(), "the replica does not take over", seconds=60, every=0.5)
+        finally:
+            for host in replicas:
+                site.fleet.on(host, "rm -f /etc/apt/apt.conf.d/pause /run/installed")
+        assert "has begun to serve the cluster" in playing.result()[0]
+    assert site.processes() == before
+    site.play()
+    assert site.restarted_since(before) == set(site.zones)
+
+
 def test_passwords_change_in_the_three_steps_of_the_reference(site):
     old = {user: site.login(user)["password"] for user in ("admin", "replication")}
+    (site.secrets / "replication.password").write_text(old["replication"][::-1] + "\n")
+    assert "replication would break" in site.play(fails=True)[0]
     for lines in ("{old}\n{new}\n", "{new}\n{old}\n", "{new}\n"):
         for user, password in old.items():
             (site.secrets / f"{user}.password").write_text(lines.format(old=password, new=password[::-1]))
@@ -234,7 +290,7 @@ def test_passwords_change_in_the_three_steps_of_the_reference(site):
 
 
 def served_certificate(site, host):
-    output = run("openssl", "s_client", "-connect", f"{host}:6379", "-CAfile", site.secrets / "ca.crt")
+    output = run("openssl", "s_client", "-connect", f"{host}:{PORT}", "-CAfile", site.secrets / "ca.crt")
     return re.search("-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", output, re.DOTALL)[0]
 
 
@@ -249,7 +305,7 @@ def test_a_host_that_leaves_the_inventory_stays_in_the_cluster(site, monkeypatch
     replica, before = site.replicas()[0], site.processes()
     with monkeypatch.context() as patch:
         patch.setattr(site, "zones", {host: zone for host, zone in site.zones.items() if host != replica})
-        assert f"{replica}:6379: not in the inventory, and left in the cluster" in site.play()[0]
+        assert f"{replica}:{PORT}: not in the inventory, and left in the cluster" in site.play()[0]
     assert site.processes() == before
     assert all(replica in nodes for nodes in site.ask_all("CLUSTER", "NODES").values())
 

@@ -60,6 +60,14 @@ def test_secrets_are_made_once_and_an_ending_certificate_is_renewed(tmp_path):
     assert written(tmp_path) == ["127.0.0.1.crt", "127.0.0.1.key"]
 
 
+def test_a_certificate_that_clients_would_refuse_is_an_error(tmp_path, capfd):
+    written(tmp_path)
+    subprocess.run("openssl req -x509 -key 127.0.0.1.key -subj /CN=node -days 365 -out 127.0.0.1.crt".split(), cwd=tmp_path, check=True)
+    with pytest.raises(subprocess.CalledProcessError):
+        written(tmp_path)
+    assert "127.0.0.1.crt is not valid under ca.crt" in capfd.readouterr().err
+
+
 def test_nodes_accept_every_password_and_log_in_with_the_first(tmp_path):
     (tmp_path / "replication.password").write_text('a "b"\nc\n')
     written(tmp_path)

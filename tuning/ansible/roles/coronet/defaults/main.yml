@@ -11,6 +11,7 @@ coronet_settings: {}
 coronet_users:
   app: "~* &* +@all -@dangerous +info"
   proxy: "+info +cluster|info +cluster|nodes"
+coronet_remove_users: []
 coronet_tune: true
 coronet_allow_link_reset: false
 coronet_tune_options: []

@@ -1,7 +1,8 @@
 """Makes what is missing in the secrets directory: the CA, certificates, passwords, and the files that the nodes read these from.
 
 Runs on the control machine. Standard input is a JSON object with `directory`, `addresses`, `users` (name: rules) and `dry_run`.
-Prints a JSON object with the names of the files `written`, and the `digests` of the files for the nodes. It prints no secret.
+Prints a JSON object with the names of the files `written`, the `digests` of the files for the nodes, and as `logins` the digest of
+each replication.conf that the nodes would accept. It prints no secret.
 """
 
 import hashlib
@@ -68,6 +69,14 @@ class Secrets:
         # Without the CA's key, renewal is the operator's task.
         return result.returncode != 0 and bool(self.read("ca.key"))
 
+    def verify(self, address: str) -> None:
+        """All nodes load their certificates at the same time, so ones that no client accepts would be an outage."""
+        path = f"{self.directory}/{address}.crt"
+        command = ["openssl", "verify", "-partial_chain", "-CAfile", f"{self.directory}/ca.crt", "-untrusted", path, path]
+        result = subprocess.run(command, capture_output=True, text=True)
+        if result.returncode != 0:
+            sys.exit(f"{path} is not valid under ca.crt. Replace it, or add its CA to ca.crt. {result.stderr}")
+
 
 def digest(text: str) -> str:
     return hashlib.sha256(text.encode()).hexdigest()
@@ -75,6 +84,10 @@ def digest(text: str) -> str:
 
 def quoted(text: str) -> str:
     return '"' + text.replace("\\", "\\\\").replace('"', '\\"') + '"'
+
+
+def login(password: str) -> str:
+    return f"masteruser replication\nmasterauth {quoted(password)}\n"
 
 
 def main() -> None:
@@ -87,13 +100,18 @@ def main() -> None:
         store.make_certificate(
             address, "-days", "365", "-subj", f"/CN={address}", "-CA", f"{store.directory}/ca.crt", "-CAkey", f"{store.directory}/ca.key",
             "-addext", "basicConstraints=CA:FALSE", "-addext", f"subjectAltName=IP:{address}")
+    for address in request["addresses"]:
+        if f"{address}.crt" not in store.written:
+            store.verify(address)
     lines = ["user default off"]
     for user, rules in sorted(request["users"].items()):
         lines.append(" ".join(["user", user, "on", *(f"#{digest(password)}" for password in store.passwords(user)), rules]))
     store.write("users.acl", "\n".join(lines) + "\n")
-    store.write("replication.conf", f"masteruser replication\nmasterauth {quoted(store.passwords('replication')[0])}\n")
+    logins = [login(password) for password in store.passwords("replication")]
+    store.write("replication.conf", logins[0])
     names = ["ca.crt", "users.acl", "replication.conf", *(f"{host}.{kind}" for host in request["addresses"] for kind in ("crt", "key"))]
-    json.dump({"written": sorted(store.written), "digests": {name: digest(store.read(name)) for name in names}}, sys.stdout)
+    digests = {name: digest(store.read(name)) for name in names}
+    json.dump({"written": sorted(store.written), "digests": digests, "logins": [digest(text) for text in logins]}, sys.stdout)
 
 
 if __name__ == "__main__":

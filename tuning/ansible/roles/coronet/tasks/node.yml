@@ -1,5 +1,5 @@
 ---
-# Brings one host up to date and restarts its node. The node must not be serving any slot.
+# Brings one host up to date and restarts its node. guard.yml precedes each step that can interrupt a running node.
 - name: Install the package
   when: coronet_new_package
   block:
@@ -31,6 +31,10 @@
         SYSTEMD_OFFLINE: "1"
       changed_when: true
 
+- name: Require that the cluster can do without this host's link
+  ansible.builtin.include_tasks: guard.yml
+  when: coronet_tune | bool and coronet_allow_link_reset | bool
+
 - name: Tune the host
   ansible.builtin.import_tasks: tune.yml
   vars:
@@ -50,6 +54,13 @@
   vars:
     coronet_files: "{{ coronet_live_files | combine({'replication.conf': 'replication.conf'}) }}"
 
+# A directory that exists keeps its owner. If the node cannot write there, the check below says so.
+- name: Make the directories that the settings name
+  ansible.builtin.command:
+    argv: [install, -d, -o, coronet, -g, coronet, -m, "0750", "{{ item }}"]
+    creates: "{{ item }}"
+  loop: "{{ coronet_host.directories }}"
+
 - name: Write the next configuration
   ansible.builtin.template:
     src: coronet.conf.j2
@@ -63,11 +74,12 @@
   ansible.builtin.shell:
     cmd: |
       set -e
-      runuser -u coronet -- coronet node coronet.conf.next --check-config
-      runuser -u coronet -- coronet doctor coronet.conf.next
-      [ ! -d /run/coronet ] || mkdir -p /run/coronet/restart-needed
-      mv coronet.conf.next coronet.conf
-    chdir: /etc/coronet
+      runuser -u coronet -- coronet node /etc/coronet/coronet.conf.next --check-config
+      runuser -u coronet -- coronet doctor /etc/coronet/coronet.conf.next
+      [ "$(systemctl show --property=MainPID --value coronet.service)" = 0 ] || mkdir -p /run/coronet/restart-needed
+      mv /etc/coronet/coronet.conf.next /etc/coronet/coronet.conf
+    # Relative paths mean what they will mean to the service.
+    chdir: /var/lib/coronet
   changed_when: true
 
 - name: Allow time for the snapshot at a stop
@@ -77,9 +89,24 @@
     mode: "0644"
     directory_mode: "0755"
 
-- name: Restart the node
+- name: Let the service write to the directories that the settings name
+  ansible.builtin.template:
+    src: directories.conf.j2
+    dest: /etc/systemd/system/coronet.service.d/directories.conf
+    mode: "0644"
+
+- name: Enable the service
   ansible.builtin.systemd:
     name: coronet.service
-    state: restarted
     enabled: true
     daemon_reload: true
+
+- name: Require that the cluster can do without this node
+  ansible.builtin.include_tasks: guard.yml
+  when: coronet_host.running
+
+# A node that was stopped at the survey is only started, because systemd may have brought it back since. Unlike the module, systemctl
+# also waits for a service that is between two attempts.
+- name: Restart the node  # noqa: command-instead-of-module
+  ansible.builtin.command: systemctl {{ 'restart' if coronet_host.running else 'start' }} coronet.service
+  changed_when: true

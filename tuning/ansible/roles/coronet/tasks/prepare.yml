@@ -1,4 +1,17 @@
 ---
+# Before the role has set a fact, hostvars has only the operator's variables.
+- name: Check the names and types of the variables
+  ansible.builtin.assert:
+    that: coronet_problems == []
+    fail_msg: "{{ coronet_problems | join(' ') }}"
+    quiet: true
+  vars:
+    coronet_given: "{{ hostvars[inventory_hostname] | select('match', '(?i)coronet_') | list }}"
+    coronet_defaults: "{{ lookup('ansible.builtin.file', role_path ~ '/defaults/main.yml') | from_yaml }}"
+    coronet_problems: >-
+      {{ dict(coronet_given | zip(query('ansible.builtin.vars', *coronet_given))) | coronet_variable_problems(coronet_defaults) }}
+  when: coronet_surveyed is not defined
+
 - name: Check the inventory
   ansible.builtin.assert:
     that:
@@ -22,29 +35,24 @@
 
 - name: Survey the host
   ansible.builtin.command:
-    cmd: python3 -
-    stdin: "{{ lookup('ansible.builtin.file', 'survey.py') }}"
+    argv: [python3, "-", host, "{{ coronet_address }}", "{{ coronet_configuration_text }}"]
+    stdin: "{{ coronet_survey_program }}"
+  vars:
+    # coronet_settings may hold a password.
+    ansible_no_target_syslog: true
   register: coronet_survey
   changed_when: false
   check_mode: false
 
-- name: Note the host's state
+- name: Note the survey
   ansible.builtin.set_fact:
-    coronet_host: "{{ coronet_state | combine(coronet_identity) }}"
-    coronet_new_package: "{{ coronet_state.package_digest != coronet_control.stdout.split()[0] }}"
-  vars:
-    coronet_state: "{{ coronet_survey.stdout | from_json }}"
-    coronet_identity:
-      name: "{{ inventory_hostname }}"
-      address: "{{ coronet_address }}"
-      node: "{{ coronet_address }}:6379"
-      zone: "{{ coronet_zone }}"
-      # By the control machine's clock, and rounded up.
-      started: "{{ now().timestamp() | int - coronet_state.uptime_seconds + 1 }}"
+    coronet_surveyed: "{{ coronet_survey.stdout | from_json }}"
+    # By the control machine's clock, and rounded up.
+    coronet_started: "{{ now().timestamp() | int - (coronet_survey.stdout | from_json).uptime_seconds + 1 }}"
 
 - name: Refuse to overwrite somebody else's configuration
   ansible.builtin.assert:
-    that: not coronet_host.foreign_config or coronet_overwrite_config | bool
+    that: not coronet_surveyed.foreign_config or coronet_overwrite_config | bool
     fail_msg: >-
       /etc/coronet/coronet.conf has been edited, and not by this playbook.
       Move its settings to coronet_settings, and set coronet_overwrite_config to true.
@@ -52,9 +60,31 @@
 
 - name: Refuse to replace a cluster's CA and passwords
   ansible.builtin.assert:
-    that: not coronet_host.digests['ca.crt'] or (coronet_secrets_path ~ '/ca.crt') is exists
+    that: not coronet_surveyed.digests['ca.crt'] or (coronet_secrets_path ~ '/ca.crt') is exists
     fail_msg: This host has a CA, but {{ coronet_secrets_path }} has none. Set coronet_secrets to this cluster's directory.
     quiet: true
+
+- name: Ask the running node
+  ansible.builtin.import_tasks: ask.yml
+  vars:
+    coronet_process: "{{ coronet_surveyed }}"
+
+- name: Note the host's state
+  ansible.builtin.set_fact:
+    coronet_host: "{{ coronet_surveyed | coronet_state(coronet_answer.stdout | default('')) | combine(coronet_identity) }}"
+    coronet_new_package: "{{ coronet_surveyed.package_digest != coronet_control.stdout.split()[0] }}"
+  vars:
+    coronet_identity:
+      name: "{{ inventory_hostname }}"
+      started: "{{ coronet_started }}"
+
+- name: Refuse settings that would cut the node off
+  ansible.builtin.assert:
+    that: coronet_problems == []
+    fail_msg: "{{ coronet_problems | join(' ') }}"
+    quiet: true
+  vars:
+    coronet_problems: "{{ coronet_host | coronet_obstacles(ansible_play_hosts | map('extract', hostvars, 'coronet_host') | list) }}"
 
 - name: Make the CA, certificates and passwords
   ansible.builtin.command:
@@ -75,6 +105,9 @@
 
 - name: Compare the host with the inventory
   ansible.builtin.import_tasks: compare.yml
+
+- name: Name what the inventory removes
+  ansible.builtin.import_tasks: removals.yml
 
 # A member that is running waits for its turn in the rolling restart.
 - name: Decide whether to start the node now

@@ -15,15 +15,24 @@
   failed_when: coronet_tuning.rc not in [0, 1] or coronet_tuning.stdout == ''
   check_mode: false
 
-# In the background, so that it outlives the connection.
+# In the background, so that it outlives the connection. Some drivers also pause the link for other changes, so hosts that serve the
+# cluster take this step one at a time.
 - name: Tune the kernel, the NICs and their interrupts
   ansible.builtin.command:
     argv: "{{ ['coronet-tune', 'apply', coronet_links] + coronet_tune_arguments }}"
   async: 300
   poll: 1
+  throttle: "{{ 1 if coronet_hosts_serve | default(false) else 0 }}"
   register: coronet_applied
   changed_when: true
   when: coronet_tuning.rc == 1 and not ansible_check_mode
+
+- name: Show the changes that a driver has refused
+  ansible.builtin.debug:
+    msg: "{{ coronet_refused }}"
+  vars:
+    coronet_refused: "{{ coronet_applied.stdout_lines | default([]) | select('match', ' +skipped .* -> .*; ') | map('trim') | list }}"
+  when: coronet_refused != []
 
 # Also if nothing was applied just now, since an interrupted run may have left changes unconfirmed.
 - name: Keep the changes that have reset a link
@@ -44,5 +53,5 @@
 
     - name: Show what the network configuration needs
       ansible.builtin.debug:
-        msg: "{{ coronet_applied.stdout_lines | select('search', 'systemd.link') | map('trim') | list }}"
+        msg: "{{ coronet_applied.stdout_lines | select('search', 'systemd.link|^ {11}') | map('trim') | list }}"
       when: "'systemd.link' in coronet_applied.stdout | default('')"

@@ -25,6 +25,7 @@
   ansible.builtin.import_tasks: tune.yml
   vars:
     coronet_links: --keep-links
+    coronet_hosts_serve: true
   when: coronet_tune | bool and not coronet_starts
 
 # Before the restarts, since a hand-over needs the same users on all nodes.
@@ -44,9 +45,9 @@
 
     - name: Load the users and certificates
       ansible.builtin.command:
-        argv: "{{ coronet_as_admin + ['redis-cli', '-e', '-h', coronet_address] + coronet_login + item }}"
+        argv: "{{ coronet_as_admin + ['redis-cli', '-e', '-h', coronet_address, '-p', coronet_host.port] + coronet_login + item }}"
       # Setting a TLS directive reads all TLS files again. Unlike SIGHUP, it reports a file that cannot be used.
-      loop: [[CONFIG, SET, tls-ca-cert-file, /etc/coronet/ca.crt], [ACL, LOAD]]
+      loop: [[CONFIG, SET, tls-cert-file, "{{ coronet_host.current['tls-cert-file'] }}"], [ACL, LOAD]]
       changed_when: true
       delegate_to: localhost
       become: false

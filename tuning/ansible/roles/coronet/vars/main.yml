@@ -46,6 +46,9 @@ coronet_cluster: "{{ coronet_as_admin + ['coronet', 'cluster'] }}"
 coronet_patient_login: "{{ coronet_login + ['--timeout', coronet_timeout_seconds | string] }}"
 coronet_turns: [sh, "{{ role_path }}/files/turns"]
 
+coronet_survey_program: "{{ lookup('ansible.builtin.file', 'survey.py') }}"
+coronet_configuration_text: "{{ lookup('ansible.builtin.template', 'coronet.conf.j2') }}"
+
 coronet_hosts: "{{ groups.coronet | map('extract', hostvars, 'coronet_host') | list }}"
 # A node that knows the owners of all slots. Empty until the cluster has been created.
 coronet_seed: "{{ coronet_hosts | selectattr('knows_all_slots') | map(attribute='node') | first | default('') }}"

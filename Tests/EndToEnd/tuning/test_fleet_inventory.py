@@ -1,0 +1,63 @@
+"""Mistakes in an inventory stop the playbooks before they connect to a host."""
+
+import os
+import runpy
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from support.fleet import PLAYBOOKS
+from support.fleet.role import DEFAULTS, ROLE
+
+problems = runpy.run_path(ROLE / "filter_plugins/coronet_variables.py")["coronet_variable_problems"]
+HOST = "127.0.0.1 coronet_zone=a"
+
+
+@pytest.mark.parametrize(("playbook", "inventory", "options", "message"), [
+    ("cluster.yml", "", [], "No host of the group coronet"),
+    ("cluster.yml", "", ["--limit", "cache1"], "The inventory has no host"),
+    ("prepare.yml", f"[coronet]\n{HOST}\n[web]\n127.0.0.2", ["--limit", "web"], "No host of the group coronet"),
+    ("cluster.yml", f"[coronet]\n{HOST} coronet_max_memory=1gb", ["-e", "coronet_base_settings=1"],
+     "Did you mean coronet_maxmemory?"),
+])
+def test_the_playbooks_fail(tmp_path, playbook, inventory, options, message):
+    (tmp_path / "inventory.ini").write_text(inventory + "\n")
+    # If a check let the run go on, it would still reach no host.
+    environment = {"PATH": os.environ["PATH"], "HOME": str(tmp_path), "LC_ALL": "C.UTF-8", "ANSIBLE_SSH_EXECUTABLE": "false"}
+    result = subprocess.run([Path(sys.executable).with_name("ansible-playbook"), "-i", "inventory.ini", PLAYBOOKS / playbook, *options],
+                            cwd=tmp_path, env=environment, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=120)
+    assert result.returncode != 0 and message in result.stdout + result.stderr, result.stdout + result.stderr
+    assert ("coronet_base_settings is not a variable" in result.stdout) == ("-e" in options)
+
+
+@pytest.mark.parametrize(("name", "value", "problem"), [
+    ("coronet_user", {}, "Did you mean coronet_users?"),
+    ("CORONET_TUNE", False, "Did you mean coronet_tune?"),
+    ("coronet_colour", "red", "is not a variable"),
+    ("coronet_users", ["app"], "a mapping"),
+    ("coronet_users", {"app": None}, "one line of ACL rules"),
+    ("coronet_users", {"app": "+get\n+set"}, "one line of ACL rules"),
+    ("coronet_settings", None, "a mapping"),
+    ("coronet_settings", {"maxclients": None}, "a value or a list"),
+    ("coronet_remove_users", True, "a list of names"),
+    ("coronet_allow_link_reset", "ture", "true or false"),
+    ("coronet_replicas", "one", "a whole number"),
+    ("coronet_tune_options", "--mode latency", "a list"),
+    ("coronet_maxmemory", None, "a single value"),
+])
+def test_a_wrong_name_or_type_is_named(name, value, problem):
+    [found] = problems({name: value}, DEFAULTS)
+    assert name in found and problem in found
+
+
+def test_the_defaults_and_their_forms_in_an_ini_file_are_valid():
+    assert problems(DEFAULTS, DEFAULTS) == []
+    given = {"coronet_tune": "no", "coronet_replicas": "2", "coronet_zone": 1, "coronet_remove_users": "app,proxy",
+             "coronet_settings": {"save": "", "appendonly": True, "key-group": ["a a:", "b b:"]}}
+    assert problems(given, DEFAULTS) == []
+
+
+def test_the_reference_lists_every_variable():
+    assert [name for name in DEFAULTS if f"| `{name}` |" not in (PLAYBOOKS / "README.md").read_text()] == []
