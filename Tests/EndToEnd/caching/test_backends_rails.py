@@ -76,6 +76,18 @@ def test_keys_tags_and_stale_entries(ruby, location, tmp_path):
     run(ruby, tmp_path, "rails_entries.rb", *location)
 
 
+def test_an_application_observes_what_it_would_with_the_stock_store(ruby, location, node1, tmp_path):
+    run(ruby, tmp_path, "rails_stock.rb", *location, url(node1))
+
+
+def test_every_removal_stops_a_load_and_wrapped_clients_keep_their_keys(ruby, location, tmp_path):
+    run(ruby, tmp_path, "rails_removal.rb", *location)
+
+
+def test_round_trips_do_not_grow_with_the_keys_of_a_batch(ruby, location, tmp_path):
+    run(ruby, tmp_path, "rails_batches.rb", *location)
+
+
 @pytest.mark.long
 def test_the_framework_checks_pass(ruby, location, tmp_path):
     with socket.socket() as closed:

@@ -39,6 +39,23 @@ module Coronet
 
       def client?(client) = client.respond_to?(:_client) && client._client.class.name.include?("Cluster")
 
+      # Something that is equal for the commands that the client sends to one node.
+      def node_of(client, words) = router(client).send(:find_node_key, words)
+
+      # Neither client has a public way to do this.
+      def call_primaries(client, words)
+        client.send(:synchronize) do |cluster|
+          nodes = router(client).instance_variable_get(:@node)
+          next cluster.send(:handle_errors) { nodes.call_primaries(:call_v, words, []) } if ::Redis::VERSION.to_i >= 5
+
+          begin
+            nodes.call_master(words)
+          rescue ::Redis::InheritedError
+            retry
+          end
+        end
+      end
+
       # A predicate for the keys that have the same primary as `key`. Asks the cluster.
       def neighbours(client, key)
         owners = slot_ranges(client).to_h { |first, last, primary| [first..last, primary.first(2)] }
@@ -58,6 +75,11 @@ module Coronet
       end
 
       private
+
+      def router(client)
+        cluster = client._client
+        ::Redis::VERSION.to_i >= 5 ? cluster.send(:handle_errors) { cluster.send(:router) } : cluster
+      end
 
       # The client asks a random node, which can be the silent one.
       def slot_ranges(client, attempt = 1)

@@ -11,7 +11,7 @@ module Coronet
       store = controller.cache_store
       return super unless store.respond_to?(:with_lease)
 
-      store.with_lease(controller.combined_fragment_cache_key(name), options) { |leased| super(name, leased, &block) }
+      store.with_lease(name, options) { |leased| super(name, leased, &block) }
     end
   end
 end

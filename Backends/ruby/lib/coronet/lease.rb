@@ -1,11 +1,10 @@
 # frozen_string_literal: true
 
 module Coronet
-  # One caller's claim on one key. A caller that finds the key leased polls, and holds no connection meanwhile. So waiting can
-  # neither use up the pool nor reach the read time-out.
+  # One caller's claim on one key. The class methods take a list of leases, and one round trip for each node.
   #
   # A call can fail, and a thread can be interrupted, at any point. So the lease notes a request before it sends it, and forgets
-  # its token only after the server has ended it or the link has taken over. `release` can then be called in any state, and again.
+  # its token only after the server has ended it or the link has taken over. It can then be released in any state, and again.
   #
   # Commands are in lower case, since the cluster client of redis-rb 4 sends any other to a random node.
   class Lease
@@ -14,168 +13,142 @@ module Coronet
     UNCACHED_MILLIS = 2000
     # A key with this suffix names the key that the loader of the key without it waits for. It is rewritten at each poll.
     AWAITS_SUFFIX = ":coronet-awaits"
-    AWAITS_MILLIS = 1000
     # Keeps an application's key that ends in one of the three suffixes apart from those keys.
     ESCAPE_SUFFIX = ":coronet-escaped"
     SUFFIXES = [UNCACHED_SUFFIX, AWAITS_SUFFIX, ESCAPE_SUFFIX].freeze
-    CYCLE_LENGTH_MAX = 16
-    PAUSE_SECONDS = (0.005..0.1)
     # The client copies every word that is not binary.
     GET = "lease.get".b.freeze
 
     class << self
-      # The leases of the loads that this fiber is in.
-      def held = Thread.current[:coronet_leases] ||= []
+      # The leases of the loads that this fiber is in, by key.
+      def held = Thread.current[:coronet_leases] ||= {}
 
       # How many stale values this fiber has been served. A load during which that number grows is built from one.
       def stale_reads = Thread.current[:coronet_stale_reads] || 0
       def note_stale_read = Thread.current[:coronet_stale_reads] = stale_reads + 1
 
-      def ask_all(link, leases)
-        return leases.each(&:ask) unless leases.size > 1 && link.pipelines?
-
-        lost = false
-        commands = leases.map(&:request)
-        replies = link.call(commands.first, commands) { lost = true }
-        leases.zip(replies || []) { |lease, reply| lease.receive(reply, lost) }
+      # With `refresh`, a value that is present gets a lease too.
+      def ask_all(link, leases, refresh: false)
+        leases = leases.select(&:key)
+        take_over(link, leases)
+        lost = {}
+        replies = link.call_all(leases.map { |lease| lease.request(refresh) }) { |index| lost[index] = true }
+        leases.each_with_index { |lease, index| lease.receive(replies[index], lost[index]) }
       end
 
-      def surrender_all(link, leases)
-        return leases.each(&:give_back) unless leases.size > 1 && link.pipelines?
+      # A loader in a batch can need another key of that batch. The batch then leaves the key to it.
+      def take_over(link, leases) = give_back_all(link, leases.filter_map { |lease| held[lease.key] }.select(&:idle))
 
-        commands = leases.map(&:surrender)
-        replies = link.call(commands.first, commands)
-        leases.zip(replies || []) { |lease, reply| lease.ended(reply) }
+      # `arguments` has the words after each token. Returns a reply for each lease, which is nil if it had ended.
+      def store_all(link, leases, arguments)
+        replies = link.call_all(leases.zip(arguments).map { |lease, words| ["lease.set", lease.key, lease.token, *words] })
+        leases.zip(replies) { |lease, reply| lease.ended(reply) if reply }
+        replies
+      end
+
+      # The loads have nothing to store. All stop waiting, and old values are removed.
+      def store_nothing(link, leases)
+        leases = leases.select(&:token)
+        link.call_all(leases.map(&:uncached_mark))
+        removals = leases.select(&:payload).map { |lease| ["del", lease.key] }
+        removals.zip(link.call_all(removals)) { |words, reply| link.defer(words) unless reply }
+      end
+
+      # Passes each lease to one waiting caller. After a second load in vain, all stop waiting.
+      def release_all(link, leases)
+        link.call_all(leases.select { |lease| lease.token && lease.waited }.map(&:uncached_mark))
+      ensure
+        give_back_all(link, leases)
+      end
+
+      # Ends the leases without a word to those who wait. Returns the replies for those that had a token.
+      def give_back_all(link, leases)
+        holders = leases.select(&:token)
+        replies = link.call_all(holders.map(&:surrender))
+      ensure
+        Thread.handle_interrupt(Object => :never) do
+          holders.zip(replies) { |lease, reply| lease.ended(reply) } if replies
+          leases.each { |lease| lease.ended(nil) }
+        end
       end
     end
 
-    attr_reader :key, :state, :payload, :token
+    # `key` is nil if the store has no client yet, and none can be made. Such a lease asks nothing.
+    attr_reader :key, :state, :payload, :token, :asked
+    # This caller has waited for another's load.
+    attr_accessor :waited
+    # The lease belongs to a batch, and its own loader is not the one that is running.
+    attr_accessor :idle
+    # The loader has returned, and no stale value had been read by then.
+    attr_accessor :clean
+    # Rails has written the loader's result, whether or not that was stored.
+    attr_accessor :written
 
-    def initialize(key, millis, link)
+    def initialize(key, link)
       @key = key
-      @millis = millis
       @link = link
     end
 
-    # With `refresh`, a value that is present gets a lease too.
-    def ask(refresh: false)
+    # Every hit passes here, so it does without the lists of `ask_all`.
+    def ask
+      return unless @key
+
+      Lease.take_over(@link, [self]) unless Lease.held.empty?
       lost = false
-      reply = @link.call(refresh ? request << "REFRESH" : request) { lost = true }
-      receive(reply, lost)
+      receive(@link.call(request(false)) { lost = true }, lost)
     end
 
     # The command that asks. `receive` must follow.
-    def request
-      @asking = true
-      [GET, @key, @millis]
+    def request(refresh)
+      @asking = @asked = true
+      refresh || @rejected ? [GET, @key, @link.lease_millis, "REFRESH"] : [GET, @key, @link.lease_millis]
     end
 
     # `lost` says that the server may have granted a lease in a reply that has not arrived.
     def receive(reply, lost)
       @state, @payload, @token = reply
+      (@held = Lease.held)[@key] ||= self if @token
       void if lost && !@token
       @asking = false
     end
 
-    # Sleeps before the next `ask`. False if the caller is to load the value without a lease instead.
-    def pause(seconds_max)
-      now = Failure.now
-      waited = now - (@waits_since ||= now)
-      return false if waited >= seconds_max || waits_for_itself? || !@link.call(["exists", key + UNCACHED_SUFFIX])&.zero?
+    # The payload for Rails to read. The holder of the lease gets a miss.
+    def offer = (@payload unless @token)
 
-      sleep((waited / 4).clamp(PAUSE_SECONDS))
-      true
-    end
+    # Rails cannot use the payload. The version and the expiry are inside the entry, so the server's hit can be a miss.
+    def reject = @rejected = @payload
 
-    # Until `release`, this fiber does not wait for the key.
-    def hold
-      return if @held || @token.nil?
+    # Rails is to read the key again.
+    def forget = @rejected = nil
 
-      @held = true
-      Lease.held << self
-    end
+    # There is an entry that Rails has not seen, and that is not known to be stale.
+    def changed? = !@payload.nil? && @payload != @rejected && !(@token && @rejected.nil?)
 
-    def begin_load = @stale_reads = Lease.stale_reads
+    # Another caller is loading the key, and this one waits for it.
+    def awaited? = !@state.nil? && @token.nil? && !@given_up && !changed?
 
-    # False without a lease, if an invalidation has voided it, or if the load has read a stale value.
-    def store(payload, arguments)
-      return false unless token && @stale_reads == Lease.stale_reads && @link.call(["lease.set", key, token, payload, *arguments])
+    def give_up = @given_up = true
 
-      @token = nil
-      true
-    end
-
-    # The load has nothing to store. All stop waiting, and an old value is removed.
-    def store_nothing
-      return unless token
-
-      mark_uncached
-      return unless payload
-
-      @link.defer(["del", key]) unless @link.call(["del", key])
-      @token = nil
-    end
-
-    # Passes the lease to one waiting caller. After a second load in vain, all stop waiting.
-    def release
-      return unless @token || @asking || @held
-
-      begin
-        mark_uncached if token && @waits_since
-      ensure
-        give_back
-      end
-    end
-
-    # Ends the lease without a word to those who wait.
-    def give_back
-      reply = @link.call(surrender) if token
-    ensure
-      Thread.handle_interrupt(Object => :never) { ended(reply) }
-    end
+    # The lease has something to end.
+    def open? = @token || @asking
 
     # The command that gives the token back. `ended` must follow.
     def surrender = ["lease.release", key, token]
 
-    # `reply` is that of `surrender`, or nil if there is none.
+    def uncached_mark = ["set", key + UNCACHED_SUFFIX, 1, "PX", UNCACHED_MILLIS]
+
+    # `reply` is that of the command that has ended the lease, or nil if there is none.
     def ended(reply)
-      Lease.held.delete(self) if @held
+      @held.delete(@key) if @held && @held[@key].equal?(self)
       @link.defer(surrender) if token && reply.nil?
       void if @asking && token.nil?
-      @token = @asking = @held = nil
+      @token = @asking = nil
     end
-
-    # The cache has answered, and this caller has no lease.
-    def foreign? = !state.nil? && token.nil?
-
-    # The lease is among the options that Rails logs.
-    def inspect = "#<#{self.class} #{state}>"
-
-    protected
-
-    def note_wait(awaited) = @link.call(["set", key + AWAITS_SUFFIX, awaited, "PX", AWAITS_MILLIS])
 
     private
 
     # Ends the key's lease without its token. Any write does that, and this one changes nothing. If the lease was another
     # caller's, that costs one more load.
     def void = @link.defer(["pexpire", key, 1, "GT"])
-
-    def mark_uncached = @link.call(["set", key + UNCACHED_SUFFIX, 1, "PX", UNCACHED_MILLIS])
-
-    # Whether the key's loader is this fiber, or waits for it through other loaders. Tells those what this fiber waits for.
-    def waits_for_itself?
-      own = Lease.held.map { |lease| lease.key.b }
-      return false if own.empty?
-      return true if own.include?(awaited = key.b)
-
-      Lease.held.each { |lease| lease.note_wait(key) }
-      CYCLE_LENGTH_MAX.times do
-        # GET could wait under a `stampede-prefix`.
-        awaited = @link.call(["getrange", awaited + AWAITS_SUFFIX, 0, -1]).to_s.b
-        return !awaited.empty? if awaited.empty? || own.include?(awaited)
-      end
-      false
-    end
   end
 end

@@ -4,27 +4,40 @@ module Coronet
   # A store's way to the cache, shared by all threads. Once a call has stalled, `call` sends nothing more to that node until a
   # `Recovery` has heard from it, so a hung node costs one time-out.
   class Link
+    # Errors of the background threads beyond these are not reported.
+    LATE_REPORTS_MAX = 64
+
     # The commands that end leases are worth repeating for this long.
     attr_reader :lease_seconds
+    # The time of a lease, as a word of a command.
+    attr_reader :lease_millis
+    # For how long a caller waits for the loads of others.
+    attr_reader :wait_seconds
 
-    # `redis` returns the store's client or pool. The block gets the name of a command and its error.
-    def initialize(redis, lease_seconds, &reporter)
+    # `redis` returns the store's client or pool, and `foreign` says that the application's code makes the clients. The block gets
+    # the name of a command and its error.
+    def initialize(redis, lease_seconds, wait_seconds, foreign, &reporter)
       @source = redis
       @lease_seconds = lease_seconds
+      @lease_millis = (lease_seconds * 1000).ceil.to_s.b.freeze
+      @wait_seconds = wait_seconds
+      @foreign = foreign
       @reporter = reporter
       @lock = Mutex.new
       @recoveries = []
-      @kind = @unpooled = nil
+      @late_reports = []
+      @kind = @unpooled = @sample = @prefixed = nil
     end
 
     # The reply, or nil if the cache fails. The second word is the key. With `pipeline`, a list of commands that begins with
-    # `words`, it returns their replies, or nil if any fails. Calls the block if a reply may have been lost, which can happen even
-    # though the client's next attempt has one.
+    # `words`, it returns their replies or errors, or nil if the node fails. Calls the block if a reply may have been lost, which can
+    # happen even though the client's next attempt has one.
     #
     # Threads that have queued for the connection of a call that stalls must find the outage when they get it. So the outage is
     # noted, and looked for again, while the connection is held. Every hit passes here, and a Ruby call costs about 1 % of one.
     def call(words, pipeline = nil)
       key = words[1]
+      report_late_errors unless @late_reports.empty?
       if !@recoveries.empty? && (skipped = outage(key))
         report(words.first, skipped)
         return
@@ -46,14 +59,58 @@ module Coronet
       end
       return reply unless skipped || error || errors&.any?
 
-      # One rejected command of a pipeline hides the replies of the others.
-      yield if block_given? && ((pipeline && error) || [*errors&.values, *error].any? { |each| Failure.reply_lost?(each) })
+      # A rejected command that a pipeline raises hides the replies of the others.
+      hidden = pipeline && error && Failure.rejected?(error)
+      yield if block_given? && (hidden || [*errors&.values, *error].any? { |each| Failure.reply_lost?(each) })
       report(words.first, error || skipped) if error || skipped
       reply
     end
 
-    # Whether `call` can take a pipeline of any keys.
-    def pipelines? = @kind == :single
+    # Like `call` for each command, in one round trip for each node. The block gets the index of a command whose reply may be lost.
+    def call_all(commands, &lost)
+      replies = Array.new(commands.size)
+      groups = commands.size > 1 && @kind != :single ? guard(commands) { by_node(commands) } : [commands.each_index.to_a]
+      groups&.each do |indexes|
+        indexes.zip(call_node(commands.values_at(*indexes)) { |place| lost&.call(indexes[place]) }) do |index, reply|
+          replies[index] = reply
+        end
+      end
+      replies
+    end
+
+    # The replies or errors of commands for any nodes. Unlike `call_all`, it always tries, and reports nothing.
+    def scatter(commands)
+      by_node(commands).each_with_object([]) do |indexes, replies|
+        batch = commands.values_at(*indexes)
+        answers = with_client { |client| transmit(node_for(client, batch[0][1]), batch[0], (batch if batch.size > 1)) }
+        indexes.zip(batch.size > 1 ? answers : [answers]) { |index, reply| replies[index] = reply }
+      rescue *Failure::ALL => e
+        indexes.each { |index| replies[index] = e }
+      end
+    end
+
+    # Sends a command without keys to every primary. Raises if one fails.
+    def broadcast(*words)
+      with_client do |client|
+        next Cluster.call_primaries(client, words) if @kind == :cluster
+
+        (@kind == :distributed ? client.nodes : [client]).each { |node| transmit(node, words, nil) }
+      end
+    end
+
+    # The names that keys or tags have on the server. A Redis::Namespace can have another prefix for each request. Raises if that
+    # needs a client and none can be had.
+    def server_names(names)
+      return names if @prefixed == false
+
+      with_client do |_, namespaces|
+        names.map { |name| namespaces.reduce(name) { |key, namespace| namespace.send(:add_namespace, key) }.b }
+      end
+    end
+
+    # Like `server_names`, but reports a failure and returns nil.
+    def locate_all(names) = @prefixed == false || names.empty? ? names : guard([["connect", names.first]]) { server_names(names) }
+    def locate(name) = @prefixed == false ? name : locate_all([name])&.first
 
     # Sends the command in the background, once its node answers.
     def defer(words) = recover(words[1], words, nil)
@@ -61,41 +118,97 @@ module Coronet
     # :single, :distributed or :cluster. Raises if there is no client yet and none can be made.
     def kind = @kind || with_client { @kind }
 
-    # Yields a client. Unlike `call`, it always tries, and raises.
+    # Yields the client as Rails's store gets it.
+    def with_stock_client(&block) = @source.call.__send__(Clients::ENTRANCE, &block)
+
+    # Yields redis-rb's own client, and the Redis::Namespace objects around it. Unlike `call`, it always tries, and raises.
     def with_client
       redis = @source.call
-      return redis.with { |client| yield note_kind(client) } unless redis.is_a?(::Redis) || redis.is_a?(::Redis::Distributed)
-
-      @unpooled = redis if note_kind(redis).is_a?(::Redis)
-      yield redis
+      redis.__send__(Clients::ENTRANCE) do |given|
+        Clients.unwrap(given) do |client, namespaces|
+          note_client(client, namespaces) unless @kind
+          @unpooled = client if client.equal?(redis) && @kind != :distributed
+          yield client, namespaces
+        end
+      end
     end
+
+    # A client for a background thread to copy. That thread must not run the application's code.
+    def sample = @sample || with_client { |client| client }
 
     def node_for(client, key) = @kind == :distributed ? client.node_for(key) : client
 
     def report(command, error) = @reporter.call(command, error)
 
+    # Keeps a background thread's error for the next call, so that `error_handler` runs on the application's threads only.
+    def report_later(command, error) = @lock.synchronize { @late_reports << [command, error] if @late_reports.size < LATE_REPORTS_MAX }
+
     private
 
-    def note_kind(client)
-      @kind ||= if client.respond_to?(:node_for) then :distributed
-                elsif Cluster.client?(client) then :cluster
-                else
-                  :single
-                end
-      client
+    def report_late_errors = @lock.synchronize { @late_reports.slice!(0..) }.each { |command, error| report(command, error) }
+
+    def note_client(client, namespaces)
+      Clients.check(client)
+      @sample = client
+      @prefixed = !namespaces.empty?
+      @kind = if client.is_a?(::Redis::Distributed) then :distributed
+              elsif Cluster.client?(client) then :cluster
+              else
+                :single
+              end
     end
 
-    def with_node(key)
-      return @unpooled.send(:synchronize) { yield @unpooled } if @unpooled
+    # Runs a block that may have to make a client or to read a cluster's topology. Returns nil if the cache fails.
+    def guard(commands)
+      name, key = commands.first
+      began = Failure.now
+      skipped = outage(key) if (@kind.nil? || @prefixed == false) && commands.all? { |words| outage(words[1]) }
+      return yield unless skipped
 
+      report(name, skipped)
+      nil
+    rescue *Failure::ALL => e
+      report(name, note_failure(key, e, began))
+      nil
+    end
+
+    # The indexes of the commands for each node.
+    def by_node(commands)
       with_client do |client|
-        node = node_for(client, key)
-        node.is_a?(::Redis) ? node.send(:synchronize) { yield node } : yield(node)
+        commands.each_index.group_by do |index|
+          @kind == :cluster ? Cluster.node_of(client, commands[index]) : node_for(client, commands[index][1])
+        end.values
       end
     end
 
+    # The replies of one node, with nil for a command that has failed.
+    def call_node(commands, &lost)
+      return commands.map { |words| call(words) { yield 0 } } if commands.size <= 1
+
+      began = Failure.now
+      replies = call(commands.first, commands) { commands.each_index(&lost) } || []
+      failed = replies.each_index.select { |index| replies[index].is_a?(Exception) }
+      failed.select { |index| Failure.reply_lost?(replies[index]) }.each(&lost)
+      failed.uniq { |index| replies[index].message }.each do |index|
+        report(commands[index].first, note_failure(commands[index][1], replies[index], began))
+      end
+      replies.map { |reply| reply unless reply.is_a?(Exception) }
+    end
+
+    def with_node(key)
+      return @unpooled.send(:synchronize) { yield @unpooled } if @unpooled && @source.call.equal?(@unpooled)
+
+      with_client do |client|
+        node = node_for(client, key)
+        node.send(:synchronize) { yield node }
+      end
+    end
+
+    # After a fork, redis-rb 4 refuses the first command on each inherited connection, without sending it.
     def transmit(node, words, pipeline)
-      pipeline ? node.pipelined { |batch| pipeline.each { |command| batch.call(*command) } } : node.call(*words)
+      pipeline ? Pipeline.call(node, pipeline) : node.call(*words)
+    rescue ::Redis::InheritedError
+      retry
     end
 
     # The error that keeps calls from the key's node.
@@ -107,6 +220,8 @@ module Coronet
     end
 
     def recover(key, words, stall)
+      return if @foreign && @sample.nil?
+
       Thread.handle_interrupt(Object => :never) do
         @lock.synchronize do
           next if @recoveries.any? { |recovery| recovery.accept(key, words, stall) }

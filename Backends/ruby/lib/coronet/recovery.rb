@@ -68,7 +68,7 @@ module Coronet
     end
 
     def connect
-      shared = @link.with_client(&:itself)
+      shared = @link.sample
       @client ||= @link.node_for(shared, @key).dup
       case @stall && @link.kind
       when :cluster then narrow(Cluster.neighbours(@client, @key))
@@ -88,7 +88,7 @@ module Coronet
     def deliver(words)
       Attempts.track({}) { @client.call(*words) }
     rescue ::Redis::CommandError => e
-      Failure.rejected?(e) ? @link.report(words.first, e) : raise
+      Failure.rejected?(e) ? @link.report_later(words.first, e) : raise
     end
 
     # A node that refuses connections keeps nobody waiting, so calls may try it. The next client reads a cluster's topology anew.
@@ -96,7 +96,7 @@ module Coronet
       disconnect
       @stall = (error if Failure.stall?(error, began))
       dropped = @lock.synchronize { @commands.slice!(0..).first if @stall.nil? && Failure.now > @deadline }
-      dropped ? @link.report(dropped.first, error) : sleep(RETRY_SECONDS)
+      dropped ? @link.report_later(dropped.first, error) : sleep(RETRY_SECONDS)
     end
 
     def disconnect

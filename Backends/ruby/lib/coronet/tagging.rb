@@ -29,7 +29,8 @@ module Coronet
       return if names.empty?
 
       connection = open_transaction(database)
-      action = -> { instrument(:invalidate_tags, names) { invalidate(names, soft) } }
+      located = @link.locate_all(names) if connection
+      action = -> { instrument(:invalidate_tags, names) { invalidate(located || @link.server_names(names), soft) } }
       connection ? connection.add_transaction_record(AfterCommit.new { report_failure(names, &action) }) : action.call
       nil
     end

@@ -87,14 +87,13 @@ class Checks < Minitest::Test
     assert_equal 5, CACHE.delete_multi(keys)
   end
 
-  def test_fetch_multi_holds_only_the_lease_of_the_key_that_it_loads
+  def test_a_fetch_waits_for_the_batch_that_has_its_key
     [nil, "of another version"].each do |old|
       keys = Array.new(3) { SecureRandom.hex }
       keys.each { |key| CACHE.write(key, old, version: 1) } if old
-      values = CACHE.fetch_multi(*keys, version: 2) do |name|
-        name == keys[0] ? "first" : together(1) { keys.values_at(0, 2).map { |key| CACHE.fetch(key, version: 2) { "single" } } }[0]
-      end
-      assert_equal ["first", %w[first single], "single"], values.values
+      single = nil
+      CACHE.fetch_multi(*keys, version: 2) { (single ||= Thread.new { CACHE.fetch(keys[2], version: 2) { "single" } }) && query("batch") }
+      assert_equal "batch", single.value
     end
   end
 

@@ -17,6 +17,15 @@ module Wire
     Thread.current[:wire_tap] = nil
   end
 
+  # How often this thread sends commands to a node that owes it no reply.
+  def self.round_trips
+    Thread.current[:wire_trips] = 0
+    yield
+    Thread.current[:wire_trips]
+  ensure
+    Thread.current[:wire_trips] = nil
+  end
+
   def write(command) = intercept([command]) { super }
   def write_multi(commands) = intercept(commands) { super }
 
@@ -34,6 +43,7 @@ module Wire
 
   def intercept(commands)
     tap = Thread.current[:wire_tap] unless %w[cluster command readonly].include?(commands[0][0].to_s.downcase)
+    Thread.current[:wire_trips] &&= Thread.current[:wire_trips] + 1 unless unanswered.positive?
     error, runs = tap&.call(commands[0])
     if runs || !error
       @unanswered = unanswered + commands.size

@@ -6,14 +6,19 @@ require "active_support/cache"
 require "redis"
 require "redis/distributed"
 require "coronet/attempts"
+require "coronet/clients"
 require "coronet/cluster"
 require "coronet/failure"
 require "coronet/fetching"
 require "coronet/fragments"
 require "coronet/lease"
 require "coronet/link"
+require "coronet/load"
+require "coronet/pipeline"
 require "coronet/recovery"
 require "coronet/tagging"
+require "coronet/waiting"
+require "coronet/writing"
 
 module ActiveSupport
   module Cache
@@ -24,6 +29,7 @@ module ActiveSupport
     class CoronetStore < (const_defined?(:DeprecatedRedisCacheStore) ? DeprecatedRedisCacheStore : RedisCacheStore)
       include Coronet::Fetching
       include Coronet::Tagging
+      include Coronet::Writing
 
       def self.build_redis(cluster: nil, **options) # :nodoc:
         return super(**options) if cluster.nil? || options[:redis]
@@ -38,61 +44,61 @@ module ActiveSupport
         raise ArgumentError, "wait must not be negative" if wait.negative?
 
         Coronet::Cluster.prepare if options[:cluster]
-        @lease_millis = millis(lease).to_s.b.freeze
-        @wait = wait.to_f
-        @link = Coronet::Link.new(-> { redis }, lease.to_f) { |command, error| report(command, error) }
+        Coronet::Clients.check_option(options[:redis]) if options[:redis]
+        @link = Coronet::Link.new(-> { redis }, lease.to_f, wait.to_f, options[:redis]) { |command, error| report(command, error) }
         super(**options)
+        # Twins must find the same local cache.
+        local_cache_key
         # Rails 6.1 makes the pool at its first use, and threads that come meanwhile replace it with clients of their own.
         redis if options[:pool_size] || options[:pool_timeout]
       end
 
-      # Rails 6.1 and 7.0 ask this before they send MGET.
-      def mget_capable? = !cluster? && super # :nodoc:
+      # MGET and DEL cannot span the slots of a cluster.
+      def read_multi(*names) = cluster? ? stock(:read_multi).bind_call(splitting_twin, *names) : super
+
+      # SCAN does not find a key that is being loaded, so all leases end first. Rails's `clear` comes here if there is a namespace.
+      def delete_matched(matcher, options = nil)
+        void_leases if matcher.is_a?(String)
+        cluster? ? stock(:delete_matched).bind_call(splitting_twin, matcher, options) : super
+      end
+
+      # Not every version of Rails keeps it private.
+      public :local_cache if superclass.public_method_defined?(:local_cache)
+
+      protected
+
+      def adopt(stand_in, load)
+        @redis = @stand_in = stand_in
+        @load = load
+        # A subclass may have its own `redis`.
+        define_singleton_method(:redis) { stand_in } unless stand_in.equal?(redis)
+        self
+      end
 
       private
+
+      # A copy of the store whose client is the stand-in, for one call of Rails's code. The application's code that Rails runs meanwhile,
+      # and other threads, see only the store itself. So the call needs no state in its options or on its thread.
+      def twin(stand_in, load = nil) = clone.adopt(stand_in, load)
+      def splitting_twin = twin(Coronet::StandIn.new(@link))
+
+      # A method of Rails's store, to run on a twin. What a subclass adds to it has run already.
+      def stock(name) = CoronetStore.superclass.instance_method(name)
 
       def normalize_key(name, options)
         key = super
         key&.end_with?(*Coronet::Lease::SUFFIXES) ? key + Coronet::Lease::ESCAPE_SUFFIX : key
       end
 
-      def write_entry(key, entry, coronet_lease: nil, tags: nil, **options)
-        names = tag_names(tags, options)
-        return super(key, entry, **options) if coronet_lease.nil? && names.empty?
-        raise ArgumentError, "an entry can have #{TAGS_MAX} tags at most" if names.size > TAGS_MAX
-
-        local_cache&.delete_entry(key)
-        payload = payload_for(entry, options)
-        ttl = options[:expires_in] || (entry.expires_at && (entry.expires_at - Time.now.to_f))
-        stale = options[:raw] ? 0 : options[:race_condition_ttl].to_f
-        arguments = ttl ? ["PX", [millis(ttl.to_f + stale), 1].max] : []
-        arguments.push("SOFT", [millis(ttl), 1].max) if ttl && stale.positive? && coronet_lease
-        arguments.push("TAGS", *names) unless names.empty?
-        return coronet_lease.store(payload, arguments) if coronet_lease
-        raise ArgumentError, "unless_exist cannot be combined with tags" if options[:unless_exist]
-
-        failsafe(:write_entry, returning: false) do
-          @link.with_client { |client| @link.node_for(client, key).call("tag.set", key, payload, *arguments) == "OK" }
-        end
-      end
-
-      # MGET, MSET and DEL cannot span the slots of a cluster, and MSET takes no tags.
-      def read_multi_entries(names, **options)
-        return super unless cluster?
-
-        options = merged_options(options)
-        entries = names.to_h { |name| [name, read_entry(normalize_key(name, options), **options)] }
-        entries.select { |name, entry| usable?(entry, name, options) && !entry.expired? }.transform_values(&:value)
-      end
-
-      def write_multi_entries(entries, **options)
-        return super unless cluster? || options[:tags]
-
-        entries.each { |key, entry| write_entry(key, entry, **options) }
-      end
-
       def delete_multi_entries(keys, **options)
-        cluster? ? keys.count { |key| [true, 1].include?(delete_entry(key, **options)) } : super
+        cluster? ? stock(:delete_multi_entries).bind_call(splitting_twin, keys, **options) : super
+      end
+
+      # The keys are to be deleted even if this fails, as it does for a user who may not send the command.
+      def void_leases
+        @link.broadcast("lease.void")
+      rescue *Coronet::Failure::ALL => e
+        report("lease.void", e)
       end
 
       def cluster? = failsafe(:connect) { @link.kind } == :cluster
@@ -102,8 +108,6 @@ module ActiveSupport
         details = { method: command.upcase, exception: error, returning: nil }
         respond_to?(:handle_exception, true) ? handle_exception(**details) : @error_handler&.call(**details)
       end
-
-      def millis(seconds) = (seconds.to_f * 1000).ceil
     end
   end
 end
