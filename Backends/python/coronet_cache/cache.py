@@ -75,4 +75,5 @@ class Cache:
         self._server.invalidate(tag_names(self._prefix, tags), soft=soft)
 
     async def ainvalidate_tags(self, *tags: Tags, soft: bool = False) -> None:
-        await in_thread(lambda: self.invalidate_tags(*tags, soft=soft))
+        names = tag_names(self._prefix, tags)
+        await in_thread(lambda: self._server.invalidate(names, soft=soft))

@@ -1,9 +1,10 @@
 """Connects to a cluster through any of its nodes, and stays with that cluster."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 import redis
+from redis.cluster import PRIMARY, ClusterNode
 from redis.connection import parse_url
 from redis.exceptions import SlotNotCoveredError
 
@@ -25,7 +26,7 @@ def connect(urls: Sequence[str], options: dict[str, Any]) -> Any:
 
 
 def _connect(url: str, options: dict[str, Any]) -> Any:
-    return redis.RedisCluster.from_url(url, **{**options, "redis_connect_func": _Membership(url, options).check})
+    return _Cluster.from_url(url, **{**options, "redis_connect_func": _Membership(url, options).check})
 
 
 def node_of(client: Any, key: str) -> Any:
@@ -34,6 +35,58 @@ def node_of(client: Any, key: str) -> Any:
         return client.get_node_from_key(key)
     except SlotNotCoveredError:
         return None
+
+
+class _Cluster(redis.RedisCluster):
+    """redis-py knows only the nodes that have slots, but a new primary gets keys and leases before it owns their slot."""
+
+    def __init__(self, **options: Any) -> None:
+        self._newcomers: dict[str, Any] = {}
+        self._uses_tls = options["url"].startswith("rediss:") or bool(options.get("ssl"))
+        super().__init__(**options)
+
+    def get_node(self, host: str | None = None, port: int | None = None, node_name: str | None = None) -> Any:
+        """redis-py calls this with the address in an ASK reply, and fails on None."""
+        node = self.nodes_manager.get_node(host, port, node_name)
+        if node is not None:
+            return node
+        name = node_name or f"{host}:{port}"
+        if name not in self._newcomers:
+            host, _, digits = name.rpartition(":")
+            self._newcomers[name] = ClusterNode(host, int(digits), PRIMARY)  # type: ignore[no-untyped-call]
+        return self._newcomers[name]
+
+    def pipeline(self, *arguments: Any, **options: Any) -> Any:
+        """A pipeline follows redirections by itself. Commands on keys of several slots use one too."""
+        pipeline = super().pipeline(*arguments, **options)  # type: ignore[no-untyped-call]
+        pipeline.get_node = self.get_node
+        return pipeline
+
+    def flushdb(self, *arguments: Any, **options: Any) -> Any:
+        """Also empties the primaries that redis-py does not know. They come last, since keys move towards them."""
+        known = {node.name for node in self.get_primaries()}  # type: ignore[no-untyped-call]
+        result = super().flushdb(*arguments, **options)
+        if "target_nodes" not in options:
+            for node in self._online_primaries():
+                if node.name not in known:
+                    super().flushdb(*arguments, **options, target_nodes=node)
+        return result
+
+    def _online_primaries(self) -> Iterator[Any]:
+        asked: Any = self.nodes_manager.default_node
+        connection: Any = self.get_redis_connection(asked)
+        # In two words, the command gets its reply unparsed, whatever the version of redis-py.
+        for shard in connection.execute_command("CLUSTER", "SHARDS"):
+            for node in map(_fields, _fields(shard)[b"nodes"]):
+                if node[b"role"] == b"master" and node[b"health"] == b"online":
+                    ports = [node.get(b"port"), node.get(b"tls-port")]
+                    port = next(filter(None, reversed(ports) if self._uses_tls else ports))
+                    yield self.get_node(*self.nodes_manager.remap_host_port(node[b"endpoint"].decode() or asked.host, port))
+
+
+def _fields(reply: Any) -> dict[bytes, Any]:
+    """A map of RESP3, or the list that stands for it in RESP2."""
+    return reply if isinstance(reply, dict) else dict(zip(reply[::2], reply[1::2], strict=True))
 
 
 class _Membership:

@@ -3,6 +3,7 @@
 import asyncio
 import contextvars
 import inspect
+import threading
 import time
 from collections.abc import Callable
 from typing import Any
@@ -15,7 +16,7 @@ from .terms import Serializer, Terms
 def fetch(server: Server, key: str, loader: Callable[[], Any], terms: Terms, serializer: Serializer) -> Any:
     load = Load(server, key)
     try:
-        wait(load.poll if terms.stores else lambda: _look(load))
+        wait(load.poll if terms.stores else load.look)
         if load.payload is not None:
             return serializer.loads(load.payload)
         with running([load]):
@@ -28,16 +29,18 @@ def fetch(server: Server, key: str, loader: Callable[[], Any], terms: Terms, ser
 
 
 async def afetch(server: Server, key: str, loader: Callable[[], Any], terms: Terms, serializer: Serializer) -> Any:
-    load = Load(server, key)
+    """The loader and the serializer run in the caller's task. Only commands go to another thread."""
+    load = Load(server, key, threading.get_ident())
     try:
-        await await_turn(load.poll if terms.stores else lambda: _look(load))
+        await await_turn(load.poll if terms.stores else load.look)
         if load.payload is not None:
             return serializer.loads(load.payload)
         with running([load]):
             value = loader()
             if inspect.isawaitable(value):
                 value = await value
-        await in_thread(lambda: load.store(serializer.dumps(value), terms))
+        payload = serializer.dumps(value)
+        await in_thread(lambda: load.store(payload, terms))
         if load.token is not None:
             await in_thread(load.release)
         return value
@@ -48,13 +51,6 @@ async def afetch(server: Server, key: str, loader: Callable[[], Any], terms: Ter
     except BaseException:
         await in_thread(load.release)
         raise
-
-
-def _look(load: Load) -> None:
-    """A caller that will store nothing neither waits nor makes others wait."""
-    load.poll()
-    load.discard()
-    load.release()
 
 
 def wait(poll: Callable[[], float | None]) -> None:
@@ -68,5 +64,5 @@ async def await_turn(poll: Callable[[], float | None]) -> None:
 
 
 async def in_thread(step: Callable[[], Any]) -> Any:
-    """The step runs to its end even if the caller is cancelled."""
+    """The step runs to its end even if the caller is cancelled. It may send commands, but must call no code of the application."""
     return await asyncio.shield(asyncio.get_running_loop().run_in_executor(None, contextvars.copy_context().run, step))

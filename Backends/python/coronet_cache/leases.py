@@ -4,13 +4,13 @@ A caller that finds its key leased polls. It holds no connection meanwhile, so w
 socket's time-out.
 """
 
-import contextlib
 import contextvars
 import threading
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import Any
 
+from .recovery import Command
 from .server import Server
 from .terms import Terms
 
@@ -24,41 +24,51 @@ CYCLE_LENGTH_MAX = 16
 PAUSE_SECONDS_MIN, PAUSE_SECONDS_MAX = 0.005, 0.1
 
 _loading: contextvars.ContextVar[tuple[Sequence["Load"], ...]] = contextvars.ContextVar("coronet_loading", default=())
+# The leases that coroutines of this process hold, by key, and the threads that each needs in order to finish.
+_coroutine_loads: dict[str, tuple["Load", set[int]]] = {}
 
 
-@contextlib.contextmanager
-def running(loads: Sequence["Load"]) -> Iterator[None]:
-    """Surrounds the code that computes the values of these loads. The list may grow meanwhile."""
-    previous = _loading.set((*_loading.get(), loads))
-    try:
-        yield
-    finally:
-        _loading.reset(previous)
+def voiding(key: str) -> Command:
+    """A command that ends the key's lease, whoever holds it. Any write does, and this one changes nothing."""
+    return ("SETRANGE", key, 0, "")
+
+
+class running:
+    """Surrounds the code that computes the values of these loads. The list may grow meanwhile. A generator would slow each hit."""
+
+    def __init__(self, loads: Sequence["Load"]) -> None:
+        self._loads = loads
+
+    def __enter__(self) -> None:
+        self._previous = _loading.set((*_loading.get(), self._loads))
+
+    def __exit__(self, *_: object) -> None:
+        _loading.reset(self._previous)
 
 
 class Load:
     """One caller's read of one key. Once `poll` returns None, the caller uses `payload`, or without one loads the value.
 
-    Every path on which the caller got no payload must reach `release`. Another thread may call it at any time.
+    Every path on which the caller got no payload must reach `release`. Another thread may call it at any time, and never waits
+    for a poll. If the caller is a coroutine, `loop_thread` is the thread of its event loop.
     """
 
-    def __init__(self, server: Server, key: str) -> None:
-        self.server, self.key = server, key
+    def __init__(self, server: Server, key: str, loop_thread: int | None = None) -> None:
+        self.server, self.key, self._loop_thread = server, key, loop_thread
         self.payload: bytes | None = None
         self.token: int | None = None
-        self._has_old_value = self._uses_stale_value = self._is_released = False
+        self.is_missing = self.has_old_value = self._uses_stale_value = self._is_released = False
         self._waits_since: float | None = None
-        # A cancelled coroutine releases while its last poll may still run, or has yet to.
-        self._lock = threading.Lock()
-        # Ends a lease whose token never arrived: any write does, and this one changes nothing. At worst, another's load is not stored.
-        self._voiding = ("SETRANGE", key, 0, "")
+        # Ends a lease whose token never arrived. At worst, another's load is not stored.
+        self._voiding = voiding(key)
 
     def poll(self) -> float | None:
         """Returns the seconds after which to call again, while another caller loads the key."""
         state, self.payload = self._ask()
+        self.is_missing = state in (b"load", b"busy")
         if state == b"stale":
             self._use_stale_value()
-        if state != b"busy":
+        if state != b"busy" or self._blocks_loader():
             return None
         if self._waits_since is None:
             if self._is_shard_down():
@@ -69,6 +79,12 @@ class Load:
             return None
         return min(max(waited / 4, PAUSE_SECONDS_MIN), PAUSE_SECONDS_MAX)
 
+    def look(self) -> None:
+        """Takes the place of `poll` for a caller that will store nothing, which neither waits nor makes others wait."""
+        self.poll()
+        self.discard()
+        self.release()
+
     def seize(self) -> None:
         """Takes the lease if it is free, also of a key that is present."""
         self.payload = None
@@ -76,13 +92,24 @@ class Load:
 
     def _ask(self, *options: str) -> tuple[bytes | None, bytes | None]:
         """The state, and the value unless this caller is to load it."""
-        with self._lock:
-            if self._is_released:
-                return None, None
-            reply = self.server.attempt("LEASE.GET", self.key, self.server.lease_millis, *options, if_lost=self._voiding)
-            state, payload, self.token = reply or (None, None, None)
-            self._has_old_value = state == b"refresh"
-            return state, payload if self.token is None else None
+        if self._is_released:
+            return None, None
+        reply = self.server.attempt("LEASE.GET", self.key, self.server.lease_millis, *options, if_lost=self._voiding)
+        state, payload, token = reply or (None, None, None)
+        if token is None:
+            return state, payload
+        if self._loop_thread is not None:
+            _coroutine_loads[self.key] = (self, {self._loop_thread, threading.get_ident()})
+        self.has_old_value, self.token = state == b"refresh", token
+        # `release` sets its flag and then reads the token, so at least one thread sees both. Releasing twice is harmless.
+        if self._is_released:
+            self.release()
+        return state, None
+
+    def _blocks_loader(self) -> bool:
+        """Whether this caller would sleep on a thread that the key's loader needs."""
+        holder = _coroutine_loads.get(self.key)
+        return self._loop_thread is None and holder is not None and threading.get_ident() in holder[1]
 
     def _is_shard_down(self) -> bool:
         """A proxy with --miss-after-ms answers `busy` for a shard that it cannot reach, also to PEEK, which a node never does."""
@@ -125,16 +152,21 @@ class Load:
 
     def store(self, payload: Any, terms: Terms) -> bool:
         """False without a lease, if an invalidation has voided it, or if the value was built from a stale one."""
-        if self.token is None:
+        if (token := self.token) is None:
             return False
         if self._uses_stale_value:
             # The next loader would get the same stale value.
             self._stop_waiters(UNCACHED_MILLIS, "NX")
             return False
-        if not self.server.attempt("LEASE.SET", self.key, self.token, payload, *terms.arguments()):
+        if not self.server.attempt("LEASE.SET", self.key, token, payload, *terms.arguments()):
             return False
-        self.token = None
+        self._forget_lease()
         return True
+
+    def _forget_lease(self) -> None:
+        self.token = None
+        if _coroutine_loads.get(self.key, (None,))[0] is self:
+            _coroutine_loads.pop(self.key, None)
 
     def discard(self, uncached_millis: int = 0) -> None:
         """The load has given nothing to keep, so an old value is out of date. For `uncached_millis`, nobody waits for the key."""
@@ -142,7 +174,7 @@ class Load:
             return
         if uncached_millis:
             self._stop_waiters(uncached_millis)
-        if self._has_old_value:
+        if self.has_old_value:
             self.server.insist("DEL", self.key)
 
     def _stop_waiters(self, duration_millis: int, *options: str) -> None:
@@ -150,10 +182,10 @@ class Load:
 
     def release(self) -> None:
         """Passes the lease to one waiting caller. If this caller had waited itself, that makes two loads in vain, and all stop waiting."""
-        with self._lock:
-            token, self.token, self._is_released = self.token, None, True
-        if token is None:
+        self._is_released = True
+        if (token := self.token) is None:
             return
+        self._forget_lease()
         try:
             if self._waits_since is not None:
                 self._stop_waiters(UNCACHED_MILLIS, "NX")

@@ -72,7 +72,6 @@ class Recovery:
             logger.warning("%s %s is dropped: too many commands wait for the cache", *command[:2])
 
     def _start(self, node: str, key: str) -> None:
-        # After a fork, the parent's threads are listed but not alive.
         if node not in self._threads or not self._threads[node].is_alive():
             self._threads[node] = threading.Thread(target=self._run, args=(node, key), name="coronet-cache-recovery", daemon=True)
             self._threads[node].start()

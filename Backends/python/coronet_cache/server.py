@@ -1,5 +1,7 @@
 """The connection to a node, a proxy or a cluster."""
 
+import os
+import socket
 import threading
 import time
 from collections.abc import Sequence
@@ -8,6 +10,7 @@ from typing import Any
 import redis
 
 from . import cluster as clusters
+from .link import Link
 from .recovery import CACHE_ERRORS, Command, Recovery, is_stall, logger
 from .terms import millis
 
@@ -26,23 +29,29 @@ class Server:
             raise ValueError("lease must be above 0 and at most 3600 seconds, and wait must not be negative")
         if options.get("decode_responses"):
             raise ValueError("decode_responses would corrupt cached values")
-        self.is_cluster, self.wait = cluster, wait
+        self.is_cluster, self.wait, self._lease = cluster, wait, lease
         # Encoded once, since every hit sends it.
         self.lease_millis = b"%d" % millis(lease)
-        self.recovery = Recovery(self._send, self._node_name, lease)
         # A connection is taken for one command, so the number of threads bounds the pool.
         self._options = {"socket_connect_timeout": 1, "socket_timeout": 6, "max_connections": 2**31, **options}
-        self._client: Any = None
-        self._lock = threading.Lock()
+        self._links: dict[object, Link] = {}
+
+    @property
+    def _link(self) -> Link:
+        """A server is often made at import. The process may then fork, or gevent may replace its locks and sockets.
+
+        A lock from before either can block for ever, so the first use afterwards makes a new link.
+        """
+        runtime = (os.getpid(), threading.Lock, socket.socket)
+        return self._links.get(runtime) or self._links.setdefault(runtime, Link(self._connect, self.is_cluster, self._lease))
 
     @property
     def client(self) -> Any:
-        if self._client is None:
-            # Not under the lock: a cluster client connects here, and callers must not queue behind its time-out.
-            client = self._connect()
-            with self._lock:
-                self._client = self._client or client
-        return self._client
+        return self._link.client
+
+    @property
+    def recovery(self) -> Recovery:
+        return self._link.recovery
 
     def _connect(self) -> Any:
         if self.is_cluster:
@@ -53,31 +62,22 @@ class Server:
             del options["max_connections"]
         return redis.Redis(connection_pool=pool_class.from_url(self.urls[0], **options))
 
-    def _node_name(self, key: str) -> str:
-        node = clusters.node_of(self._client, key) if self.is_cluster and self._client is not None else None
-        return "" if node is None else str(node.name)
-
-    def _send(self, words: Command) -> Any:
-        if not self.is_cluster:
-            return self.client.execute_command(*words)
-        # With a named node, redis-py follows redirections but does not retry, which would multiply a time-out.
-        return self.client.execute_command(*words, target_nodes=clusters.node_of(self.client, words[1]))
-
     def attempt(self, *words: Any, if_lost: Command | None = None) -> Any:
         """The reply to a command on one key that the application can do without. A failure is logged, and gives None.
 
         If the server may have run the command although no reply came, `if_lost` is sent in the background.
         """
-        if self.recovery.is_suspended(words[1]):
+        link = self._link
+        if link.recovery.is_suspended(words[1]):
             return None
         began = time.monotonic()
         try:
-            return self._send(words)
+            return link.send(words)
         except CACHE_ERRORS as error:
             logger.warning("%s failed: %s", words[0], error)
             if is_stall(error, began):
                 self.recovery.suspend(words[1])
-            if if_lost and self._client is not None and _may_have_run(error):
+            if if_lost and link.has_client and _may_have_run(error):
                 self.recovery.deliver(if_lost)
             return None
         except BaseException:

@@ -1,23 +1,35 @@
 """Django's Redis backend with leases and tags. Both store values alike, so they can share a cache."""
 
+import functools
 import inspect
+import threading
 from collections.abc import Iterable
-from functools import cached_property
 from typing import Any
 
 from asgiref.sync import sync_to_async
 from django.core.cache.backends.base import DEFAULT_TIMEOUT
 from django.core.cache.backends.redis import RedisCache, RedisCacheClient
+from django.core.exceptions import SynchronousOnlyOperation
 from django.db import transaction
 from django.utils.module_loading import import_string
 
-from ..fetching import afetch, fetch
 from ..recovery import CACHE_ERRORS, logger
 from ..server import Server
 from ..terms import Tags, Terms, tag_names
+from .move import Move
+from .steps import Steps, await_with, call_with, current, in_turn
+from .value import Value
 
-# Django makes a backend for each thread and each asynchronous request. Those with equal settings share their connections.
-_clients: list[tuple[Any, "_Client"]] = []
+# Django makes a backend and a serializer for each thread and each asynchronous request. Those with equal settings share a server.
+_servers: list[tuple[Any, Server]] = []
+
+
+def _shared_server(urls: list[str], options: dict[str, Any]) -> Server:
+    for settings, server in _servers:
+        if settings == (urls, options):
+            return server
+    _servers.append(((urls, options), server := Server(urls, **options)))
+    return server
 
 
 class _Client(RedisCacheClient):
@@ -26,38 +38,45 @@ class _Client(RedisCacheClient):
         for name in ("pool_class", "parser_class"):
             if isinstance(options.get(name), str):
                 options[name] = import_string(options[name])
-        self.server, self.serializer, self.stale = Server(servers, **options), self._serializer, stale
+        self.server, self.serializer, self.stale = _shared_server(list(servers), options), self._serializer, stale
 
     def get_client(self, key: str | None = None, *, write: bool = False) -> Any:
         return self.server.client
 
-    def get_many(self, keys: Iterable[str]) -> dict[str, Any]:
-        keys, client = list(keys), self.server.client
-        read = client.mget_nonatomic if self.server.is_cluster else client.mget
-        payloads = read(keys) if keys else []
+    def get_many(self, keys: Iterable[str]) -> Any:
+        if not self.server.is_cluster:
+            return super().get_many(keys)
+        keys = list(keys)
+        payloads = self.server.client.mget_nonatomic(keys) if keys else []
         return {key: self.serializer.loads(payload) for key, payload in zip(keys, payloads, strict=True) if payload is not None}
 
     def set_many(self, data: dict[str, Any], timeout: int | None) -> None:
         # A transaction could not span the slots of a cluster.
         pipeline = self.server.client.pipeline(transaction=False)
         for key, value in data.items():
+            payload = self.serializer.dumps(value)
             if timeout == 0:
                 pipeline.delete(key)
             else:
-                pipeline.set(key, self.serializer.dumps(value), ex=timeout)
+                pipeline.set(key, payload, ex=timeout)
         pipeline.execute()
 
 
+async def _load_in_coroutine(default: Any) -> Any:
+    """Calls a loader on the event loop, as Django does. One that Django stops there for using the ORM runs again where it may."""
+    if not callable(default):
+        return default
+    try:
+        value = default()
+    except SynchronousOnlyOperation:
+        value = await sync_to_async(default)()
+    return await value if inspect.isawaitable(value) else value
+
+
 class CoronetCache(RedisCache):
-    @cached_property
-    def _cache(self) -> _Client:
-        settings = (self._servers, self._options)
-        for known, client in _clients:
-            if known == settings:
-                return client
-        client = _Client(self._servers, **self._options)
-        _clients.append((settings, client))
-        return client
+    def __init__(self, server: Any, params: dict[str, Any]) -> None:
+        super().__init__(server, params)
+        self._class = _Client
 
     def terms(self, timeout: Any, stale: float | None, tags: Tags) -> Terms:
         return Terms(self.get_backend_timeout(timeout), self._cache.stale if stale is None else stale, self._tag_names(tags))
@@ -65,33 +84,35 @@ class CoronetCache(RedisCache):
     def _tag_names(self, tags: Tags) -> tuple[str, ...]:
         return tag_names(f"{self.key_prefix}:", tags)
 
-    def get_or_set(
-        self, key: str, default: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None,
-        *, stale: float | None = None, tags: Tags = (),
-    ) -> Any:
-        """Of all callers that miss the key, one calls `default`. It is also called when the cache is down."""
-        key, client = self.make_and_validate_key(key, version=version), self._cache
-        loader = default if callable(default) else lambda: default
-        return fetch(client.server, key, loader, self.terms(timeout, stale, tags), client.serializer)
+    def _steps(self) -> Steps | None:
+        """The lease holder that Django's code is running for, if that uses this backend."""
+        steps = current.get()
+        if steps is not None and steps.backend is None:
+            steps.backend = self
+        return steps if steps is not None and steps.backend is self else None
 
-    async def aget_or_set(
-        self, key: str, default: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None,
-        *, stale: float | None = None, tags: Tags = (),
-    ) -> Any:
-        """`default` may be a coroutine function. Another callable runs where it may use the ORM."""
-        key, client = self.make_and_validate_key(key, version=version), self._cache
+    def get(self, key: str, default: Any = None, version: int | None = None) -> Any:
+        if (steps := self._steps()) is None:
+            return super().get(key, default, version)
+        previous = current.set(None)
+        try:
+            return steps.get(self.make_and_validate_key(key, version=version), default)
+        finally:
+            current.reset(previous)
 
-        async def loader() -> Any:
-            if not callable(default):
-                return default
-            value = default() if inspect.iscoroutinefunction(default) else await sync_to_async(default)()
-            return await value if inspect.isawaitable(value) else value
+    def _write(self, steps: Steps, key: str, value: Any, timeout: Any, version: int | None) -> bool:
+        key, timeout = self.make_and_validate_key(key, version=version), self.get_backend_timeout(timeout)
+        return steps.set(key, self._cache.serializer.dumps(value), timeout)
 
-        return await afetch(client.server, key, loader, self.terms(timeout, stale, tags), client.serializer)
+    def add(self, key: str, value: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None) -> Any:
+        if (steps := self._steps()) is None or not steps.is_loaded:
+            return super().add(key, value, timeout, version)
+        return call_with(None, self._write, steps, key, value, timeout, version)
 
     def set(self, key: str, value: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None, *, tags: Tags = ()) -> None:
-        terms = self.terms(timeout, 0, tags)
-        if terms.tags and terms.stores:
+        if (steps := self._steps()) is not None and steps.is_loaded:
+            call_with(None, self._write, steps, key, value, timeout, version)
+        elif (names := self._tag_names(tags)) and (terms := Terms(self.get_backend_timeout(timeout), 0, names)).stores:
             key = self.make_and_validate_key(key, version=version)
             self._cache.server.client.execute_command("TAG.SET", key, self._cache.serializer.dumps(value), *terms.arguments())
         else:
@@ -100,22 +121,40 @@ class CoronetCache(RedisCache):
     async def aset(
         self, key: str, value: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None, *, tags: Tags = ()
     ) -> None:
-        await sync_to_async(self.set)(key, value, timeout, version, tags=tags)
+        if isinstance(tags, tuple) and not tags:
+            await super().aset(key, value, timeout, version)
+        else:
+            await sync_to_async(self.set)(key, value, timeout, version, tags=tags)
 
-    def incr_version(self, key: str, delta: int = 1, version: int | None = None) -> int:
+    def get_or_set(
+        self, key: str, default: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None,
+        *, stale: float | None = None, tags: Tags = (),
+    ) -> Any:
+        """Of all callers that miss the key, one calls `default`. It is also called when the cache is down."""
+        def load() -> Any:
+            steps.is_loaded = True
+            return call_with(None, default) if callable(default) else default
+
+        with Value(self, timeout, stale, tags) as steps:
+            return call_with(steps, super().get_or_set, key, load, timeout, version)
+
+    async def aget_or_set(
+        self, key: str, default: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None,
+        *, stale: float | None = None, tags: Tags = (),
+    ) -> Any:
+        """`default` may be a coroutine function, which Django's method cannot await. So this one makes the same three calls itself."""
+        async with Value(self, timeout, stale, tags, threading.get_ident()) as steps:
+            read = functools.partial(await_with, steps, functools.partial(self.aget, version=version), key)
+            value = await in_turn(lambda: read(self._missing_key))
+            if value is not self._missing_key:
+                return value
+            value, steps.is_loaded = await _load_in_coroutine(default), True
+            await await_with(steps, lambda: self.aadd(key, value, timeout=timeout, version=version))
+            return await read(value)
+
+    def incr_version(self, key: str, delta: int = 1, version: int | None = None) -> Any:
         """The value keeps its tags and its expiry."""
-        current: int = self.version if version is None else version
-        old, new = (self.make_and_validate_key(key, version=each) for each in (current, current + delta))
-        client = self._cache.server.client
-        payload, ttl = client.dump(old), client.pttl(old)
-        if payload is None or ttl in (0, -2):
-            raise ValueError(f"Key '{key}' not found")
-        if new != old:
-            client.restore(new, max(ttl, 0), payload, replace=True)
-            # RESTORE is a new write, which an invalidation since DUMP has not reached.
-            if not client.delete(old):
-                client.delete(new)
-        return current + delta
+        return call_with(Move(self), super().incr_version, key, delta, version)
 
     async def aincr_version(self, key: str, delta: int = 1, version: int | None = None) -> Any:
         return await sync_to_async(self.incr_version)(key, delta, version)

@@ -4,32 +4,34 @@ A page has two entries: the headers that its URL varies on, and the response for
 that it misses.
 """
 
-import contextlib
-import threading
+from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from django.conf import settings
-from django.middleware.cache import CacheMiddleware
+from django.core.signals import got_request_exception
 
 from ..leases import UNCACHED_SUFFIX, Load
-from ..terms import Terms
+from ..terms import Terms, tag_names
 from .backend import CoronetCache
+from .steps import Steps, call_with, status_of
 
 # How long it is remembered that a page is not cached, and what an expired page varied on. Both keep visitors from waiting for
 # a response that is not for them.
 MEMORY_SECONDS = 600
 
 
-class _Busy(Exception):
-    def __init__(self, pause: float) -> None:
-        self.pause = pause
-
-
 class _Write(NamedTuple):
     load: Load
     payload: Any
-    # Without tags, which the view may add until the rendering ends.
-    terms: Terms
+    timeout: int | None
+
+
+def _note_crash(request: Any = None, **_: Any) -> None:
+    if request is not None:
+        request._coronet_has_crashed = True
+
+
+got_request_exception.connect(_note_crash)
 
 
 def is_rendered_late(response: Any) -> bool:
@@ -49,90 +51,68 @@ def _may_share(response: Any, varies_on: list[str]) -> bool:
     return all(name in varies_on or (name == "HTTP_ACCEPT_LANGUAGE" and settings.USE_I18N) for name in vary)
 
 
-class Page(CacheMiddleware):
-    """It is its own `cache`, so it sees Django's reads and holds back its writes. Every path must reach `finish` or `release`."""
+class Page(Steps):
+    """Holds back Django's writes until `finish`, since the view may add tags until the rendering ends."""
 
-    def __init__(self, request: Any, backend: CoronetCache, stale: float | None = None, **options: Any) -> None:
-        super().__init__(lambda request: None, **options)
-        self.request, self.backend, self.stale = request, backend, stale
-        self.server, self.serializer = backend._cache.server, backend._cache.serializer
-        self.cached_response: Any = None
-        self.loads: list[Load] = []
+    uncached_millis = MEMORY_SECONDS * 1000
+
+    def __init__(self, request: Any, stale: float | None = None, loop_thread: int | None = None) -> None:
+        super().__init__(None, loop_thread)
+        self.request, self.stale = request, stale
         self._writes: list[_Write] = []
         self._varies_on: list[str] = []
         self._reads = 0
-        self._is_released = False
-        # A cancelled request releases while another thread may still poll or store for it.
-        self._lock = threading.RLock()
 
-    @property
-    def cache(self) -> "Page":
-        return self
+    def read(self, middleware: Any, process_request: Callable[[Any], Any], request: Any) -> Any:
+        self._use_cache_of(middleware)
+        self._reads = 0
+        return call_with(self, process_request, request)
 
-    @property
-    def has_lease(self) -> bool:
-        return any(load.token is not None for load in self.loads)
+    def write(self, middleware: Any, process_response: Callable[[Any, Any], Any], request: Any, response: Any) -> Any:
+        self._use_cache_of(middleware)
+        self.is_loaded = True
+        return call_with(self, process_response, request, response)
 
-    def _load(self, key: str) -> Load:
-        for load in self.loads:
-            if load.key == key:
-                return load
-        self.loads.append(Load(self.server, key))
-        return self.loads[-1]
+    def _use_cache_of(self, middleware: Any) -> None:
+        self.backend = middleware.cache
+        if not isinstance(self.backend, CoronetCache):
+            raise TypeError(f"the cache {middleware.cache_alias!r} does not have the backend coronet_cache.django.CoronetCache")
 
-    def poll(self) -> float | None:
-        """Looks for `cached_response`. Returns the seconds after which to call again, while another request loads the page."""
-        with self._lock:
-            self._reads = 0
-            try:
-                self.cached_response = None if self._is_released else self.process_request(self.request)
-            except _Busy as busy:
-                return busy.pause
-        return None
-
-    def get(self, name: str) -> Any:
+    def get(self, key: str, default: Any) -> Any:
         """Django reads the list of headers, then the response to GET, and for a HEAD request then the response to HEAD."""
-        key = self.backend.make_and_validate_key(name)
+        server = self.backend._cache.server
+        if self.is_loaded:
+            return self._decode(server.attempt("GET", key), default)
         self._reads += 1
         if self._reads == 1:
             # A stale list is not worth a load: it is rewritten with the response.
-            payload = self.server.attempt("GET", key) or self._read(self._load(key))
-            self._varies_on = [] if payload is None else self.serializer.loads(payload)
-            return None if payload is None else self._varies_on
+            payload = server.attempt("GET", key) or self._wait(self._load(key))
+            self._varies_on = self._decode(payload, [])
+            return default if payload is None else self._varies_on
         if self._reads == 2 and self.request.method == "HEAD":
             # This request cannot store the response to GET, so it must not keep that lease.
-            load = Load(self.server, key)
+            load = Load(server, key)
             load.poll()
             load.release()
         else:
-            self._read(load := self._load(key))
-        response = None if load.payload is None else self.serializer.loads(load.payload)
+            self._wait(load := self._load(key))
+        response = self._decode(load.payload, default)
         if is_rendered_late(response) and not _may_share(response, self._varies_on):
             load.seize()
-            return None
+            return default
         return response
 
-    def _read(self, load: Load) -> bytes | None:
-        if load.token is None and (pause := load.poll()) is not None:
-            raise _Busy(pause)
-        return load.payload
-
-    def set(self, name: str, value: Any, timeout: Any) -> None:
+    def set(self, key: str, payload: Any, timeout: int | None) -> bool:
         """Django writes the list of headers, and then the response."""
-        load = self._load(self.backend.make_and_validate_key(name))
-        self._writes.append(_Write(load, self.serializer.dumps(value), self.backend.terms(timeout, self.stale, ())))
+        self._writes.append(_Write(self._load(key), payload, timeout))
+        return True
 
     def finish(self, response: Any) -> None:
         """Stores what Django has written. Called once `process_response` has seen the response, if it is going to."""
-        with self._lock:
-            try:
-                if self.has_lease and len(self._writes) == 2 and self._writes[1].terms.stores:
-                    self._store(*self._writes)
-                elif response.status_code < 500:
-                    for load in self.loads:
-                        load.discard(MEMORY_SECONDS * 1000)
-            finally:
-                self.release()
+        if self.has_lease and len(self._writes) == 2 and self._writes[1].timeout != 0:
+            self._store(*self._writes)
+        elif response.status_code < 500:
+            self.discard()
 
     def _store(self, headers: _Write, response: _Write) -> None:
         # Only a lease from before the view ran shows that nothing was invalidated meanwhile, so its entry goes first.
@@ -148,16 +128,30 @@ class Page(CacheMiddleware):
         for write in writes:
             if write.load.token is None:
                 write.load.seize()
-        tags = getattr(self.request, "coronet_tags", ())
+        tags = tag_names(f"{self.backend.key_prefix}:", getattr(self.request, "coronet_tags", ()))
+        stale = self.backend._cache.stale if self.stale is None else self.stale
         for write in writes:
-            stale = write.terms.stale + (MEMORY_SECONDS if write is headers else 0)
-            if not write.load.store(write.payload, self.backend.terms(write.terms.ttl, stale, tags)):
+            if not write.load.store(write.payload, Terms(write.timeout, stale + (MEMORY_SECONDS if write is headers else 0), tags)):
                 break
-            self.server.attempt("DEL", write.load.key + UNCACHED_SUFFIX)
+            write.load.server.attempt("DEL", write.load.key + UNCACHED_SUFFIX)
 
-    def release(self) -> None:
-        with self._lock, contextlib.ExitStack() as stack:
-            self._is_released = True
-            # The stack reaches every load even if one is interrupted.
-            for load in self.loads:
-                stack.callback(load.release)
+    def _fail(self, error: BaseException) -> None:
+        """Middleware or REST framework's handler may turn any exception into a 404, and a decorator never sees that response.
+
+        Django signals each exception that nothing has handled. If the request ends without that signal, the stale page ends.
+        """
+        outdated = [load for load in self.loads if load.token is not None and load.has_old_value]
+        if not outdated or not isinstance(error, Exception) or status_of(error) is not None:
+            return super()._fail(error)
+        request = getattr(self.request, "_request", self.request)  # REST framework wraps the request.
+        close = request.close
+
+        def close_and_discard() -> None:
+            try:
+                if not hasattr(request, "_coronet_has_crashed"):
+                    for load in outdated:
+                        load.server.insist("DEL", load.key)
+            finally:
+                close()
+
+        request.close = close_and_discard

@@ -238,6 +238,9 @@ class Leases(unittest.TestCase):
             loop, has_ended = asyncio.get_running_loop(), threading.Event()
 
             def cancel():
+                # An asynchronous view's page is read on the event loop, as with Django's decorator.
+                if threading.current_thread() is threading.main_thread():
+                    return task.cancel()
                 # Again and again, as anyio's cancel scopes do.
                 while not has_ended.wait(0.001):
                     loop.call_soon_threadsafe(task.cancel)
@@ -346,5 +349,6 @@ class Leases(unittest.TestCase):
         self.assertGreater(headers, response + 300)
 
 
-with RUNNER:
-    unittest.main(argv=sys.argv[:1])
+if __name__ == "__main__":
+    with RUNNER:
+        unittest.main(argv=sys.argv[:1])

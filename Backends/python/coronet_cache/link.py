@@ -1,0 +1,42 @@
+"""The sockets, locks and threads through which one process reaches the cache."""
+
+import threading
+from collections.abc import Callable
+from typing import Any
+
+from . import cluster as clusters
+from .recovery import Command, Recovery
+
+
+class Link:
+    """Shared between the threads of one process; connects on first use."""
+
+    def __init__(self, connect: Callable[[], Any], is_cluster: bool, lease_seconds: float) -> None:
+        self._connect, self._is_cluster = connect, is_cluster
+        self.recovery = Recovery(self.send, self._node_name, lease_seconds)
+        self._client: Any = None
+        self._lock = threading.Lock()
+
+    @property
+    def has_client(self) -> bool:
+        return self._client is not None
+
+    @property
+    def client(self) -> Any:
+        if self._client is None:
+            # Not under the lock: a cluster client connects here, and callers must not queue behind its time-out.
+            client = self._connect()
+            with self._lock:
+                self._client = self._client or client
+        return self._client
+
+    def _node_name(self, key: str) -> str:
+        node = clusters.node_of(self._client, key) if self._is_cluster and self._client is not None else None
+        return "" if node is None else str(node.name)
+
+    def send(self, words: Command) -> Any:
+        """The reply to a command on one key."""
+        if not self._is_cluster:
+            return self.client.execute_command(*words)
+        # With a named node, redis-py follows redirections but does not retry, which would multiply a time-out.
+        return self.client.execute_command(*words, target_nodes=clusters.node_of(self.client, words[1]))
