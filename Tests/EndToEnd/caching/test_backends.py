@@ -82,7 +82,8 @@ def test_200_requests_of_two_processes_make_one_query(cache, launch):
 def check_python(django, script, *arguments):
     """Runs a file of checks on the installed package."""
     words = [sys.executable, "-B", CLIENTS / script, *map(str, arguments)]
-    done = subprocess.run(words, env={**os.environ, **django[1]}, capture_output=True, text=True, timeout=1500 if settings.LONG else 150)
+    environment = {**os.environ, "PYTHONPATH": os.pathsep.join([django[1]["PYTHONPATH"], str(Path(__file__).parents[1])])}
+    done = subprocess.run(words, env=environment, capture_output=True, text=True, timeout=1500 if settings.LONG else 150)
     assert done.returncode == 0, done.stderr
 
 
@@ -100,3 +101,20 @@ def test_leases_end_and_stale_values_stay_stale(cache, django):
     if cache[1][1] != "node" and not settings.LONG:
         pytest.skip("the long tier runs this on a cluster")
     check_python(django, "django_leases.py", *cache[1], "long" if settings.LONG else "quick")
+
+
+def test_removals_and_client_errors_end_what_they_should(cache, django):
+    check_python(django, "django_removals.py", *cache[1], "quick")
+
+
+@pytest.mark.parametrize("start_up", ["direct", "fork"])
+@pytest.mark.parametrize("host", ["wsgi", "threads", "asgi", "gevent"])
+def test_the_applications_code_runs_as_under_djangos_backend(node1, django, tmp_path, host, start_up):
+    check_python(django, "django_hosts.py", f"redis://127.0.0.1:{node1.port}", host, start_up, tmp_path)
+
+
+@pytest.mark.parametrize("before", ["made", "used"])
+@pytest.mark.parametrize("change", ["patch", "fork", "fork,patch"])
+def test_a_cache_from_before_a_fork_or_gevents_patching_survives_a_time_out(start, django, before, change):
+    node = start()
+    check_python(django, "python_workers.py", f"redis://127.0.0.1:{node.port}", node.process.pid, before, change)

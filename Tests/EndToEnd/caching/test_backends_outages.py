@@ -5,6 +5,8 @@ import concurrent.futures
 import contextlib
 import importlib
 import threading
+import types
+import uuid
 from pathlib import Path
 
 import pytest
@@ -135,3 +137,57 @@ def test_another_cluster_at_a_known_address_is_used_only_once_the_own_one_is_gon
         rebuilt.add(port=primary.port)
         rebuilt.form(primaries=1)
         wait_for(lambda: is_cached(cache, "again"))
+
+
+@pytest.mark.parametrize("protocol", [2, 3])
+def test_every_call_follows_a_slot_that_moves_to_a_node_without_slots(package, cluster, caplog, protocol):
+    old, new = form(cluster, 1, 1)[0], cluster.add({"cluster-node-timeout": 600_000}, cores=1)
+    old.run("CLUSTER", "MEET", *new.address)
+    cluster.settle()
+    slot = old.run("CLUSTER", "KEYSLOT", FIRST)
+    new.run("CLUSTER", "SETSLOT", slot, "IMPORTING", old.id)
+    old.run("CLUSTER", "SETSLOT", slot, "MIGRATING", new.id)
+    options = {"cluster": True, "protocol": protocol, "socket_connect_timeout": 60, "socket_timeout": 60, **PATIENT}
+
+    def backend():
+        """Each has a client of its own, which has yet to hear of the new node."""
+        name = uuid.uuid4().hex
+        return importlib.import_module("coronet_cache.django").CoronetCache(url(old), {"OPTIONS": {**options, "client_name": name}})
+
+    cache = package.Cache(url(old), **options)
+    assert is_cached(cache, FIRST) and new.run("DBSIZE") == 1
+    assert asyncio.run(package.Cache(url(old), **options).aget_or_set(FIRST, lambda: "loaded", ttl=600)) == "stored"
+    assert package.Cache(url(old), **options).delete(FIRST)
+    assert [backend().get_or_set(FIRST, value, tags="tag") for value in (1, 2)] == [1, 1]
+    assert (backend().incr(FIRST), backend().incr_version(FIRST), backend().get(FIRST, version=2)) == (2, 2, 2)
+    package.Cache(url(old), **options).invalidate_tags(":tag")
+    assert backend().get(FIRST, version=2) is None
+    data = {FIRST: 1, SECOND: 2}
+    for remove in (lambda: backend().delete_many(data), lambda: backend().set_many(data, 0), lambda: backend().clear()):
+        backend().set_many(data)
+        assert backend().get_many(data) == data
+        remove()
+        assert backend().get_many(data) == {}
+        assert backend().get_or_set(FIRST, lambda remove=remove: [remove(), "old"][1]) == "old"
+        assert not backend().has_key(FIRST)
+    assert not [record for record in caplog.records if record.name == "coronet_cache" and record.threadName != "coronet-cache-recovery"]
+
+
+def test_a_coroutines_own_code_stays_in_its_task(package, node1):
+    places = {}
+
+    def note(hook, result):
+        places[hook] = asyncio.current_task()
+        return result
+
+    def tags(hook):
+        yield note(hook, "tag")
+
+    async def run():
+        serializer = types.SimpleNamespace(dumps=lambda value: note("dumps", value), loads=lambda payload: note("loads", payload))
+        cache = package.Cache(url(node1), serializer=serializer, socket_timeout=60)
+        for _ in range(2):
+            assert await cache.aget_or_set("key", lambda: note("loader", b"row"), ttl=600, tags=tags("tags")) == b"row"
+        await cache.ainvalidate_tags(tags("invalidated tags"))
+        assert places == dict.fromkeys(["tags", "loader", "dumps", "loads", "invalidated tags"], asyncio.current_task())
+    asyncio.run(run())
