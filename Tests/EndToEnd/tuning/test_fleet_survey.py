@@ -92,6 +92,12 @@ def test_the_survey_has_the_defaults_of_the_node(start):
     assert found | {"port": "6379"} == survey.DEFAULTS
 
 
+def test_quotes_and_backslashes_are_read_as_the_node_reads_them(new_host):
+    host = new_host({"requirepass": "ends-with\\", "dbfilename": r"'it\'s.rdb'", "cluster-config-file": r'"a \"b\".conf"'}).start()
+    state = host.state()
+    assert state["keeps_cluster_file"] and state["wanted"]["dbfilename"].endswith("/" + host.ask("CONFIG", "GET", "dbfilename")[1])
+
+
 def test_a_running_member_is_known_without_its_configuration_file(member):
     member.installed += "\ndir /nowhere\ncluster-enabled no\n"
     assert facts(member.state()) == (True, True, True)

@@ -13,7 +13,6 @@ import hashlib
 import json
 import os
 import re
-import shlex
 import socket
 import subprocess
 import sys
@@ -43,6 +42,8 @@ FILES = ("cluster-config-file", "dbfilename", "aclfile", "tls-cert-file", "tls-k
 CHOICES = ("tls-cluster", "tls-replication", "tls-auth-clients", "cluster-enabled", "appendonly")
 #: Directives that have a line for each item. The first word names the item.
 LISTS = ("include", "key-group", "region-peer", "rename-command", "user", "client-output-buffer-limit")
+#: A word of a directive: in double quotes, in single quotes, or plain.
+WORD = re.compile(r""""((?:\\.|[^"\\])*)"|'((?:\\'|[^'])*)'|(\S+)""")
 INCLUDE_DEPTH_MAX = 16
 START_SECONDS = 10
 
@@ -90,10 +91,8 @@ def package_digest(version: str) -> str:
 def directives(text: str) -> Iterator[tuple[str, list[str]]]:
     for line in map(str.strip, text.splitlines()):
         if line and not line.startswith("#"):
-            try:
-                name, *words = shlex.split(line)
-            except ValueError:
-                sys.exit(f"The value of {line.split()[0]} has unbalanced quotes.")
+            name, *words = (plain or re.sub(r"\\(.)", r"\1", double) or single.replace("\\'", "'")
+                            for double, single, plain in WORD.findall(line))
             yield name.lower(), words
 
 

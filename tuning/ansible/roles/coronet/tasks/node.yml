@@ -59,7 +59,8 @@
   ansible.builtin.command:
     argv: [install, -d, -o, coronet, -g, coronet, -m, "0750", "{{ item }}"]
     creates: "{{ item }}"
-  loop: "{{ coronet_host.directories }}"
+  # Of the directories in /run, only the service's own would be there again after a boot.
+  loop: "{{ coronet_host.directories | reject('match', '(/var)?/run/(?!coronet$)') | list }}"
 
 - name: Write the next configuration
   ansible.builtin.template:
