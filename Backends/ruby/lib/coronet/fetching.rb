@@ -10,7 +10,8 @@ module Coronet
     KEEPS_ENTRIES = ActiveSupport::VERSION::MAJOR < 7
     # Stands for a value when the key has a new entry since Rails has read it.
     READ_AGAIN = Object.new.freeze
-    private_constant :KEEPS_ENTRIES, :READ_AGAIN
+    HIT_EVENTS = { read: "cache_read.active_support", fetch_hit: "cache_fetch_hit.active_support" }.freeze
+    private_constant :KEEPS_ENTRIES, :READ_AGAIN, :HIT_EVENTS
 
     # Of all callers that miss the key, one runs the block. It also runs when the cache is down.
     def fetch(name, options = nil, &block)
@@ -90,13 +91,11 @@ module Coronet
     end
 
     def note_hit(load)
-      key = load.key
-      state = load.state(key)
-      if state == "stale"
+      if load.stale
         Lease.note_stale_read
-        local_cache&.delete_entry(key)
-      elsif state && !Lease.held.empty? && (kept = local_cache&.read_entry(key))
-        local_cache.write_entry([:fresh, key], kept)
+        local_cache&.delete_entry(load.key)
+      elsif !Lease.held.empty? && load.state(load.key) && (kept = local_cache&.read_entry(load.key))
+        local_cache.write_entry([:fresh, load.key], kept)
       end
     end
 
@@ -106,26 +105,37 @@ module Coronet
       kept if Lease.held.empty? || kept.equal?(local.read_entry([:fresh, key]))
     end
 
+    # Rails has made a key that it is about to read.
+    def note_key(key, options)
+      return unless @load.note(key, options) && !Lease.held.empty? && (local = local_cache)
+
+      local.delete_entry(key) unless trusted_local_entry(local, key)
+    end
+
     # The steps of Rails's store.
 
     # Rails would delete or rewrite an expired entry, which is its own way to have one caller reload it. That would end the lease.
-    def read_entry(key, **options)
-      return super if @load.nil? || @load.started?
+    def handle_expired_entry(entry, _key, _options)
+      return super unless @load
 
-      @load.key = key
-      @load.grace = options[:race_condition_ttl]
-      local = local_cache unless Lease.held.empty?
-      local.delete_entry(key) if local && !trusted_local_entry(local, key)
-      entry = super
       entry unless entry&.expired?
     end
 
+    # While another caller reloads an expired entry, it is served for `race_condition_ttl`.
     def deserialize_entry(payload, **)
       entry = super
-      return entry unless entry && @load&.stale?(payload) && entry.expired?
+      return entry unless entry && @load&.stale&.key?(payload) && entry.expired?
 
-      entry.expires_at = nil if Time.now.to_f - entry.expires_at <= @load.grace.to_f
+      entry.expires_at = nil if Time.now.to_f - entry.expires_at <= @load.options[:race_condition_ttl].to_f
       entry
+    end
+
+    # Building an event that nobody hears would cost a hit more than its lease does.
+    def instrument(operation, key, options = nil)
+      event = @load && HIT_EVENTS[operation]
+      return super if event.nil? || logger&.debug? || ActiveSupport::Notifications.notifier.listening?(event)
+
+      yield nil if block_given?
     end
 
     def save_block_result_to_cache(*)
@@ -137,7 +147,6 @@ module Coronet
       return super if @load.nil? || (@load.started? && !options[:force])
       return {} if options[:force] || names.empty?
 
-      @load.grace = options[:race_condition_ttl]
       values = {}
       missing = changed = nil
       until changed&.empty?
@@ -164,12 +173,11 @@ module Coronet
 
     # Unlike Rails's `bypass_local_cache`, this leaves the local cache to the application's code, which does not see the twin.
     def without_local_cache
-      @skips_local_cache = true
+      own = @local_cache_key
+      @local_cache_key = :coronet_no_local_cache
       yield
     ensure
-      @skips_local_cache = false
+      @local_cache_key = own
     end
-
-    def local_cache = (super unless @skips_local_cache)
   end
 end

@@ -87,6 +87,7 @@ module Coronet
     def initialize(key, link)
       @key = key
       @link = link
+      @token = @rejected = nil
     end
 
     # Every hit passes here, so it does without the lists of `ask_all`.

@@ -26,7 +26,7 @@ module Coronet
       @lock = Mutex.new
       @recoveries = []
       @late_reports = []
-      @kind = @unpooled = @sample = @prefixed = nil
+      @kind = @sample = @bare = @prefixed = nil
     end
 
     # The reply, or nil if the cache fails. The second word is the key. With `pipeline`, a list of commands that begins with
@@ -123,11 +123,9 @@ module Coronet
 
     # Yields redis-rb's own client, and the Redis::Namespace objects around it. Unlike `call`, it always tries, and raises.
     def with_client
-      redis = @source.call
-      redis.__send__(Clients::ENTRANCE) do |given|
+      with_stock_client do |given|
         Clients.unwrap(given) do |client, namespaces|
-          note_client(client, namespaces) unless @kind
-          @unpooled = client if client.equal?(redis) && @kind != :distributed
+          note_client(given, client, namespaces) unless @kind
           yield client, namespaces
         end
       end
@@ -147,10 +145,11 @@ module Coronet
 
     def report_late_errors = @lock.synchronize { @late_reports.slice!(0..) }.each { |command, error| report(command, error) }
 
-    def note_client(client, namespaces)
+    def note_client(given, client, namespaces)
       Clients.check(client)
       @sample = client
       @prefixed = !namespaces.empty?
+      @bare = client.equal?(given) && client.is_a?(::Redis)
       @kind = if client.is_a?(::Redis::Distributed) then :distributed
               elsif Cluster.client?(client) then :cluster
               else
@@ -196,12 +195,9 @@ module Coronet
     end
 
     def with_node(key)
-      return @unpooled.send(:synchronize) { yield @unpooled } if @unpooled && @source.call.equal?(@unpooled)
+      return with_client { |client| node_for(client, key).then { |node| node.send(:synchronize) { yield node } } } unless @bare
 
-      with_client do |client|
-        node = node_for(client, key)
-        node.send(:synchronize) { yield node }
-      end
+      @source.call.__send__(Clients::ENTRANCE) { |node| node.send(:synchronize) { yield node } }
     end
 
     # After a fork, redis-rb 4 refuses the first command on each inherited connection, without sending it.

@@ -15,10 +15,10 @@ module Coronet
     # A batch renews its leases after this part of their time, so that each loader has nearly all of it.
     RENEWAL_PART = 0.1
 
-    # The key of a single read.
-    attr_accessor :key
-    # For how many seconds after its expiry an entry is served while another caller reloads it.
-    attr_accessor :grace
+    # The key and the options of Rails's last read.
+    attr_reader :key, :options
+    # The payloads of the last read that another caller is reloading, as the keys of a hash, or nil if there are none.
+    attr_reader :stale
     # Returns a key's payload from the local cache, for which `mget` then does not ask.
     attr_writer :kept
     # The keys of the last `mget`.
@@ -32,12 +32,20 @@ module Coronet
       @forced = forced
       @waiting = waiting
       @leases = {}
+      @key = @options = @stale = @stale_reads = nil
     end
 
     def waiting = @waiting ||= Waiting.new(@link)
     def started? = !@stale_reads.nil?
     def state(key) = @leases[key]&.state
-    def stale?(payload) = @batch ? @stale.key?(payload) : state(@key) == "stale"
+
+    # Rails has made a key. Returns false once that is not for a read of this load.
+    def note(key, options)
+      return false if @stale_reads
+
+      @options = options
+      @key = key
+    end
 
     # The keys in a batch whose loaders have not begun, by name.
     def missing = @missing ||= {}
@@ -49,7 +57,11 @@ module Coronet
       return if lease.token
 
       lease.ask
+      @stale = nil
+      return lease.payload if lease.state == "hit"
+
       await([lease]) if lease.state == "busy"
+      note_stale([lease])
       lease.offer
     end
 
@@ -60,12 +72,11 @@ module Coronet
       kept = keys.index_with { |key| @kept&.call(key) }.compact
       leases = leases_for(keys - kept.keys).reject(&:token).each(&:forget)
       Lease.ask_all(@link, leases)
-      @stale = {}.compare_by_identity
-      leases.each { |lease| @stale[lease.payload] = true if lease.state == "stale" }
+      note_stale(leases)
       keys.map { |key| kept.fetch(key) { @leases[key].offer } }
     end
 
-    # Rails removes an entry that expires while it looks at it. That would end the lease under which it is being replaced.
+    # Rails's `read` removes an expired entry. That would end the lease under which it is being replaced.
     def del(*keys) = @stale_reads ? super : 0
 
     # Rails has called these keys misses. Takes their leases, and returns those that have a new entry, which Rails must read. It waits
@@ -156,6 +167,11 @@ module Coronet
     private
 
     def clean? = @stale_reads == Lease.stale_reads
+
+    def note_stale(leases)
+      @stale = nil
+      leases.each { |lease| (@stale ||= {}.compare_by_identity)[lease.payload] = true if lease.state == "stale" }
+    end
 
     def leases_for(keys)
       unknown = keys.uniq.reject { |key| @leases.key?(key) }

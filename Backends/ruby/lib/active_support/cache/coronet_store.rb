@@ -31,6 +31,9 @@ module ActiveSupport
       include Coronet::Tagging
       include Coronet::Writing
 
+      STOCK = superclass
+      private_constant :STOCK
+
       def self.build_redis(cluster: nil, **options) # :nodoc:
         return super(**options) if cluster.nil? || options[:redis]
 
@@ -62,9 +65,6 @@ module ActiveSupport
         cluster? ? stock(:delete_matched).bind_call(splitting_twin, matcher, options) : super
       end
 
-      # Not every version of Rails keeps it private.
-      public :local_cache if superclass.public_method_defined?(:local_cache)
-
       protected
 
       def adopt(stand_in, load)
@@ -83,11 +83,13 @@ module ActiveSupport
       def splitting_twin = twin(Coronet::StandIn.new(@link))
 
       # A method of Rails's store, to run on a twin. What a subclass adds to it has run already.
-      def stock(name) = CoronetStore.superclass.instance_method(name)
+      def stock(name) = STOCK.instance_method(name)
 
       def normalize_key(name, options)
         key = super
-        key&.end_with?(*Coronet::Lease::SUFFIXES) ? key + Coronet::Lease::ESCAPE_SUFFIX : key
+        key += Coronet::Lease::ESCAPE_SUFFIX if key&.end_with?(*Coronet::Lease::SUFFIXES)
+        note_key(key, options) if @load
+        key
       end
 
       def delete_multi_entries(keys, **options)
