@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from .leases import Load, running
+from .leases import Load, Running
 from .server import Server
 from .terms import Serializer, Terms
 
@@ -19,7 +19,7 @@ def fetch(server: Server, key: str, loader: Callable[[], Any], terms: Terms, ser
         wait(load.poll if terms.stores else load.look)
         if load.payload is not None:
             return serializer.loads(load.payload)
-        with running([load]):
+        with Running([load]):
             value = loader()
         load.store(serializer.dumps(value), terms)
         return value
@@ -35,7 +35,7 @@ async def afetch(server: Server, key: str, loader: Callable[[], Any], terms: Ter
         await await_turn(load.poll if terms.stores else load.look)
         if load.payload is not None:
             return serializer.loads(load.payload)
-        with running([load]):
+        with Running([load]):
             value = loader()
             if inspect.isawaitable(value):
                 value = await value

@@ -33,8 +33,8 @@ def voiding(key: str) -> Command:
     return ("SETRANGE", key, 0, "")
 
 
-class running:
-    """Surrounds the code that computes the values of these loads. The list may grow meanwhile. A generator would slow each hit."""
+class Running:
+    """Surrounds the code that computes the values of these loads. The list may grow meanwhile."""
 
     def __init__(self, loads: Sequence["Load"]) -> None:
         self._loads = loads
@@ -53,18 +53,19 @@ class Load:
     for a poll. If the caller is a coroutine, `loop_thread` is the thread of its event loop.
     """
 
+    payload: bytes | None = None
+    token: int | None = None
+    is_missing = has_old_value = _uses_stale_value = _is_released = False
+    _waits_since: float | None = None
+
     def __init__(self, server: Server, key: str, loop_thread: int | None = None) -> None:
         self.server, self.key, self._loop_thread = server, key, loop_thread
-        self.payload: bytes | None = None
-        self.token: int | None = None
-        self.is_missing = self.has_old_value = self._uses_stale_value = self._is_released = False
-        self._waits_since: float | None = None
-        # Ends a lease whose token never arrived. At worst, another's load is not stored.
-        self._voiding = voiding(key)
 
     def poll(self) -> float | None:
         """Returns the seconds after which to call again, while another caller loads the key."""
         state, self.payload = self._ask()
+        if state == b"hit":
+            return None
         self.is_missing = state in (b"load", b"busy")
         if state == b"stale":
             self._use_stale_value()
@@ -94,7 +95,8 @@ class Load:
         """The state, and the value unless this caller is to load it."""
         if self._is_released:
             return None, None
-        reply = self.server.attempt("LEASE.GET", self.key, self.server.lease_millis, *options, if_lost=self._voiding)
+        # A lease whose token never arrives is voided. At worst, another's load is not stored.
+        reply = self.server.attempt("LEASE.GET", self.key, self.server.lease_millis, *options, if_lost=voiding)
         state, payload, token = reply or (None, None, None)
         if token is None:
             return state, payload
@@ -116,7 +118,7 @@ class Load:
         reply = self.server.attempt("LEASE.GET", self.key, self.server.lease_millis, "PEEK")
         if not reply or reply[0] != b"busy":
             return False
-        self.server.recovery.deliver(self._voiding)
+        self.server.recovery.deliver(voiding(self.key))
         return True
 
     def _outer_loads(self) -> list["Load"]:

@@ -36,7 +36,8 @@ class Link:
 
     def send(self, words: Command) -> Any:
         """The reply to a command on one key."""
+        client = self._client or self.client
         if not self._is_cluster:
-            return self.client.execute_command(*words)
+            return client.execute_command(*words)
         # With a named node, redis-py follows redirections but does not retry, which would multiply a time-out.
-        return self.client.execute_command(*words, target_nodes=clusters.node_of(self.client, words[1]))
+        return client.execute_command(*words, target_nodes=clusters.node_of(client, words[1]))

@@ -4,7 +4,7 @@ import os
 import socket
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 import redis
@@ -62,10 +62,10 @@ class Server:
             del options["max_connections"]
         return redis.Redis(connection_pool=pool_class.from_url(self.urls[0], **options))
 
-    def attempt(self, *words: Any, if_lost: Command | None = None) -> Any:
+    def attempt(self, *words: Any, if_lost: Callable[[str], Command] | None = None) -> Any:
         """The reply to a command on one key that the application can do without. A failure is logged, and gives None.
 
-        If the server may have run the command although no reply came, `if_lost` is sent in the background.
+        If the server may have run the command although no reply came, the command `if_lost(key)` is sent in the background.
         """
         link = self._link
         if link.recovery.is_suspended(words[1]):
@@ -78,12 +78,12 @@ class Server:
             if is_stall(error, began):
                 self.recovery.suspend(words[1])
             if if_lost and link.has_client and _may_have_run(error):
-                self.recovery.deliver(if_lost)
+                self.recovery.deliver(if_lost(words[1]))
             return None
         except BaseException:
             # A signal handler or a green thread's time-out has interrupted the call.
             if if_lost:
-                self.recovery.deliver(if_lost)
+                self.recovery.deliver(if_lost(words[1]))
             raise
 
     def insist(self, *words: Any) -> None:

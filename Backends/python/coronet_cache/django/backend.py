@@ -1,6 +1,5 @@
 """Django's Redis backend with leases and tags. Both store values alike, so they can share a cache."""
 
-import functools
 import inspect
 import threading
 from collections.abc import Iterable
@@ -13,6 +12,7 @@ from django.core.exceptions import SynchronousOnlyOperation
 from django.db import transaction
 from django.utils.module_loading import import_string
 
+from ..leases import Running
 from ..recovery import CACHE_ERRORS, logger
 from ..server import Server
 from ..terms import Tags, Terms, tag_names
@@ -131,12 +131,13 @@ class CoronetCache(RedisCache):
         *, stale: float | None = None, tags: Tags = (),
     ) -> Any:
         """Of all callers that miss the key, one calls `default`. It is also called when the cache is down."""
-        def load() -> Any:
-            steps.is_loaded = True
-            return call_with(None, default) if callable(default) else default
-
-        with Value(self, timeout, stale, tags) as steps:
-            return call_with(steps, super().get_or_set, key, load, timeout, version)
+        steps = Value(self, timeout, stale, tags)
+        previous = current.set(steps)
+        try:
+            with steps:
+                return super().get_or_set(key, lambda: steps.load(default if callable(default) else lambda: default), timeout, version)
+        finally:
+            current.reset(previous)
 
     async def aget_or_set(
         self, key: str, default: Any, timeout: Any = DEFAULT_TIMEOUT, version: int | None = None,
@@ -144,13 +145,13 @@ class CoronetCache(RedisCache):
     ) -> Any:
         """`default` may be a coroutine function, which Django's method cannot await. So this one makes the same three calls itself."""
         async with Value(self, timeout, stale, tags, threading.get_ident()) as steps:
-            read = functools.partial(await_with, steps, functools.partial(self.aget, version=version), key)
-            value = await in_turn(lambda: read(self._missing_key))
+            value = await await_with(steps, in_turn, lambda: self.aget(key, self._missing_key, version=version))
             if value is not self._missing_key:
                 return value
-            value, steps.is_loaded = await _load_in_coroutine(default), True
+            with Running(steps.loads):
+                value, steps.is_loaded = await _load_in_coroutine(default), True
             await await_with(steps, lambda: self.aadd(key, value, timeout=timeout, version=version))
-            return await read(value)
+            return await await_with(steps, lambda: self.aget(key, value, version=version))
 
     def incr_version(self, key: str, delta: int = 1, version: int | None = None) -> Any:
         """The value keeps its tags and its expiry."""

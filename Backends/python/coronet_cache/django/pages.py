@@ -12,6 +12,7 @@ from django.utils.decorators import decorator_from_middleware_with_args
 
 from ..fetching import in_thread
 from ..formats import Format
+from ..leases import Running
 from ..terms import Tags, tag_names
 from .page import Page, is_rendered_late
 from .steps import in_turn
@@ -44,17 +45,19 @@ def _finish_after_rendering(page: Page, response: Any) -> None:
     def begin() -> Page:
         vars(response).pop("render", None)
         _unrendered.pop(page, None)
+        page.continues = False
         return page
 
     def render() -> Any:
-        with begin():
+        with begin(), Running(page.loads):
             rendered = original()
             page.finish(rendered)
         return rendered
 
     async def arender() -> Any:
         async with begin():
-            rendered = await original()
+            with Running(page.loads):
+                rendered = await original()
             await in_thread(lambda: page.finish(rendered))
         return rendered
 
@@ -101,7 +104,7 @@ def cache_page(
             return page
 
         def call(request: Any, *args: Any, **kwargs: Any) -> Any:
-            with begin(request, kwargs) as page:
+            with begin(request, kwargs) as page, Running(page.loads):
                 response = cached(request, *args, **kwargs)
                 if page.has_lease and _is_unrendered(response):
                     _finish_after_rendering(page, response)
@@ -111,7 +114,8 @@ def cache_page(
 
         async def acall(request: Any, *args: Any, **kwargs: Any) -> Any:
             async with begin(request, kwargs, threading.get_ident()) as page:
-                response = await in_turn(lambda: cached(request, *args, **kwargs))
+                with Running(page.loads):
+                    response = await in_turn(lambda: cached(request, *args, **kwargs))
                 if page.has_lease and _is_unrendered(response):
                     await sync_to_async(_finish_after_rendering)(page, response)
                 elif page.has_lease:
@@ -129,12 +133,13 @@ class UpdateCacheMiddleware(stock.UpdateCacheMiddleware):
     def __call__(self, request: Any) -> Any:
         if self.async_mode:
             return self.__acall__(request)
-        with Page(request) as request._coronet_page:
+        with Page(request) as request._coronet_page, Running(request._coronet_page.loads):
             return super().__call__(request)
 
     async def __acall__(self, request: Any) -> Any:
         async with Page(request) as request._coronet_page:
-            return await super().__acall__(request)
+            with Running(request._coronet_page.loads):
+                return await super().__acall__(request)
 
     def process_response(self, request: Any, response: Any) -> Any:
         page = request._coronet_page

@@ -18,7 +18,7 @@ from django.http import Http404
 from django.http.multipartparser import MultiPartParserError
 
 from ..fetching import in_thread
-from ..leases import Load, running
+from ..leases import Load
 
 current: contextvars.ContextVar["Steps | None"] = contextvars.ContextVar("coronet_steps", default=None)
 
@@ -72,18 +72,16 @@ class Steps:
 
     # For how long nobody waits for a key whose load had nothing to keep.
     uncached_millis = 0
+    # The reads are over, and what Django writes now is the result.
+    is_loaded = False
+    # The load goes on after this `with` block, in another one.
+    continues = False
+    _is_released = False
 
     def __init__(self, backend: Any = None, loop_thread: int | None = None) -> None:
-        # Without a backend, the first one that is read.
-        self.backend = backend
-        # Set if the reads come from a coroutine, which must then make them through `in_turn`.
-        self.loop_thread = loop_thread
+        """Without a `backend`, the first one that is read counts. Reads with a `loop_thread` must be made through `in_turn`."""
+        self.backend, self.loop_thread = backend, loop_thread
         self.loads: list[Load] = []
-        # The reads are over, and what Django writes now is the result.
-        self.is_loaded = False
-        # The load goes on after the `with` block, in another one.
-        self.continues = False
-        self._is_released = False
 
     def get(self, key: str, default: Any) -> Any:
         raise NotImplementedError
@@ -111,10 +109,13 @@ class Steps:
     def _wait(self, load: Load) -> bytes | None:
         """The stored value, or None if this caller is to load it."""
         while load.token is None and (pause := load.poll()) is not None:
-            if self.loop_thread is not None:
-                raise _Busy(pause)
-            time.sleep(pause)
+            self._sleep(pause)
         return load.payload
+
+    def _sleep(self, seconds: float) -> None:
+        if self.loop_thread is not None:
+            raise _Busy(seconds)
+        time.sleep(seconds)
 
     def _decode(self, payload: bytes | None, default: Any) -> Any:
         return default if payload is None else self.backend._cache.serializer.loads(payload)
@@ -145,24 +146,17 @@ class Steps:
             self.release()
 
     def __enter__(self) -> Self:
-        self.continues = False
-        self._running = running(self.loads)
-        self._running.__enter__()
         return self
 
     def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
-        try:
-            if error is not None or (not self.continues and self.has_lease):
-                self._end(error)
-        finally:
-            self._running.__exit__()
+        if error is not None or (not self.continues and self.has_lease):
+            self._end(error)
 
     async def __aenter__(self) -> Self:
-        return self.__enter__()
+        return self
 
     async def __aexit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
         # A coroutine that is being destroyed can await nothing.
         if kind is GeneratorExit or not self.has_lease or (error is None and self.continues):
             return self.__exit__(kind, error, traceback)
-        self._running.__exit__()
         await in_thread(lambda: self._end(error))

@@ -1,8 +1,9 @@
 """`{% cache timeout name [vary_on ...] [tags=...] [stale=...] [using=...] %}`: Django's tag with leases."""
 
+from collections.abc import Callable
 from typing import Any
 
-from django.template import Library, NodeList
+from django.template import Context, Library, NodeList
 from django.template.base import Token
 from django.templatetags.cache import CacheNode, do_cache
 
@@ -18,51 +19,59 @@ class _Unidentified(Exception):
     """The fragment varies on a value whose text does not identify it."""
 
 
-class _Expression:
+class _Argument:
     """Stands in for an argument of Django's tag, and evaluates it outside the fragment's steps, since it may use the cache too."""
 
-    def __init__(self, expression: Any) -> None:
-        self.expression, self.var = expression, expression.var
+    def __init__(self, expression: Any, accept: Callable[[Any, Any], Any] | None) -> None:
+        self.expression, self.var, self.accept = expression, expression.var, accept
 
     def resolve(self, context: Any) -> Any:
-        return call_with(None, self._resolve, current.get(), context)
-
-    def _resolve(self, steps: Value, context: Any) -> Any:
-        return self.expression.resolve(context)
-
-
-class _Timeout(_Expression):
-    def _resolve(self, steps: Value, context: Any) -> Any:
-        steps.timeout = self.expression.resolve(context)
-        return steps.timeout
+        previous = current.set(None)
+        try:
+            value = self.expression.resolve(context)
+            return value if self.accept is None else self.accept(previous.old_value, value)
+        finally:
+            current.reset(previous)
 
 
-class _VaryOn(_Expression):
-    def _resolve(self, steps: Value, context: Any) -> str:
-        value = self.expression.resolve(context)
-        if not identifies(value, text := str(value)):
-            raise _Unidentified
-        return text
+def _is_literal(expression: Any) -> bool:
+    return not expression.filters and getattr(expression.var, "lookups", None) is None
+
+
+def _argument(expression: Any, accept: Callable[[Any, Any], Any] | None = None) -> Any:
+    """A literal runs no code of the application, so it needs no stand-in, which saves time on each hit."""
+    return expression if expression is None or _is_literal(expression) else _Argument(expression, accept)
+
+
+def _note_timeout(steps: Value, timeout: Any) -> Any:
+    steps.timeout = timeout
+    return timeout
+
+
+def _identifying_text(_: Value, value: Any) -> str:
+    if not identifies(value, text := str(value)):
+        raise _Unidentified
+    return text
 
 
 class _Content(NodeList):
     def render(self, context: Any) -> Any:
-        if (steps := current.get()) is not None:
-            steps.is_loaded = True
-        return call_with(None, super().render, context)
+        steps = current.get()
+        return steps.load(super().render, context) if isinstance(steps, Value) else super().render(context)
 
 
 class _Fragment(CacheNode):
     def __init__(self, node: Any, options: dict[str, Any]) -> None:
         super().__init__(
-            _Content(node.nodelist), _Timeout(node.expire_time_var), node.fragment_name, list(map(_VaryOn, node.vary_on)),
-            node.cache_name and _Expression(node.cache_name))
+            _Content(node.nodelist), _argument(node.expire_time_var, _note_timeout), node.fragment_name,
+            [_argument(expression, _identifying_text) for expression in node.vary_on], _argument(node.cache_name))
+        self.timeout = node.expire_time_var.resolve(Context()) if _is_literal(node.expire_time_var) else None
         self.stale, self.tags = options.get("stale"), options.get("tags")
 
     def render(self, context: Any) -> Any:
         stale, tags = self.stale and self.stale.resolve(context), self.tags.resolve(context) if self.tags else ()
         try:
-            with Value(None, None, stale, tags) as steps:
+            with Value(None, self.timeout, stale, tags) as steps:
                 return call_with(steps, super().render, context)
         except _Unidentified:
             # Django's tag accepts such a value, so the page must still work.
