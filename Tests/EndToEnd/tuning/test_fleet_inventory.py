@@ -21,6 +21,8 @@ HOST = "127.0.0.1 coronet_zone=a"
     ("prepare.yml", f"[coronet]\n{HOST}\n[web]\n127.0.0.2", ["--limit", "web"], "No host of the group coronet"),
     ("cluster.yml", f"[coronet]\n{HOST} coronet_max_memory=1gb", ["-e", "coronet_base_settings=1"],
      "Did you mean coronet_maxmemory?"),
+    ("cluster.yml", f"[coronet]\n{HOST} coronet-maxmemory=1gb", [], "Did you mean coronet_maxmemory?"),
+    ("prepare.yml", f"[coronet]\n{HOST} coronet_maxmemory=48", [], "coronet_maxmemory must be 0, or a size of at least 1mb"),
 ])
 def test_the_playbooks_fail(tmp_path, playbook, inventory, options, message):
     (tmp_path / "inventory.ini").write_text(inventory + "\n")
@@ -40,14 +42,21 @@ def test_the_playbooks_fail(tmp_path, playbook, inventory, options, message):
     ("coronet_users", {"app": None}, "one line of ACL rules"),
     ("coronet_users", {"app": "+get\n+set"}, "one line of ACL rules"),
     ("coronet_settings", None, "a mapping"),
-    ("coronet_settings", {"maxclients": None}, "a value or a list"),
+    ("coronet_settings", {"maxclients": None}, "maxclients in coronet_settings must be a value or a list"),
+    ("coronet_settings", {"save": ["3600 1", None]}, "save in coronet_settings"),
+    ("coronet_settings", {"maxmemory": 48}, "at least 1mb"),
+    ("coronet_settings", {"MaxMemory": ["48GiB"]}, "at least 1mb"),
     ("coronet_remove_users", True, "a list of names"),
     ("coronet_allow_link_reset", "ture", "true or false"),
     ("coronet_replicas", "one", "a whole number"),
     ("coronet_tune_options", "--mode latency", "a list"),
-    ("coronet_maxmemory", None, "a single value"),
+    ("coronet_package", None, "a single value"),
+    ("coronet-allow-link-reset", True, "Did you mean coronet_allow_link_reset?"),
+    *[("coronet_maxmemory", size, "at least 1mb") for size in (None, True, 48, "48", "1023kb", "48GiB", "48 gb", "1.5gb", "gb", -1)],
+    *[("coronet_timeout_seconds", seconds, "from 1 to 86400") for seconds in (0, "0", -1, "-1", 86401)],
+    *[("coronet_rebalance_rate", rate, "from 0.001 to 1000000") for rate in (0, "0", -1, "fast", 1_000_001)],
 ])
-def test_a_wrong_name_or_type_is_named(name, value, problem):
+def test_a_wrong_name_or_value_is_named(name, value, problem):
     [found] = problems({name: value}, DEFAULTS)
     assert name in found and problem in found
 
@@ -57,6 +66,16 @@ def test_the_defaults_and_their_forms_in_an_ini_file_are_valid():
     given = {"coronet_tune": "no", "coronet_replicas": "2", "coronet_zone": 1, "coronet_remove_users": "app,proxy",
              "coronet_settings": {"save": "", "appendonly": True, "key-group": ["a a:", "b b:"]}}
     assert problems(given, DEFAULTS) == []
+
+
+@pytest.mark.parametrize("size", [0, "0", "0gb", "", "1mb", 2**20, "51539607552", "48GB", "48g", '"48gb"', "48gb\n"])
+def test_a_usable_maxmemory_is_valid(size):
+    assert problems({"coronet_maxmemory": size, "coronet_settings": {"maxmemory": size}}, DEFAULTS) == []
+
+
+@pytest.mark.parametrize(("seconds", "rate"), [(1, 0.001), ("600", "0.5"), (86400, 1_000_000)])
+def test_the_timeouts_and_rates_that_the_tool_takes_are_valid(seconds, rate):
+    assert problems({"coronet_timeout_seconds": seconds, "coronet_rebalance_rate": rate}, DEFAULTS) == []
 
 
 def test_the_reference_lists_every_variable():

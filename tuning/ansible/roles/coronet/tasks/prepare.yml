@@ -1,12 +1,12 @@
 ---
 # Before the role has set a fact, hostvars has only the operator's variables.
-- name: Check the names and types of the variables
+- name: Check the names and values of the variables
   ansible.builtin.assert:
     that: coronet_problems == []
     fail_msg: "{{ coronet_problems | join(' ') }}"
     quiet: true
   vars:
-    coronet_given: "{{ hostvars[inventory_hostname] | select('match', '(?i)coronet_') | list }}"
+    coronet_given: "{{ hostvars[inventory_hostname] | select('match', '(?i)coronet[-_]') | list }}"
     coronet_defaults: "{{ lookup('ansible.builtin.file', role_path ~ '/defaults/main.yml') | from_yaml }}"
     coronet_problems: >-
       {{ dict(coronet_given | zip(query('ansible.builtin.vars', *coronet_given))) | coronet_variable_problems(coronet_defaults) }}
