@@ -102,6 +102,57 @@ import Wire
         #expect(journal.memoryBytes <= 64 << 10 && journal.slowestPosition == nil)
     }
 
+    /// As a replica with an AOF does: each batch once for the AOF, which reads it at once, and once as it was received.
+    @Test(arguments: [300, 20_000, 400_000])
+    func aBacklogBesideAnAOFTakesItsSizeOnce(batchBytes: Int) throws {
+        let backlog = 4 << 20
+        var (dice, stream, ends) = (Dice(seed: 1), [UInt8](), Set<Int64>())
+        let noise = (0..<batchBytes).map { _ in UInt8(dice.below(256)) }
+        let aof = journal.openCursor(for: .aof).cursor
+        journal.setBacklog(bytes: backlog)
+        while stream.count < 3 * backlog {
+            let batch = Array(noise[dice.below(batchBytes / 2)...])
+            journal.append(noise.span.raw, for: .aof)
+            let count = read(aof).count
+            try #require(count == batchBytes)
+            journal.append(batch.span.raw, for: .replicas)
+            stream += batch
+            ends.insert(Int64(stream.count))
+        }
+        // The journal keeps a megabyte ready for its writers.
+        #expect(journal.memoryBytes < backlog * 5 / 4 + (1 << 20))
+        let start = stream.count - backlog
+        let whole = try #require(journal.openCursor(atOffset: Int64(start)))
+        let (found, expected) = (read(whole), Array(stream[start...]))
+        let isSame = found.span.raw.isEqual(to: expected.span.raw)
+        #expect(isSame)
+
+        let shared = try #require(journal.openCursor(atOffset: Int64(start)))
+        var taken = Int64(start)
+        while case (let cursor?, let offsets) = journal.split(shared, bytesMin: 30_000) {
+            let (frame, expected) = (
+                read(cursor, bytesMax: offsets.count), Array(stream[Int(taken)..<Int(offsets.upperBound)])
+            )
+            let isSame = frame.span.raw.isEqual(to: expected.span.raw)
+            try #require(isSame && offsets.lowerBound == taken && ends.contains(offsets.upperBound))
+            taken = offsets.upperBound
+            journal.close(cursor)
+        }
+        #expect(taken == Int64(stream.count))
+    }
+
+    @Test func writesThatNoReplicaGetsDoNotPileUpBehindTheBacklog() throws {
+        let (aof, batch) = (journal.openCursor(for: .aof).cursor, [UInt8](repeating: 1, count: 50_000))
+        journal.setBacklog(bytes: 1 << 20)
+        append("kept", for: .replicas, in: (0, 0))
+        for _ in 0..<200 {
+            journal.append(batch.span.raw, for: .aof)
+            _ = read(aof)
+        }
+        #expect(journal.memoryBytes < 2 << 20)
+        #expect(text(try #require(journal.openCursor(atOffset: 0))) == select(0) + "kept")
+    }
+
     /// The model keeps every cursor's unread bytes, and the replicas' whole stream since the last restart.
     @Test(arguments: 1...20 as ClosedRange<UInt64>)
     func randomOperationsMatchAModel(seed: UInt64) throws {
@@ -141,7 +192,7 @@ import Wire
                 let offset = journal.offset - Int64(behind)
                 let cursor = journal.openCursor(atOffset: offset)
                 #expect((cursor != nil) == journal.backlog.contains(offset))
-                if behind <= backlog, !audiences.contains(.aof) { #expect(cursor != nil) }
+                if behind <= backlog { #expect(cursor != nil) }
                 if let cursor {
                     readers.append((cursor, .replicas, Array(history[(history.count - behind)...])))
                 }

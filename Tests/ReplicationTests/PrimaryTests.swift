@@ -23,6 +23,8 @@ struct PrimaryTests {
         #expect(core.requestNames.filter { $0 == "saveSnapshot" }.count == 1)
         core.write("SET", "k", "v")
         #expect(core.flush(to: replica) == resp(["SET", "k", "v"]))
+        #expect(core.info["slave0"]?.contains("state=catch_up") == true)
+        core.command("REPLCONF", "ACK", "\(core.journal.offset)", from: replica)
         #expect(core.info["slave0"]?.contains("state=online") == true)
     }
 

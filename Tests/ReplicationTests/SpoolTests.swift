@@ -1,5 +1,6 @@
 import Hooks
 import Reactor
+import Synchronization
 import Testing
 import Wire
 
@@ -36,15 +37,48 @@ struct SpoolTests {
     func bytesKeepTheirOrder(hasThread: Bool, seed: UInt64) throws {
         let thread = DiskThread()
         if hasThread { try thread.begin() }
-        let spool = Spool(in: "/tmp", thread: thread)
+        let spool = Spool(in: "/tmp", thread: thread, space: SpoolSpace(), disk: SystemDisk())
         let (given, taken) = try exercise(spool, seed: seed)
         #expect(spool.writeError == nil)
         let areEqual = given.span.raw.isEqual(to: taken.span.raw)
         #expect(areEqual)
     }
 
+    @Test func spoolsShareHalfOfWhatIsNotReservedAndGiveWay() {
+        let (space, disk, piece) = (SpoolSpace(), SimulatedDisk(), [UInt8](repeating: 1, count: 1 << 20))
+        let spools = (0..<3).map { _ in Spool(in: "/tmp", thread: DiskThread(), space: space, disk: disk) }
+        // Spools do not write to the simulated disk, so its free space stands for what they have left.
+        disk.faults.bytesFree = 61 << 20
+        space.reserve(30 << 20)
+        for _ in 0..<20 {
+            for spool in spools where spool.hasRoom { spool.append(ByteBuffer(piece.span.raw)) }
+        }
+        #expect(spools.allSatisfy { $0.writeError != nil } && !space.isOverdrawn)
+        let onDisk = spools.reduce(0) { $0 + $1.count } - space.memoryBytes.load(ordering: .relaxed)
+        #expect((25 << 20...30 << 20).contains(onDisk))
+        disk.faults.bytesFree = 20 << 20
+        spools[0].measureDisk()
+        #expect(space.isOverdrawn)
+        for spool in spools { spool.close() }
+        #expect(!space.isOverdrawn && space.memoryBytes.load(ordering: .relaxed) == 0)
+    }
+
+    @Test func aSpoolFreesItsMemoryAlthoughItsDiskHasStalled() {
+        let (space, thread, piece) = (SpoolSpace(), DiskThread(), [UInt8](repeating: 1, count: 1000))
+        thread.point.set(.held)
+        let spool = Spool(in: "/tmp", thread: thread, space: space, disk: SystemDisk())
+        spool.append(ByteBuffer(piece.span.raw))
+        #expect(space.memoryBytes.load(ordering: .relaxed) == 1000)
+        spool.close()
+        #expect(space.memoryBytes.load(ordering: .relaxed) == 0)
+        thread.point.set(.open)
+        thread.resume()
+        #expect(thread.point.operationCount == 0)
+    }
+
     @Test func aSpoolThatCannotWriteLosesNothing() throws {
-        let spool = Spool(in: "/no/such/folder", thread: DiskThread())
+        let spool = Spool(
+            in: "/no/such/folder", thread: DiskThread(), space: SpoolSpace(), disk: SystemDisk())
         let (given, taken) = try exercise(spool, seed: 1)
         #expect(spool.writeError == .notFound && !spool.hasRoom)
         let areEqual = given.span.raw.isEqual(to: taken.span.raw)

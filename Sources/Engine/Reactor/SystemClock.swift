@@ -1,4 +1,5 @@
 import Glibc
+import Synchronization
 
 /// A point on the monotonic clock.
 public struct Instant: Comparable, Hashable, Sendable {
@@ -48,7 +49,22 @@ public enum SystemClock {
     public static var monotonic: Instant { Instant(nanoseconds: UInt64(nanos(CLOCK_MONOTONIC))) }
 
     /// Nanoseconds since 1970.
-    public static var wallNanos: Int64 { nanos(CLOCK_REALTIME) }
+    public static var wallNanos: Int64 { nanos(CLOCK_REALTIME) &+ advancedNanos.load(ordering: .relaxed) }
+
+    private static let advancedNanos = Atomic<Int64>(0)
+
+    /// For tests: moves this process's wall clock forward. False if it would be more than a hundred years ahead.
+    package static func advanceWall(byMillis millis: Int64) -> Bool {
+        let millisMax: Int64 = 100 * 365 * 86_400_000
+        while true {
+            let old = advancedNanos.load(ordering: .relaxed)
+            guard (0...millisMax - old / 1_000_000).contains(millis) else { return false }
+            let new = old + millis * 1_000_000
+            if advancedNanos.compareExchange(expected: old, desired: new, ordering: .relaxed).exchanged {
+                return true
+            }
+        }
+    }
 
     /// CPU time of the calling thread so far. A system call.
     public static var threadNanos: UInt64 { UInt64(nanos(CLOCK_THREAD_CPUTIME_ID)) }

@@ -21,8 +21,15 @@ package enum FileCommand: Equatable, Sendable {
 }
 
 extension Administration {
+    /// A command stays queued when its client leaves, so `maxclients` is no bound.
+    private static var fileCommandsMax: Int { 1024 }
+
     /// Starts the command. Its reply comes as an action.
     package mutating func begin(_ command: FileCommand, for pending: PendingReply, logger: Logger) {
+        guard shared.fileThread.point.operationCount < Self.fileCommandsMax else {
+            return finish(
+                command, pending, error: "ERR \(Self.fileCommandsMax) commands already wait for the disk")
+        }
         let (shared, hasFiles) = (shared, ringFeatures != nil)
         actions.append(
             .runBlocking(on: shared.fileThread) {
@@ -60,6 +67,7 @@ extension SharedAdministration {
     /// The settings are read and changed here rather than on the client's core, so that the last write of a file has the latest
     /// values, and a save that follows a load writes what was loaded. The lock is never held while a file is open.
     fileprivate func run(_ command: FileCommand, logger: Logger) -> String? {
+        if let error = fileThread.point.failure() { return "ERR the file cannot be used: \(error)" }
         let store = settings.withLock { $0 }
         switch command {
         case .loadUsers(let path):

@@ -10,7 +10,8 @@ package final class SharedAdministration: Sendable {
     package let settings: SharedSettings
     /// Runs ACL SAVE, ACL LOAD and CONFIG REWRITE one after the other. They have a thread of their own, so that a stalled
     /// configuration file does not hold up the AOF or a snapshot.
-    package let fileThread = DiskThread()
+    package let fileThread = DiskThread(
+        HoldPoint("config-files", diskTask: "answer for dir, or for a configuration or ACL file"))
     package let metrics = ReportExchange()
     /// A transaction that changes the node has its turn. One runs at a time.
     package let isChanging = Atomic(false)

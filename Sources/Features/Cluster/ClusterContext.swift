@@ -24,7 +24,9 @@ package final class ClusterContext: Sendable {
     let seed: UInt64?
     let disk: any Disk
     /// Saves nodes.conf and nothing else: a vote leaves only after that, so no other work may queue before it.
-    package let fileThread = DiskThread()
+    package let fileThread = DiskThread(HoldPoint("nodes-file", diskTask: "save nodes.conf"))
+    /// The source of a slot migration is about to give the slots up. Their requests wait.
+    package let handOverPoint = HoldPoint("slot-handover")
     /// Where a new core joins the list of routes. No request takes this lock.
     let latestRoutes = Mutex(PublishedRoutes(Routes()))
     /// Bus connections and the bytes of their buffers, for INFO; as of the last tick.
@@ -32,6 +34,8 @@ package final class ClusterContext: Sendable {
     package let linkBytes = Atomic<Int>(0)
     /// nodes.conf cannot be saved, and no more messages may wait for it (`HeldMessages`).
     package let refusesMessages = Atomic<Bool>(false)
+    /// The last attempt to save nodes.conf has failed.
+    package let cannotSave = Atomic<Bool>(false)
     /// Set by the main thread before a stop. The bus looks at every tick, and clears it when it has handed over, or cannot.
     package let isAskedToDepart = Atomic<Bool>(false)
     /// As of the bus's last turn, for `SHUTDOWN SAFE`.

@@ -83,6 +83,10 @@ package struct ClusterInputs {
     /// The data has been loaded.
     package var isServing = false
     package var isStopping = false
+    /// It is stopping, and its files have all of its writes.
+    package var stopsWithData = false
+    /// The AOF refuses writes, or makes them wait for a stalled disk.
+    package var cannotLog = false
     package var flushCount = 0
     /// Read only while `ClusterState.servesWithoutData` holds.
     package var hasKeys = false
@@ -90,6 +94,8 @@ package struct ClusterInputs {
     package var isPrimaryLinkUp = false
     /// Nil on a replica that holds no complete copy.
     package var millisSinceContact: Int64?
+    /// The position of a complete copy that has yet to catch up.
+    package var laggingCopy: HistoryPosition?
     /// The data is still what was loaded at the start.
     package var holdsLoadedData = true
     /// The replication position that the loaded files gave.

@@ -51,7 +51,7 @@ extension CoreCompression {
             let length = shard.valueLength(of: id)
             let hasRoom =
                 situation.mayUnpack(budget.grownBytes + length)
-                && shard.hasRoomInGroup(toDecompress: id, percent: situation.hotPercentMax)
+                && shard.hasRoomInGroup(forHotValue: id)
             guard hasRoom, shard.decompress(id) != nil else { continue }
             budget.hasWorked = true
             budget.grownBytes += length

@@ -40,7 +40,11 @@ package struct CoreCompression {
     private var decodedAtTrim: UInt64 = 0
     /// The shard's counters when a write last had a key evicted, and until when that counts as going on.
     private var eviction = (evicted: UInt64(0), changes: UInt64(0), until: Instant.past)
-    private var fullestGroup = (percent: 0, maxBytes: 0, nextLook: Instant.past)
+    private var fills = GroupFills()
+    /// The room that a write waits for although no limit is passed, and until when that counts.
+    private var wanted = (bytes: 0, until: Instant.past)
+    /// How often this core counts among `freeingCores` until it has looked at that.
+    private var looksOwed: UInt64 = 0
     private var countsAsFreeing = false
 
     package init(_ settings: CompressionSettings, id: CoreID, coreCount: Int, node: NodeDictionaries) {
@@ -62,11 +66,11 @@ package struct CoreCompression {
 
     /// Once a turn while it is in use.
     package mutating func run(on shard: inout Shard, in situation: MemorySituation, at instant: Instant) {
-        if instant >= fullestGroup.nextLook { lookAtGroups(of: shard, at: instant) }
+        fills.follow(shard, at: instant)
         self.situation = situation
-        (self.situation.fullestGroupPercent, self.situation.fullestGroupBytes) = (
-            fullestGroup.percent, fullestGroup.maxBytes
-        )
+        if instant < wanted.until { self.situation.used += wanted.bytes }
+        (self.situation.fullestGroupPercent, self.situation.fullestGroupBytes) = fills.fullest
+        self.situation.stuckGroupPercent = fills.stuckPercent
         load.follow(isLoading: situation.isLoading && settings.isOn, used: shard.usedBytes)
         followMemory(of: &shard, at: instant)
         if settings.isOn { followDictionaries(on: shard, at: instant) }
@@ -91,17 +95,21 @@ package struct CoreCompression {
         }
     }
 
-    /// The more groups there are, the more rarely.
-    private mutating func lookAtGroups(of shard: borrowing Shard, at instant: Instant) {
-        let rules = shard.keyGroupRules
-        fullestGroup = (
-            0, 0, instant.advanced(byNanoseconds: rules.isEmpty ? 5_000_000 : 5000 * UInt64(rules.count))
-        )
-        for group in rules.indices where shard.fillPercent(ofGroup: group) > fullestGroup.percent {
-            (fullestGroup.percent, fullestGroup.maxBytes) = (
-                shard.fillPercent(ofGroup: group), rules[group].maxBytes
-            )
+    /// A write that nothing is evicted for needs so many bytes below `maxmemory`. If this returns true, the caller tells all cores
+    /// `expectWrite`; the write waits for them from here on.
+    package mutating func requestRoom(_ bytes: Int, at instant: Instant) -> Bool {
+        guard settings.isOn, bytes > wanted.bytes || instant.advanced(byMillis: 100) >= wanted.until else {
+            return false
         }
+        wanted = (bytes, instant.advanced(byMillis: 1000))
+        node.freeingCores.value.wrappingAdd(UInt64(coreCount), ordering: .relaxed)
+        return true
+    }
+
+    /// `run` has to follow.
+    package mutating func expectWrite(of bytes: Int, at instant: Instant) {
+        wanted = (instant < wanted.until ? max(bytes, wanted.bytes) : bytes, instant.advanced(byMillis: 1000))
+        looksOwed += 1
     }
 
     /// The size of the shard at which a load ends its slice of this turn; nil while it waits for its values to be compressed. So data
@@ -124,9 +132,10 @@ package struct CoreCompression {
     package var isFinishingLoad: Bool { settings.isOn && load.needsLastSweep }
 
     /// Whether a write that finds a limit passed gains by waiting. Not for longer than one sweep that frees little.
-    package func isFreeingMemory(of shard: borrowing Shard) -> Bool {
+    package func isFreeingMemory(of shard: borrowing Shard, in scope: KeyScope = .all) -> Bool {
         guard settings.isOn else { return false }
-        let hasYetToNotice = schedule.urgency < (situation.mayEvict ? .pressed : .total)
+        let mayEvict = scope == .all ? situation.mayEvict : shard.evictableCount(of: scope) > 0
+        let hasYetToNotice = schedule.urgency < (mayEvict ? .pressed : .total)
         return hasYetToNotice || hasMemoryToFree(in: shard) || node.isMakingFirst
             || node.freeingCores.value.load(ordering: .relaxed) > 0
     }
@@ -138,6 +147,11 @@ package struct CoreCompression {
 
     private mutating func publishFreeing(_ shard: borrowing Shard) {
         let isFreeing = situation.needsRoom(hasBeen: false) && hasMemoryToFree(in: shard)
+        defer {
+            if looksOwed > 0 {
+                node.freeingCores.value.wrappingSubtract(exchange(&looksOwed, with: 0), ordering: .relaxed)
+            }
+        }
         guard isFreeing != countsAsFreeing else { return }
         countsAsFreeing = isFreeing
         node.freeingCores.value.wrappingAdd(isFreeing ? 1 : .max, ordering: .relaxed)
@@ -167,8 +181,8 @@ package struct CoreCompression {
         let reads = schedule.readsOfHot(hasMemoryToSpare: situation.hasMemoryToSpare)
         // Reads alone have keys evicted only for a value that is read all the time.
         let isFree =
-            situation.hasRoomForHotValues(of: 0) && situation.fullestGroupPercent < 90
-            || isEvicting(at: instant)
+            (situation.hasRoomForHotValues(of: 0) && situation.fullestGroupPercent < 90
+                || isEvicting(at: instant)) && fills.restingPercent < 90
         shard.setReadsOfHotValue(isFree ? reads : situation.mayEvict ? reads.map { 4 * $0 } : nil)
     }
 
@@ -189,7 +203,7 @@ package struct CoreCompression {
                 ? .past : nil
         }
         let isAwaited =
-            situation.isAboveLimit && (!situation.mayEvict || situation.isCopying)
+            situation.isExhausted(hasBeen: false) || situation.isAboveLimit && situation.isCopying
             || situation.isFarAboveLimit
         if isFinishingLoad || isAwaited && isWorthWaiting && schedule.hasBacklog(activity) { return .past }
         return schedule.due(activity, idleSeconds: settings.idleSeconds)

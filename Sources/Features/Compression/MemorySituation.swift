@@ -8,7 +8,8 @@
 /// ```
 /// Eviction begins at 95 %, and counts up to 6 % for the gaps that values leave when they all become plain.
 package struct MemorySituation {
-    let used: Int
+    /// With the room that a waiting write needs.
+    var used: Int
     /// 0 for none.
     let limit: Int
     /// The policy has keys to evict: here, or on the primary.
@@ -19,6 +20,8 @@ package struct MemorySituation {
     /// Of the key group that is nearest to its `max`: the percent of that, and the `max`.
     var fullestGroupPercent = 0
     var fullestGroupBytes = 0
+    /// The percent of the fullest of those groups that have no key to evict.
+    var stuckGroupPercent = 0
 
     package init(
         used: Int = 0, limit: Int = 0, mayEvict: Bool = false, isLoading: Bool = false,
@@ -45,17 +48,20 @@ package struct MemorySituation {
     /// A value that becomes plain now will not soon be compressed again to make room.
     var hasMemoryToSpare: Bool { !exceeds(percent: 70) && fullestGroupPercent <= 70 }
 
-    /// Having been so makes it last a little longer, so that a node at the limit does not change its mind with every write.
+    /// Whether a limit is passed that has no keys to evict. Having been so makes it last a little longer, so that a node at the limit does not change its mind with every write.
     func isExhausted(hasBeen: Bool) -> Bool {
-        !mayEvict && (isAboveLimit || hasBeen && (exceeds(percent: 97) || fullestGroupPercent >= 97))
+        stuckGroupPercent >= (hasBeen ? 97 : 100)
+            || !mayEvict && (limit > 0 && used > limit || hasBeen && exceeds(percent: 97))
     }
 
     func hasRoomForHotValues(of bytes: Int) -> Bool { !exceeds(percent: 94, with: bytes) }
 
     /// How full a limit may get by hot values that become plain. Where keys are evicted for them, it is passed only on a replica.
-    var hotPercentMax: Int { mayEvict ? 110 : 94 }
+    static func hotPercentMax(mayEvict: Bool) -> Int { mayEvict ? 110 : 94 }
 
-    func mayUnpack(_ bytes: Int) -> Bool { !exceeds(percent: hotPercentMax, with: bytes) }
+    func mayUnpack(_ bytes: Int) -> Bool {
+        !exceeds(percent: Self.hotPercentMax(mayEvict: mayEvict), with: bytes)
+    }
 
     func hasRoomToRestore(_ bytes: Int) -> Bool { !exceeds(percent: 85, with: bytes) }
 }

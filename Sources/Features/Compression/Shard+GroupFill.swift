@@ -9,8 +9,16 @@ extension Shard {
         return Int(100 * min(2, max(0, 1 - (Double(room(inGroup: group)) - Double(bytes)) / Double(most))))
     }
 
-    /// Whether a value's group stays below so many percent of its `max` if the value becomes plain.
-    func hasRoomInGroup(toDecompress id: EntryID, percent: Int = 90) -> Bool {
-        fillPercent(ofGroup: keyGroup(of: key(of: id)), adding: valueLength(of: id)) < percent
+    /// Whether a value's group stays well below its `max` if the value becomes plain.
+    func hasRoomInGroup(toDecompress id: EntryID) -> Bool {
+        fillPercent(ofGroup: keyGroup(of: key(of: id)), adding: valueLength(of: id)) < 90
+    }
+
+    /// A hot value may take more. What counts is whether its own group has keys to evict.
+    func hasRoomInGroup(forHotValue id: EntryID) -> Bool {
+        let group = keyGroup(of: key(of: id))
+        let percent = fillPercent(ofGroup: group, adding: valueLength(of: id))
+        return percent == 0
+            || percent < MemorySituation.hotPercentMax(mayEvict: evictableCount(of: .group(group)) > 0)
     }
 }

@@ -39,9 +39,9 @@ package struct CoreMemory {
     package private(set) var clientBytes = 0
     /// Bytes besides them of a large request that is still arriving. No key goes for it before it is admitted.
     package private(set) var arrivingBytes = 0
-    /// The part of `clientBytes` that no connection uses.
-    package private(set) var spareBufferBytes = 0
-    /// The part of them that scripts and functions take.
+    /// The part of both that the connections themselves take, without spare buffers, scripts and tables.
+    package private(set) var connectionBytes = 0
+    /// The part of `clientBytes` that scripts and functions take.
     package var scriptBytes = 0
     /// Bytes of the shard and the clients that were published last.
     package private(set) var publishedBytes = 0
@@ -183,9 +183,12 @@ package struct CoreMemory {
 
     // MARK: Clients
 
+    /// - Parameters:
+    ///   - bytes: of the connections, `arriving` included.
+    ///   - spare: what counts with them and belongs to no connection.
     package mutating func setClientBytes(_ bytes: Int, arriving: Int = 0, spare: Int, at instant: Instant) {
         arrivingBytes = arriving >= Self.arrivingBytesMin ? arriving : 0
-        (clientBytes, spareBufferBytes, clientsCountedAt) = (bytes - arrivingBytes, spare, instant)
+        (clientBytes, connectionBytes, clientsCountedAt) = (bytes - arrivingBytes + spare, bytes, instant)
         whole.bytesBesideKeys = clientBytes
     }
 

@@ -29,7 +29,7 @@ package final class RegionContext: Sendable {
     let path: String
     let disk: any Disk
     /// Writes the role file and nothing else: a demoted region takes writes until that is done.
-    package let fileThread = DiskThread()
+    package let fileThread = DiskThread(HoldPoint("region-file", diskTask: "save the region's role"))
     /// What every core begins with.
     let firstView: RegionView
     let state: Mutex<State>

@@ -83,7 +83,9 @@ struct RoleCoordinator {
         writing = (change, role)
         actions.append(
             .runBlocking(on: context.fileThread) { [context] in
-                .roleFileWritten(context.disk.replaceFile(context.path, with: role.file))
+                .roleFileWritten(
+                    context.fileThread.point.failure()
+                        ?? context.disk.replaceFile(context.path, with: role.file))
             })
     }
 

@@ -180,7 +180,7 @@ extension ReplicationState {
     }
 
     mutating func runBlocking(_ work: @escaping @Sendable () -> ReplicationMessage.Content) {
-        actions.append(.runBlocking { ReplicationMessage(content: work()) })
+        actions.append(.runBlocking(on: shared.spoolThread) { ReplicationMessage(content: work()) })
     }
 
     /// Begins an all-shard step. On one core it is over before the turn is, and nothing else would wake the loop for what follows.

@@ -15,6 +15,8 @@ package struct ReplicationReport: Sendable {
     var settings: ReplicationSettings?
     package internal(set) var primary: NodeAddress?
     package internal(set) var linkState = LinkState.connect
+    /// The state is `sync`, although the stream flows.
+    var isCatchingUp = false
     var heardAt: Int64 = 0
     var downSince: Int64?
     var lastError = ""
@@ -78,7 +80,10 @@ extension ReplicationState {
                 report.linkState = .sync
                 report.snapshotBytes = (receiver.transfer.receivedBytes, receiver.transfer.totalBytes)
             case .streaming:
-                (report.linkState, report.unappliedBytes) = (.connected, session.link.input.count)
+                (report.isCatchingUp, report.unappliedBytes) = (
+                    session.isCatchingUp, session.link.input.count
+                )
+                report.linkState = session.isCatchingUp ? .sync : .connected
                 guard let flows = session.flows else { break }
                 report.unappliedBytes = Int(flows.merger.receivedOffset - journal.offset)
                 report.flowBytes = flows.shared.receivedBytes
@@ -102,6 +107,7 @@ extension ReplicationState {
         if coordinator.hasHistory {
             (report.backlog, report.memoryBytes) = (journal.backlog, journal.memoryBytes)
         }
+        report.memoryBytes += shared.spoolSpace.memoryBytes.load(ordering: .relaxed)
         report.bytesReceived = shared.bytesReceived.load(ordering: .relaxed)
         report.bytesSent = shared.bytesSent.load(ordering: .relaxed)
         report.bytesPerSecond = (coordinator.rates.perSecond.input, coordinator.rates.perSecond.output)
@@ -190,6 +196,7 @@ extension InfoLines {
             field("master_sync_total_bytes", status.snapshotBytes.total ?? -1)
             field("master_sync_read_bytes", status.snapshotBytes.received)
             field("master_sync_last_io_seconds_ago", silence)
+            field("master_sync_catching_up", status.isCatchingUp ? 1 : 0)
         }
         if !isUp {
             field("master_link_down_since_seconds", status.downSince.map { (status.now - $0) / 1000 } ?? -1)

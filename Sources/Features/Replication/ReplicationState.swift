@@ -149,8 +149,13 @@ package final class SharedReplication: Sendable {
     let flowGroups = Mutex<[UInt64: FlowGroup]>([:])
     /// SHUTDOWN NOW: the stop does not wait for replicas.
     package let stopsAtOnce = Atomic<Bool>(false)
-    /// Does the file work of all spools, which must not wait for the AOF's.
-    package let spoolThread = DiskThread()
+    /// Does the file work of all spools and full syncs, which must not wait for the AOF's.
+    package let spoolThread = DiskThread(
+        HoldPoint("spool", diskTask: "store or read the files of a full sync"))
+    package let spoolSpace = SpoolSpace()
+    /// A primary sends a snapshot, and a replica applies the stream.
+    package let fullSyncPoint = HoldPoint("full-sync")
+    package let applyPoint = HoldPoint("replica-apply")
     let syncFailure = Mutex<SyncFailure?>(nil)
     let bytesReceived = Atomic<Int>(0)
     let bytesSent = Atomic<Int>(0)
@@ -163,7 +168,7 @@ package final class SharedReplication: Sendable {
     func changeRoster(_ change: (inout ReplicaRoster) -> Void) {
         lockedRoster.withLock { roster in
             change(&roster)
-            let online = roster.replicas.filter { $0.stage == .online }
+            let online = roster.replicas.filter(\.stage.getsStream)
             offsets.publish(applied: online.compactMap(\.offset), synced: online.compactMap(\.syncedOffset))
         }
     }

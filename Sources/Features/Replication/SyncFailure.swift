@@ -1,10 +1,11 @@
 import ReplicationProtocol
 import Wire
 
-/// Why the latest full sync did not finish. The health report shows it, so it has no paths and quotes no peer.
+/// Why the latest sync did not finish. The health report shows it, so it has no paths and quotes no peer.
 struct SyncFailure: Sendable {
     /// Nil if this node is the replica.
     let replica: NodeAddress?
+    let isFull: Bool
     let reason: String
     let at: Int64
 
@@ -17,14 +18,15 @@ struct SyncFailure: Sendable {
     }
 
     var text: String {
-        (replica.map { "the full sync of its replica \($0) failed: " } ?? "its own full sync failed: ")
+        (replica.map { "the \(isFull ? "full sync" : "partial resync") of its replica \($0) failed: " }
+            ?? "its own full sync failed: ")
             + reason
     }
 }
 
 extension ReplicationState {
-    func noteSyncFailure(of replica: NodeAddress?, _ reason: String) {
-        let failure = SyncFailure(replica: replica, reason: reason, at: clock)
+    func noteSyncFailure(of replica: NodeAddress?, _ reason: String, isFull: Bool = true) {
+        let failure = SyncFailure(replica: replica, isFull: isFull, reason: reason, at: clock)
         shared.syncFailure.withLock { $0 = failure }
     }
 }

@@ -53,6 +53,8 @@ package struct ScriptRequest: Sendable {
 }
 
 extension ScriptRequest {
+    package static let keyIsElsewhere = "ERR Script attempted to access a non local key in a cluster node"
+
     package func checkFlags(isInCluster: Bool) throws(ScriptError) {
         if isInCluster, script.flags.contains(.noCluster) {
             throw ScriptError("ERR Can not run script on cluster, 'no-cluster' flag is set.")
@@ -114,7 +116,7 @@ extension ScriptRequest {
                 slot == own
                 ? verdict == .serve || verdict == .checkKeys : verdict == .serve && !isWaiting(request.slot)
             guard isServed else {
-                throw ScriptError("ERR Script attempted to access a non local key in a cluster node")
+                throw ScriptError(Self.keyIsElsewhere)
             }
             if own == nil { own = slot }
         }

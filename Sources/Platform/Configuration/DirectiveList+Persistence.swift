@@ -37,6 +37,9 @@ extension Directive {
             "aof-commit-method", .choice(["probe", "fdatasync", "o_dsync"]), "probe", .atStart, .honoured,
             .persistence, "how appendfsync always syncs; probe: choose the faster method at startup"),
         .init(
+            "aof-background-writes", .flag, "no", .live, .honoured, .persistence,
+            "always hand AOF writes to a kernel thread, so that a frozen file system cannot block a core"),
+        .init(
             "aof-timestamp-enabled", .flag, "no", .live, .honoured, .persistence,
             "add timestamps to the AOF"),
         .init(
@@ -70,6 +73,9 @@ extension Directive {
             "rdb-key-save-delay", .integer(Int64(Int32.min)...Int64(Int32.max)), "0", .live, .honoured,
             .persistence,
             "microseconds to wait after every few keys of a snapshot: for tests"),
+        .init(
+            "debug-hold-load", .flag, "no", .atStart, .honoured, .persistence,
+            "start with the hold point load held, until DEBUG POINT RELEASE: for tests"),
         .init(
             "rdb-del-sync-files", .flag, "no", .live, .accepted(Reason.disk), .persistence,
             "delete files that only replication needed"),

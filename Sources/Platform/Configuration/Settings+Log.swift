@@ -27,6 +27,8 @@ extension Settings {
         public var usesSnapshotBase: Bool
         /// `aof-commit-method`; nil: to be found out.
         public var commitMethod: CommitMethod?
+        /// `aof-background-writes`
+        package var writesInBackground: Bool
 
         package init(_ store: SettingsStore) {
             isOn = store.flag("appendonly")
@@ -41,6 +43,7 @@ extension Settings {
             hasChecksums = store.flag("aof-checksums")
             usesSnapshotBase = store.flag("aof-use-rdb-preamble")
             commitMethod = CommitMethod(rawValue: store["aof-commit-method"])
+            writesInBackground = store.flag("aof-background-writes")
         }
     }
 }

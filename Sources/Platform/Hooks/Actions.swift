@@ -15,8 +15,8 @@ package enum Action<Message: Sendable, Request> {
     /// To every core, this one included.
     case broadcast(Message)
     case step(AllShardsAction<Message>)
-    /// Runs work that may block on the disk thread, or on the given one, and delivers its result to this core.
-    case runBlocking(on: DiskThread? = nil, @Sendable () -> Message)
+    /// Runs work that may block on the given thread, and delivers its result to this core.
+    case runBlocking(on: DiskThread, @Sendable () -> Message)
     /// Starts or ends a refusal on this core.
     case setCondition(Conditions, isOn: Bool)
     case request(Request)

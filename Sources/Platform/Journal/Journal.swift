@@ -24,7 +24,7 @@ import Wire
 /// there is something to read looks at `tip`. A core that has appended wakes the readers, also for the later ranges that
 /// its own had held up.
 ///
-/// The lock guards bookkeeping only, and no records are copied under it. A writer takes it when the audience or the
+/// The lock guards bookkeeping, and no records are copied under it except to pack a backlog (`BacklogPacking`). A writer takes it when the audience or the
 /// database changes, or when no segment is ready. A reader takes it to give segments back, and when it is far behind.
 ///
 /// Bound: bytes are kept for the slowest cursor and for the backlog. Each consumer limits its own lag.
@@ -207,7 +207,7 @@ package final class Journal: Sendable {
             var count = min(limit, run.end) - position
             if !run.audience.isDisjoint(with: cursor.audience) {
                 count = min(count, wanted)
-                copy(position..<position + count, to: &buffer)
+                Segment.read(position..<position + count, into: &buffer) { segment($0) }
                 wanted -= count
             }
             position += count
@@ -216,17 +216,6 @@ package final class Journal: Sendable {
         position = cursor.advance(to: position)
         if position / Segment.bytes != start / Segment.bytes { withStore { $0.trim(front) } }
         return position
-    }
-
-    private func copy(_ range: Range<Int64>, to buffer: inout ByteBuffer) {
-        buffer.reserve(range.count)
-        var position = range.lowerBound
-        while position < range.upperBound {
-            let number = position / Segment.bytes
-            let stop = min(range.upperBound, (number + 1) * Segment.bytes)
-            segment(number).copy(position..<stop, to: &buffer)
-            position = stop
-        }
     }
 
     /// Moves a replica's cursor past its next whole commands: `bytesMin` or somewhat more, or all that can be read. Returns

@@ -26,9 +26,10 @@ struct JournalStore: ~Copyable, Sendable {
     var selected: (database: Int, audience: Journal.Audience)?
     var backlogBytes: Int64 = 0
     /// Never empty.
-    private var runs = [Run(position: 0, offset: 0, audience: [])]
+    var runs = [Run(position: 0, offset: 0, audience: [])]
     /// Offsets before this position belong to another replication history.
-    private var historyStart: Int64 = 0
+    private(set) var historyStart: Int64 = 0
+    var packing = BacklogPacking()
     private var cursors: [Journal.Cursor] = []
     private var unusedPositions: [CursorPosition] = []
     private var selectBuffer = ByteBuffer()
@@ -85,6 +86,7 @@ struct JournalStore: ~Copyable, Sendable {
     mutating func restart(atOffset new: Int64, _ front: borrowing JournalFront) {
         forgetDatabase(front)
         historyStart = end
+        packing.gap = end..<end
         beginRun(atOffset: new, for: [], front)
         trim(front)
     }
@@ -143,7 +145,10 @@ struct JournalStore: ~Copyable, Sendable {
         let mark = (wanted + Segment.markGap - 1) / Segment.markGap * Segment.markGap
         var stop = limit
         if (start..<limit).contains(mark) {
-            stop = segments.segment(mark / Segment.bytes, front.index).appendEnd(at: mark)
+            // Bytes that are not meant for replicas may be gone, and so may their marks.
+            stop =
+                audience(at: mark).audience.contains(.replicas)
+                ? segments.segment(mark / Segment.bytes, front.index).appendEnd(at: mark) : mark
         }
         let last = offset(at: stop)
         // Bytes that are not meant for replicas are not kept for them.
@@ -169,7 +174,7 @@ struct JournalStore: ~Copyable, Sendable {
         return run.position + wanted - run.offset
     }
 
-    private func runIndex(at position: Int64) -> Int { lastRun(from: 0) { $0.position <= position } }
+    func runIndex(at position: Int64) -> Int { lastRun(from: 0) { $0.position <= position } }
 
     /// Binary search; `holds` is true of the first run.
     private func lastRun(from first: Int, where holds: (Run) -> Bool) -> Int {
@@ -181,12 +186,14 @@ struct JournalStore: ~Copyable, Sendable {
         return low
     }
 
-    /// Frees what no cursor, no writer and not the backlog needs. A replica with an AOF has every write here twice, so the
-    /// backlog may span more bytes than its size: three times as many at most.
+    /// Frees what no cursor, no writer and not the backlog needs. The backlog's gaps take no memory but for the list of segments,
+    /// which is why its positions have a bound too.
     mutating func trim(_ front: borrowing JournalFront) {
-        let backlog = max(position(ofOffset: offset - backlogBytes) ?? firstPosition, end - 3 * backlogBytes)
-        let needed = min(backlog, slowestPosition ?? end, committed(front))
-        segments.discard(before: needed, end: end, front.index)
+        let span = backlogBytes == 0 ? 0 : 4 * backlogBytes + 4 * BacklogPacking.gapBytesMax
+        let backlog = max(position(ofOffset: offset - backlogBytes) ?? firstPosition, end - span)
+        let passed = min(slowestPosition ?? end, committed(front))
+        segments.discard(before: min(backlog, passed), end: end, front.index)
+        if backlogBytes > 0 { packBacklog(before: passed, front) }
         let first = runIndex(at: segments.start)
         if first > runs.count / 2 { runs.removeFirst(first) }
     }

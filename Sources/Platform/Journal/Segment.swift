@@ -45,6 +45,19 @@ struct Segment: @unchecked Sendable {
         }
     }
 
+    /// Appends the bytes at these positions, from their segments.
+    @inline(__always)
+    static func read(_ range: Range<Int64>, into buffer: inout ByteBuffer, from segment: (Int64) -> Segment) {
+        buffer.reserve(range.count)
+        var position = range.lowerBound
+        while position < range.upperBound {
+            let number = position / bytes
+            let stop = min(range.upperBound, (number + 1) * bytes)
+            segment(number).copy(position..<stop, to: &buffer)
+            position = stop
+        }
+    }
+
     /// Appends the bytes at these positions, which lie in this segment.
     func copy(_ range: Range<Int64>, to buffer: inout ByteBuffer) {
         let memory = unsafe RawSpan(_unsafeStart: base, byteCount: Int(Self.bytes))

@@ -5,7 +5,7 @@ struct SegmentQueue: ~Copyable, Sendable {
     /// Segments kept ahead of the journal's end; more are freed.
     private static var spareMax: Int64 { 16 }
 
-    /// Nil before `head`, and where a range is reserved whose writer has not got that far.
+    /// Nil before `head`, in a gap of the backlog, and where a range is reserved whose writer has not got that far.
     private var segments: [Segment?] = []
     private var head = 0
     /// The number of the segment at `head`.
@@ -34,20 +34,38 @@ struct SegmentQueue: ~Copyable, Sendable {
 
     /// Discards the segments that lie wholly before `position`, which is not beyond the commit point.
     mutating func discard(before position: Int64, end: Int64, _ index: borrowing SegmentIndex) {
-        while start + Segment.bytes <= position, let segment = segments[head].take() {
-            index.remove(firstNumber)
+        while start + Segment.bytes <= position {
+            release(firstNumber, end: end, index)
             head += 1
             firstNumber += 1
-            if nextNumber <= end / Segment.bytes + Self.spareMax {
-                index.insert(segment, as: nextNumber)
-                segments.append(segment)
-            } else {
-                free(segment)
-            }
         }
         guard head > segments.count / 2 else { return }
         segments.removeFirst(head)
         head = 0
+    }
+
+    /// Discards the segments that lie wholly in a range which nobody will read. It goes backward, up to one that has gone before.
+    mutating func discard(within range: Range<Int64>, end: Int64, _ index: borrowing SegmentIndex) {
+        var number = range.upperBound / Segment.bytes - 1
+        while number >= firstNumber, number * Segment.bytes >= range.lowerBound,
+            release(number, end: end, index)
+        {
+            number -= 1
+        }
+    }
+
+    /// False if there is no such segment.
+    @discardableResult
+    private mutating func release(_ number: Int64, end: Int64, _ index: borrowing SegmentIndex) -> Bool {
+        guard let segment = segments[head + Int(number - firstNumber)].take() else { return false }
+        index.remove(number)
+        if nextNumber <= end / Segment.bytes + Self.spareMax {
+            index.insert(segment, as: nextNumber)
+            segments.append(segment)
+        } else {
+            free(segment)
+        }
+        return true
     }
 
     /// Frees the segments after `end`. No range can be reserved meanwhile.

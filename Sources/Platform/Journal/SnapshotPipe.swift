@@ -21,8 +21,9 @@ package final class SnapshotPipe: Sendable {
     /// The cores whose clients' writes wait because of this pipe.
     package let congestedCores = Atomic<Int>(0)
 
-    /// A reader spools what it has not read beyond this. It is more than `isFull`, so the walk itself is never spooled.
-    package static var spoolsAbove: Int { 12 << 20 }
+    /// A reader spools what it has not read beyond this. It is more than `isFull`, so the walk itself is not spooled, unless
+    /// writes wait: a large key goes in only while the pipe is not full, and their old values queue behind it.
+    package var unspooledBytesMax: Int { congestedCores.load(ordering: .relaxed) > 0 ? 4 << 20 : 12 << 20 }
 
     package init() {}
 

@@ -6,9 +6,12 @@ package enum HealthCondition: String, CaseIterable, Sendable {
     case loading = "data_not_loaded"
     case clusterDown = "cluster_down"
     case primaryLinkDown = "primary_link_down"
+    case failoverWithheld = "failover_withheld"
     case saveFailed = "save_failed"
     case aofFailed = "aof_failed"
+    case diskStalled = "disk_stalled"
     case diskLow = "disk_low"
+    case nodesFileFailed = "nodes_file_failed"
     case directoryUnusable = "directory_unusable"
     case memoryFull = "memory_full"
     case keyGroupFull = "key_group_full"
@@ -74,6 +77,11 @@ package enum HealthCondition: String, CaseIterable, Sendable {
         case .saveFailed: "fix the cause that the log names, usually a full disk, and run BGSAVE"
         case .aofFailed:
             "fix the cause that the log names, usually a full disk; refused writes then resume by themselves, and only a failed rewrite needs BGREWRITEAOF"
+        case .failoverWithheld:
+            "start that primary again; send this replica CLUSTER FAILOVER FORCE only if it is gone for good, because \(Self.forcedFailoverRisk)"
+        case .diskStalled: "check the disk and its mount; the node goes on by itself when the disk answers"
+        case .nodesFileFailed:
+            "fix the cause that the log names, usually a full disk; the node tries again by itself"
         case .diskLow: "free some space, or enlarge the disk"
         case .directoryUnusable: "restore the directory, its permissions or its mount"
         case .memoryFull: "raise maxmemory, delete keys, or choose an allkeys maxmemory-policy"

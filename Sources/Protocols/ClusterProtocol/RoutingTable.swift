@@ -40,6 +40,7 @@ package struct RoutingTable: Sendable {
     }
 
     package static let clusterDown = "CLUSTERDOWN The cluster is down"
+    package static let tryAgain = "TRYAGAIN Multiple keys request during rehashing of slot"
     package static let crossSlot = "CROSSSLOT Keys in request don't hash to the same slot"
 
     /// Slots in which any request is served.
@@ -64,6 +65,11 @@ package struct RoutingTable: Sendable {
     /// Serves nothing.
     package init() {}
 
+    /// Whether the slot's keys are on their way to or from this node, one by one.
+    package func isMoving(_ slot: Int) -> Bool {
+        !served.contains(slot) && (migrating[slot] != nil || importing.contains(slot))
+    }
+
     package func verdict(on request: Request) -> Verdict {
         guard let owner = owners.first(where: { $0.slots.contains(request.slot) }) else {
             return .refuse("CLUSTERDOWN Hash slot not served")
@@ -82,11 +88,10 @@ package struct RoutingTable: Sendable {
     package func redirection(of request: Request, present: Int, missing: Int) -> String? {
         if case .refuse(let error) = verdict(on: request) { return error }
         guard missing > 0 else { return nil }
-        let tryAgain = "TRYAGAIN Multiple keys request during rehashing of slot"
         if let target = migrating[request.slot] {
-            return present > 0 ? tryAgain : target.redirect("ASK", request)
+            return present > 0 ? Self.tryAgain : target.redirect("ASK", request)
         }
-        return importing.contains(request.slot) && present + missing > 1 ? tryAgain : nil
+        return importing.contains(request.slot) && present + missing > 1 ? Self.tryAgain : nil
     }
 }
 

@@ -35,6 +35,8 @@ package struct Handshake {
     private var isChecking = false
     /// Set if the stream will come in frames.
     package private(set) var flowOffer: FlowOffer?
+    /// The primary will say when this replica has caught up.
+    package private(set) var announcesCatchUp = false
 
     package static var firstCommand: [String] { ["PING"] }
 
@@ -53,7 +55,8 @@ package struct Handshake {
         // A Coronet primary recognizes Coronet by the version coming before the capabilities.
         commands.append(["REPLCONF", "version", "9.0.0"])
         commands.append(
-            ["REPLCONF", "capa", "eof", "capa", "psync2"] + (replica.acceptsFlows ? ["capa", "flows"] : []))
+            ["REPLCONF", "capa", "eof", "capa", "psync2", "capa", CatchUpProgress.capability]
+                + (replica.acceptsFlows ? ["capa", "flows"] : []))
         // PSYNC names the first byte that is wanted, counting from 1.
         let psync = ["PSYNC", knownID ?? "?", replica.position.map { "\($0.offset + 1)" } ?? "-1"]
         commands.append(replica.isFailover ? psync + ["FAILOVER"] : psync)
@@ -63,7 +66,11 @@ package struct Handshake {
     package mutating func next(from input: inout ByteBuffer) throws(ReplicationError) -> Action? {
         if isChecking { return try check.takeReply(from: &input) ? checkOrAskForStream() : nil }
         guard let command = commands.first?.first, let line = try input.takeLine() else { return nil }
-        if commands.removeFirst().suffix(2) == ["capa", "flows"] { flowOffer = try FlowOffer(reply: line) }
+        let answered = commands.removeFirst()
+        if answered.starts(with: ["REPLCONF", "capa"]) {
+            if answered.last == "flows" { flowOffer = try FlowOffer(reply: line) }
+            announcesCatchUp = line.hasPrefix("+") && line.hasSuffix(" " + CatchUpProgress.offer)
+        }
         guard let following = commands.first else { return try outcome(line) }
         let isTolerated =
             switch command {

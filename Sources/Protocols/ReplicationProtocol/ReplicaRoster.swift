@@ -6,7 +6,11 @@ package struct ReplicaRoster: Sendable {
     package enum Stage: String, Sendable {
         case awaitingSnapshot = "wait_bgsave"
         case receivingSnapshot = "send_bulk"
+        /// It gets the stream, and is still far from its end.
+        case catchingUp = "catch_up"
         case online
+
+        package var getsStream: Bool { self == .catchingUp || self == .online }
     }
 
     package struct Replica: Sendable {
@@ -21,6 +25,8 @@ package struct ReplicaRoster: Sendable {
         package var syncedOffset: Int64?
         /// What waits on the disk for it; nil unless it is in a full sync, or catching up after one.
         package var spooledBytes: Int?
+        /// The end of the stream when it connected. There may be no samples of what came before.
+        var joined: (offset: Int64, at: Int64) = (0, 0)
     }
 
     package private(set) var replicas: [Replica] = []
@@ -33,7 +39,7 @@ package struct ReplicaRoster: Sendable {
 
     package mutating func add(_ id: UInt64, address: NodeAddress, streamOffset: Int64, now: Int64) {
         if replicas.isEmpty { (samples, sampledOffset) = ([], streamOffset) }
-        replicas.append(Replica(id: id, address: address, acknowledgedAt: now))
+        replicas.append(Replica(id: id, address: address, acknowledgedAt: now, joined: (streamOffset, now)))
     }
 
     package mutating func remove(_ id: UInt64) { replicas.removeAll { $0.id == id } }
@@ -82,9 +88,10 @@ package struct ReplicaRoster: Sendable {
     /// The age of the oldest write that a replica has not acknowledged.
     package func lagMillis(of replica: Replica, now: Int64) -> Int64 {
         let offset = replica.offset ?? 0
+        let least = replica.offset != nil && offset < replica.joined.offset ? now - replica.joined.at : 0
         guard offset < sampledOffset,
             let sample = samples.last(where: { $0.offset <= offset }) ?? samples.first
-        else { return 0 }
-        return max(0, now - sample.time)
+        else { return max(0, least) }
+        return max(0, least, now - sample.time)
     }
 }

@@ -12,6 +12,8 @@ package struct ReplicaOptions: Sendable {
     package private(set) var acceptsFlows = false
     /// The primary's answer to that, if it agrees.
     package var flowOffer: FlowOffer?
+    /// It counts as syncing until it is told that it has caught up.
+    package private(set) var awaitsCatchUpNotice = false
     package private(set) var wantsStream = true
     package private(set) var wantsKeys = true
     /// Which server it is, as far as that decides how it gets the TTLs of hash fields.
@@ -37,6 +39,7 @@ package struct ReplicaOptions: Sendable {
         case "capa":
             if value.lowercased() == "eof" { acceptsEndMark = true }
             if value.lowercased() == "psync2" { acceptsNewID = true }
+            if value.lowercased() == CatchUpProgress.capability { awaitsCatchUpNotice = true }
             if value.lowercased() == "flows" { (acceptsFlows, server) = (true, .coronet) }
             if value.lowercased() == "rdb-channel-repl" { server = .redis8 }
         case "version":

@@ -27,6 +27,9 @@ package struct StreamScanner: ~Copyable {
     /// The largest command or block.
     package static var blockBytesMax: Int { 3 << 30 }
 
+    /// A batch ends before `CatchUpProgress.notice`, which the caller removes.
+    package var expectsNotice = false
+
     private var parser = RequestParser()
     private var ranges: [ArgumentRange] = []
     /// How far the block that is not complete yet has been scanned, and what is skipped in it.
@@ -85,6 +88,7 @@ package struct StreamScanner: ~Copyable {
         throws(ReplicationError) -> Int?
     {
         guard rest.byte(at: 0) == UInt8(ascii: "*") else {
+            if expectsNotice, !isInBlock, rest.byte(at: 0) == CatchUpProgress.notice { return nil }
             throw Self.malformed("no command starts with byte \(rest.byte(at: 0))")
         }
         var found: [ArgumentRange] = []

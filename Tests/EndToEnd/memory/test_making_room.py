@@ -207,3 +207,37 @@ def test_a_node_whose_groups_pay_for_their_writes_is_not_reported_full(start):
     node = start({"maxmemory": "8mb", "maxmemory-policy": "allkeys-lru", "key-group": "pages page: reserved 8mb"})
     assert all(ask(node, "SET", f"page:{n}", "v" * 20_000) == b"OK" for n in range(600))
     assert "condition_memory_full" not in node.info("health")
+
+
+@pytest.mark.parametrize("count", [1, 2, 8])
+@pytest.mark.parametrize("size", [100_000, 3 * MB])
+def test_a_large_write_waits_for_compression_as_a_small_one_does(start, count, size):
+    node = start(with_cores(count, **{"value-compression": "yes", "value-compression-idle": 3600}))
+    fill(node, False)
+    limit = number(node, "used_memory") + size // 2
+    run_all(node, [("CONFIG", "SET", "maxmemory", limit), ("SET", "large", os.urandom(size))])
+    assert ask(node, "SET", "larger", bytes(limit - 1000)).startswith("OOM")
+    assert run_all(node, [("GET", key) for key in VALUES]) == list(VALUES.values())
+
+
+@pytest.mark.parametrize("count", [1, 2])
+def test_reads_do_not_fill_a_group_because_another_one_evicts(start, count):
+    node = start(with_cores(count, **{
+        "value-compression": "yes", "maxmemory": "256mb", "maxmemory-policy": "volatile-lru", "key-group": "orders order: pages page:"}))
+    fill(node, True)
+    most = int(groups(node)["orders"]["bytes"]) * 10 // 7
+    run_all(node, [("CONFIG", "SET", "value-compression-idle", 3600, "key-group", f"orders order: max {most} pages page: max 100kb")])
+    keys = list(VALUES)
+    for step in range(500):
+        pages = [("SET", f"page:{step}:{page}", os.urandom(50), "EX", 600) for page in range(20)]
+        run_all(node, [("MGET", *keys[step % 25 * 200:][:200]), *pages])
+    assert groups(node)["pages"]["evicted"] > 0 and groups(node)["orders"]["bytes"] <= most
+    assert ask(node, "SET", "order:new", 1) == b"OK"
+
+
+def test_work_buffers_do_not_change_what_clients_take(start):
+    node = start({"value-compression": "yes", "value-compression-idle": 0})
+    pairs = list(VALUES.items())
+    for first in range(0, 6000, 200):
+        run_all(node, [("SET", *pair) for pair in pairs[first:first + 200]] + [("GET", pairs[first // 2][0])])
+        assert 0 < number(node, "mem_clients_normal") < 4 * MB

@@ -94,3 +94,28 @@ def test_stringmatch_len_is_bounded(node1):
         assert connection.command("DEBUG", "STRINGMATCH-LEN", "3000", "a*" * 500 + "b") == b":0\r\n"
         if settings.TIMED:
             assert time.monotonic() - before < 2
+
+
+def test_the_wall_clock_can_be_advanced(start, cores):
+    node = start(cores=cores)
+    with node.connect() as connection:
+        keys = [f"key:{number}" for number in range(20)]
+        connection.pipeline([("SET", key, 1, "EX", 3600) for key in keys] + [("SET", "lasting", 1, "EX", 86_400)])
+        before = int(connection.ask("TIME")[0])
+        assert connection.pipeline([("DEBUG", "ADVANCE-CLOCK", 3_600_001), ("EXISTS", *keys)]) == [b"+OK\r\n", b":0\r\n"]
+        assert int(connection.ask("TIME")[0]) >= before + 3600 and 0 < connection.ask("TTL", "lasting") <= 82_800
+        for millis in (-1, "soon", 2**63 - 1):
+            assert connection.ask("DEBUG", "ADVANCE-CLOCK", millis).startswith("ERR")
+
+
+def test_points_are_listed_and_mistakes_are_named(start):
+    with start().connect(protocol=3) as connection:
+        assert set(connection.ask("DEBUG", "POINT", "LIST").values()) == {b"open"}
+        assert connection.ask("DEBUG", "POINT", "HOLD", "snapshot-slice") == b"OK"
+        assert connection.ask("DEBUG", "POINT", "LIST")[b"snapshot-slice"] == b"held"
+        assert connection.ask("DEBUG", "POINT", "REACHED", "snapshot-slice") == 0
+        for words, error in [
+                (("HOLD", "nodes-file"), "no such point"), (("HOLD",), "takes LIST"), (("FAIL", "spool", "EPERM"), "ENOSPC or EIO"),
+                (("FAIL", "full-sync", "EIO"), "can only be held")]:
+            assert error in connection.ask("DEBUG", "POINT", *words)
+        assert connection.ask("DEBUG", "POINT", "RELEASE") == connection.ask("SAVE") == b"OK"

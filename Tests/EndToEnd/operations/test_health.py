@@ -52,7 +52,9 @@ def small_disk(path):
 
 def test_every_condition_has_a_test_and_is_in_the_manual():
     names = re.findall(r'case \w+ = "(\w+)"', (settings.ROOT / "Sources/Platform/Service/HealthCondition.swift").read_text())
-    manual, tests = (settings.ROOT / "docs/health.md").read_text(), (settings.ROOT / "Tests/EndToEnd/operations/test_health.py").read_text()
+    files = ["operations/test_health.py", "persistence/test_held_points.py", "replication/test_slow_replicas.py"]
+    manual = (settings.ROOT / "docs/health.md").read_text()
+    tests = "".join((settings.ROOT / "Tests/EndToEnd" / name).read_text() for name in files)
     assert len(names) > 20 and [name for name in names if f"`{name}`" not in manual] == []
     # test_cluster_warnings.py makes members differ.
     assert [name for name in names if name not in tests and not name.endswith("_differ")] == []

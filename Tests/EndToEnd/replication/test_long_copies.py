@@ -131,9 +131,11 @@ def stalled_backup(node):
 
 
 def touch_all(node, count):
+    """No faster than the disk takes the old values: writes do not wait for it."""
     with node.connect(timeout=60) as connection:
         for first in range(0, count, 100):
             connection.pipeline([("EXPIRE", f"key:{number}", 3600) for number in range(first, first + 100)])
+            wait_for(lambda: int(node.info("memory")["mem_total_replication_buffers"]) < 8 * MIB, every=0.005)
 
 
 def test_old_values_for_a_slow_backup_wait_on_the_disk(start, cores):
@@ -155,8 +157,8 @@ def test_old_values_for_a_slow_backup_wait_on_the_disk(start, cores):
 def test_a_slow_backup_without_a_disk_is_dropped_and_writes_go_on(start, folder):
     node = without_a_disk(start, folder, LIMITED)
     fill(node, 1500, size=SIZE)
-    with stalled_backup(node):
-        touch_all(node, 1500)
+    with stalled_backup(node), node.connect(timeout=60) as connection:
+        connection.pipeline([("EXPIRE", f"key:{number}", 3600) for number in range(1500)])
         node.wait_for_log("the snapshot cannot be spooled")
 
 

@@ -26,7 +26,8 @@ STOP_SECONDS = 20
 OURS = ("io-backend", "cpus", "cpu-pinning", "huge-pages", "numa", "shard-reserve", "core-ports", "core-port-base", "receive-buffers",
         "receive-buffer-size", "ring-entries", "unsafe-unordered-multishard", "log-format", "aof-checksums",
         "aof-commit-method", "rdb-direct-min-size", "registered-files", "receive-bundles", "zero-copy-send-min-size",
-        "busy-poll-usecs", "prefer-busy-poll", "connection-steering", "connection-migration", "core-realtime")
+        "busy-poll-usecs", "prefer-busy-poll", "connection-steering", "connection-migration", "core-realtime",
+        "aof-background-writes", "debug-hold-load")
 
 EVERY_VALUE_COMPRESSED = {
     "value-compression": "yes", "value-compression-idle": 0, "value-compression-min-saving": 0, "value-compression-max-size": "1mb"}

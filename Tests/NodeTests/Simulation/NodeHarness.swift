@@ -219,8 +219,8 @@ final class NodeHarness {
     /// From now on a core's clock differs from the world's by so much.
     func setClock(of core: Int, aheadByMillis millis: Int64) {
         let wall = (world.wallClockMillis + millis) * 1_000_000
-        cores[core].clock.offset = wall - Int64(world.now.nanoseconds)
-        cores[core].clock.nextLook = Instant(nanoseconds: .max)
+        cores[core].state.background.clock.offset = wall - Int64(world.now.nanoseconds)
+        cores[core].state.background.clock.nextLook = Instant(nanoseconds: .max)
         (deadlines[core], candidates) = (.past, nil)
     }
 

@@ -36,7 +36,7 @@ final class SimulatedNetwork {
     }
 
     /// Time moves in multiples of this.
-    private static let stepMillis = 5
+    var stepMillis = 5
 
     var random: SimulatedRandom
     /// Bytes take up to so long.
@@ -120,8 +120,8 @@ final class SimulatedNetwork {
             if condition() { return true }
             guard millis < end else { return false }
             let pause =
-                (max(1, min(end - millis, idleMillis)) + Self.stepMillis - 1) / Self.stepMillis
-                * Self.stepMillis
+                (max(1, min(end - millis, idleMillis)) + stepMillis - 1) / stepMillis
+                * stepMillis
             millis += pause
             for host in hosts { host.node?.world.advance(byMillis: pause) }
         }

@@ -68,6 +68,9 @@ public struct LogStream: Sendable {
     /// Whether a commit is one O_DSYNC write instead of a write and a sync: what this disk does faster (`CommitProbe`).
     public var commitsByWrite = false
 
+    /// False if every write goes through the ring, also that of the room.
+    package var writesInPlace = true
+
     /// The end of what has been appended.
     public private(set) var appended: UInt64 = 0
     /// The end of what the kernel has taken.
@@ -148,9 +151,9 @@ public struct LogStream: Sendable {
                 (writingTo, isWritingDurably) = (appended, true)
                 return .write(durable: true)
             }
-            return .writeNow
+            if writesInPlace { return .writeNow }
         }
-        guard syncingTo == nil, now >= slowUntil else {
+        guard writesInPlace, syncingTo == nil, now >= slowUntil else {
             writingTo = appended
             return .write(durable: false)
         }
@@ -208,6 +211,12 @@ public struct LogStream: Sendable {
     }
 
     // MARK: What has happened
+
+    /// The room that `step` has asked for is written through the ring. Nothing else is written until `roomWriteEnded`.
+    package mutating func roomWriteBegan() { writingTo = written }
+
+    /// `gotRoom` or `roomFailed` follows.
+    package mutating func roomWriteEnded() { writingTo = nil }
 
     /// The file goes on with room up to here, filled with nothing yet.
     public mutating func gotRoom(upTo end: UInt64) {

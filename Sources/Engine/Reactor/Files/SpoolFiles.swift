@@ -14,24 +14,22 @@ package struct SpoolFiles: Sendable {
     /// A file takes this much, or a quarter of what is stored, so that their number stays small.
     private static let fileBytesMin = 64 << 20
 
-    private let folder: String
     private let path: String
     private var files: [File] = []
     private var storedBytes = 0
 
     /// - Parameter name: what a file is called for a moment.
-    package init(in folder: String, name: String) { (self.folder, path) = (folder, folder + "/" + name) }
+    package init(in folder: String, name: String) { path = folder + "/" + name }
 
     package mutating func removeAll() {
         for file in files { _ = close(file.descriptor) }
         (files, storedBytes) = ([], 0)
     }
 
-    /// Takes half of the disk's free space at most: the AOF and snapshots need it too.
+    /// Includes what has been read of the oldest file.
+    package var bytesOnDisk: Int { storedBytes + (files.first?.readBytes ?? 0) }
+
     package mutating func append(_ bytes: RawSpan) throws(DiskError) {
-        guard try SystemDisk().freeBytes(in: folder) >= storedBytes + 2 * bytes.byteCount else {
-            throw DiskError(errno: ENOSPC)
-        }
         if files.last?.writtenBytes ?? .max >= max(Self.fileBytesMin, storedBytes / 4) {
             files.append(File(descriptor: try create()))
         }

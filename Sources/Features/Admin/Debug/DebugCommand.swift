@@ -11,6 +11,9 @@ package enum DebugCommand: Sendable {
     case timeTurns(isOn: Bool)
     case inspect(DataInspection)
     case log(String)
+    /// See `PointCommand`.
+    case point
+    case advanceClock(millis: Int64)
 
     /// Nil if the reply has been written: an error, or that of a subcommand which needs no node.
     /// - Parameter isAllowed: whether `enable-debug-command` admits the client.
@@ -31,6 +34,13 @@ package enum DebugCommand: Sendable {
         case ("digest", 2): self = .inspect(DataInspection(kind: .digest, keys: []))
         case ("digest-value", _):
             self = .inspect(DataInspection(kind: .digestValues, keys: arguments.copies(from: 2)))
+        case ("point", 3...): self = .point
+        case ("advance-clock", 3):
+            guard let millis = Decimal.parse(arguments[2]), millis >= 0 else {
+                reply.error("ERR value is out of range, must be positive" as StaticString)
+                return nil
+            }
+            self = .advanceClock(millis: millis)
         case ("log", 3): self = .log("DEBUG LOG: \(arguments[2].text)")
         default:
             Self.answer(arguments, reply: &reply)

@@ -68,12 +68,15 @@ extension ReplyWriter {
     mutating func debugHelp() {
         let lines: [StaticString] = [
             "DEBUG subcommand [argument ...], where subcommand is one of:",
+            "ADVANCE-CLOCK milliseconds", "    Moves the node's wall clock forward, until the node stops.",
             "DIGEST", "    Digests the whole data set: equal data, equal digest, however many cores.",
             "DIGEST-VALUE key [key ...]", "    Digests values.",
             "ERROR message", "    Answers with an error.",
             "HELP", "    Lists the subcommands.",
             "LOG message", "    Writes a line to the log.",
             "OBJECT key", "    Shows how a value is kept.",
+            "POINT LIST | HOLD name | FAIL name ENOSPC|EIO | REACHED name | RELEASE [name]",
+            "    Makes jobs wait or fail where they need a disk or a peer.",
             "PROTOCOL type", "    Answers with a sample of a reply type.",
             "RELOAD [NOSAVE]", "    Saves, empties everything and loads the file.",
             "SEGFAULT", "    Crashes the node.",

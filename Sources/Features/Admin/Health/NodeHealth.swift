@@ -43,9 +43,20 @@ struct NodeHealth {
         case .clusterDown:
             report.cores.first?.cluster?.isUp == false ? (true, "it sees the cluster as down") : nil
         case .primaryLinkDown: linkFailure
+        case .failoverWithheld:
+            report.cores.first?.cluster?.awaitsPrimary == true
+                ? (
+                    true,
+                    "its primary has stopped with saved writes that this replica lacks, so it does not take over"
+                ) : nil
         case .saveFailed: saveFailure
         case .aofFailed: aofFailure
+        case .diskStalled: diskStall
         case .diskLow: diskShortage
+        case .nodesFileFailed:
+            report.features.cannotSaveNodesFile
+                ? (false, "it cannot save nodes.conf, so it cannot vote or take over, and may be failed over")
+                : nil
         case .directoryUnusable:
             writesFiles
                 ? probe.directoryRefusal.map { (false, "it cannot create files in dir (\($0))") } : nil
@@ -86,6 +97,17 @@ struct NodeHealth {
         }
         let hasFailed = settings.log.isOn && report.features.persistence["aof_last_bgrewrite_status"] == "err"
         return hasFailed ? (false, "its last AOF rewrite failed") : nil
+    }
+
+    private var diskStall: Outcome {
+        let stalls = report.features.diskStalls
+        guard let seconds = stalls.map(\.seconds).max() else { return nil }
+        let holdsWrites = report.cores.contains(where: \.isCongested) || stalls.contains(where: \.holdsWrites)
+        let tasks = stalls.map(\.task).joined(separator: " and to ")
+        return (
+            holdsWrites,
+            "it has waited \(seconds) s for its disk to \(tasks)" + (holdsWrites ? ", so writes wait" : "")
+        )
     }
 
     private var diskShortage: Outcome {
@@ -164,6 +186,7 @@ struct NodeHealth {
         {
             cause += ", which refuses its masteruser and masterauth with \(code)"
         }
+        if fields["master_sync_catching_up"] == "1" { cause += ": it is still catching up" }
         if fields["master_link_down_since_seconds"] == "-1" {
             let staysReplica = settings.cluster.isOn && settings.cluster.replicaValidityFactor != 0
             cause += "; it \(HealthCondition.neverSynced(staysReplica: staysReplica))"
@@ -183,7 +206,7 @@ struct NodeHealth {
                 "min-replicas-to-write is \(wanted.replicasMin) and it has \(good), so it refuses writes with NOREPLICAS"
             )
         }
-        let online = replicas.count { $0["state"] == "online" }
+        let online = replicas.count { $0["state"] == "online" || $0["state"] == "catch_up" }
         guard online < wanted.syncReplicas else { return nil }
         return (
             true,
@@ -192,7 +215,7 @@ struct NodeHealth {
     }
 
     private var lag: Outcome {
-        let lags = replicas.filter { $0["state"] == "online" }.map {
+        let lags = replicas.filter { $0["state"] == "online" || $0["state"] == "catch_up" }.map {
             (replica: $0, millis: Int($0["lag_ms"] ?? "") ?? 0)
         }
         guard let (replica, millis) = lags.max(by: { $0.millis < $1.millis }), millis > Self.lagMillisMax

@@ -24,10 +24,10 @@ package struct CoreReport: Sendable {
     package var replicas = 0
     /// Bytes of the table of connections and of their buffers.
     package var clientBytes = 0
-    /// The part of them that scripts and functions take.
-    package var scriptBytes = 0
-    /// Those of them that no connection uses.
-    package var spareBufferBytes = 0
+    /// The part of them that the present connections take.
+    package var connectionBytes = 0
+    /// Writes wait for a snapshot or the AOF.
+    package var isCongested = false
     package var monitors = 0
     package var subscribers = 0
     /// Clients that watch keys, and those keys; one that several clients watch counts for each.

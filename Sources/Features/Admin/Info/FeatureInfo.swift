@@ -17,12 +17,15 @@ package struct FeatureInfo: Sendable {
     package var aofBufferBytes = 0
     /// Nil while the AOF is off.
     package var aofCommitMethod: String?
+    /// What the node has waited long for its disk to do.
+    package var diskStalls: [(task: String, seconds: Int, holdsWrites: Bool)] = []
+    package var cannotSaveNodesFile = false
 
     /// The section `replication`.
     package var replication = InfoLines()
     /// Nil on a primary.
     package var primaryLink: PrimaryLink?
-    /// The journal's memory, for the backlog and the replicas.
+    /// The memory of the journal and the spools, for the backlog and the replicas.
     package var replicationBytes = 0
     package var replicationTraffic = (input: 0, output: 0)
     package var replicationBytesPerSecond = (input: 0.0, output: 0.0)
@@ -33,12 +36,9 @@ package struct FeatureInfo: Sendable {
     /// In the section `coronet`.
     package var caching = InfoLines()
     package var trackingClients = 0
-    /// The part of `CoreReport.clientBytes` that tracking and leases take.
-    package var cachingBytes = 0
 
-    /// The section `compression`, and the part of `CoreReport.clientBytes` that dictionaries and work buffers take.
+    /// The section `compression`.
     package var compression = InfoLines()
-    package var compressionBytes = 0
     /// The section `keygroups`; empty without key groups and the hit-ratio curve. It may be long, so it is made only if it is shown.
     package var keyGroups: @Sendable () -> InfoLines = { InfoLines() }
     /// Of the key groups that can evict nothing, the one that is nearest to its `max`.

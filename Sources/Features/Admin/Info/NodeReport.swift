@@ -53,11 +53,7 @@ package struct NodeReport: Sendable {
     var usedBytes: Int { sum(\.usedBytes) + sum(\.clientBytes) }
 
     /// What the clients take that are there.
-    var bytesOfClients: Int {
-        // The total is counted once a second, and the caching tables may have grown since.
-        max(0, sum(\.clientBytes) - sum(\.spareBufferBytes) - features.cachingBytes - sum(\.scriptBytes))
-            - features.compressionBytes
-    }
+    var bytesOfClients: Int { sum(\.connectionBytes) }
 
     /// Pages with something in them: `used_memory` and the waste between blocks.
     var activeBytes: Int { sum(\.heldBytes) + sum(\.clientBytes) }

@@ -30,12 +30,15 @@ extension ClusterBus {
         let (text, version, context) = (machine.fileText, machine.fileVersion, context)
         actions.append(
             .runBlocking(on: context.fileThread) {
-                .bus(.saved(version: version, context.disk.replaceFile(context.path, with: text)))
+                let error =
+                    context.fileThread.point.failure() ?? context.disk.replaceFile(context.path, with: text)
+                return .bus(.saved(version: version, error))
             })
     }
 
     func noteSaved(version: Int, error: DiskError?, at now: Instant, _ actions: inout ClusterActions) {
         isSaving = false
+        context.cannotSave.store(error != nil, ordering: .relaxed)
         guard let error else {
             if nextSaveAttempt.take() != nil { logger.notice("\(context.path) can be written again") }
             return savedVersion = version

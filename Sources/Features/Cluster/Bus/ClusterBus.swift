@@ -97,13 +97,19 @@ final class ClusterBus {
         machine.replication.isLinkUp = inputs.isPrimaryLinkUp
         machine.replication.hasSynced = hasSynced
         machine.replication.millisSinceContact = inputs.millisSinceContact
-        if !inputs.holdsLoadedData { machine.forgetLoadedCopy() }
+        if !inputs.holdsLoadedData { machine.forgetLoadedCopy(for: inputs.laggingCopy) }
+        machine.stopsWithData = inputs.stopsWithData
+        machine.hasDiskTrouble =
+            inputs.cannotLog || nextSaveAttempt != nil || context.fileThread.point.stalledSeconds != nil
         if inputs.hasKeys { machine.servesWithoutData = false }
         let migrations = machine.migrations
         migrations.node.flushCount = inputs.flushCount
         migrations.node.isDeletingKeys = isChangingData
         migrations.node.hasAOF = settings.keepsAOF
         migrations.node.savedVersion = savedVersion
+        migrations.node.holdsCommit =
+            migrations.isAboutToCommit
+            ? context.handOverPoint.holds() : context.handOverPoint.setting == .held
         hasEvents = true
     }
 

@@ -32,6 +32,24 @@ extension AOFState {
         return report
     }
 
+    /// Whether the next start would find every acknowledged write in the AOF. On the first core.
+    package var keepsAllWrites: Bool { durablePosition != nil && writer.isWorking }
+
+    /// Whether replies to writes wait while the disk stalls at a point.
+    package func holdsWrites(whileStalledAt point: HoldPoint) -> Bool {
+        let isSuspended =
+            settings.suspendsSyncDuringRewrite
+            && shared.statistics.startedSeconds.load(ordering: .relaxed) >= 0
+        return point === shared.writePoint
+            || point === shared.syncPoint && settings.policy != .never && !isSuspended
+    }
+
+    /// Whether they do now.
+    package var isStalled: Bool {
+        shared.writePoint.stalledSeconds != nil
+            || shared.syncPoint.stalledSeconds != nil && holdsWrites(whileStalledAt: shared.syncPoint)
+    }
+
     /// The clients in WAITAOF that have a timeout.
     package var timedWaitCount: Int { waits.values.count { $0.deadline != nil } }
 

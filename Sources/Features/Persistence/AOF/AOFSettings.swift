@@ -7,6 +7,7 @@ package struct AOFSettings: Sendable {
     package var policy = SyncPolicy.everySecond
     var suspendsSyncDuringRewrite = false
     var marksTime = false
+    var writesInBackground = false
     var hasChecksums = true
     var usesSnapshotBase = true
     /// Nil: found out by a probe.
@@ -22,6 +23,7 @@ package struct AOFSettings: Sendable {
         isOn = settings.log.isOn
         policy = settings.log.policy
         suspendsSyncDuringRewrite = settings.log.suspendsSyncDuringRewrite
+        writesInBackground = settings.log.writesInBackground
         marksTime = settings.log.marksTime
         hasChecksums = settings.log.hasChecksums
         usesSnapshotBase = settings.log.usesSnapshotBase

@@ -68,10 +68,11 @@ extension AOFState {
         shared.statistics.startedSeconds.store(node.moment.now.rawValue / 1000, ordering: .relaxed)
         actions.request(.beginJob(rewrite))
         if begins { return openBase(for: asker) }
-        let (folder, hasChecksums) = (shared.folder, settings.hasChecksums)
+        let (folder, thread, hasChecksums) = (shared.folder, shared.manifestThread, settings.hasChecksums)
         actions.append(
-            .runBlocking {
+            .runBlocking(on: thread) {
                 do throws(DiskError) {
+                    try thread.point.check()
                     try rewrite.makeIncrement(in: folder, hasChecksums: hasChecksums)
                     return .incrementCreated(failure: nil, for: asker)
                 } catch {
@@ -135,12 +136,13 @@ extension AOFState {
 
     /// The base has its name: the manifest follows. Ends with `Request.baseCommitted`.
     package mutating func commitBase(of rewrite: AOFRewrite) {
-        let folder = shared.folder
+        let (folder, thread) = (shared.folder, shared.manifestThread)
         actions.append(
-            .runBlocking {
+            .runBlocking(on: thread) {
                 .baseReplaced(
                     Result { () throws(DiskError) in
-                        try folder.replaceBase(
+                        try thread.point.check()
+                        return try folder.replaceBase(
                             rewrite.base, rewrite.sequence, before: rewrite.increment.sequence)
                     })
             })

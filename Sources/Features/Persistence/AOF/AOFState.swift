@@ -89,6 +89,8 @@ package struct AOFState: ~Copyable {
     package internal(set) var writer = AOFWriter()
     /// On the first core: `writer` only stands in for the one in `SharedWriter`, and must not be changed.
     var isWriterShared = false
+    /// The write on this core's ring uses O_DSYNC, so it also passes the sync's hold point.
+    var isWriteASync = false
     /// The file of the write, and of the sync, that is under way on this core's ring.
     var writingFile = FileID.none
     var syncingFile = FileID.none

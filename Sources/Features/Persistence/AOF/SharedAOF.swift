@@ -1,5 +1,6 @@
 import Configuration
 import Durability
+import Hooks
 import Reactor
 import Synchronization
 
@@ -23,6 +24,11 @@ package final class SharedAOF: Sendable {
     /// Whether `appendfsync always` commits by O_DSYNC writes, and whether that has been settled.
     let commitsByWrite = Atomic<Bool>(false)
     let commitIsSettled = Atomic<Bool>(false)
+
+    package let writePoint = HoldPoint("aof-write", diskTask: "write the AOF")
+    package let syncPoint = HoldPoint("aof-sync", diskTask: "sync the AOF")
+    /// Creates the files of a rewrite, and replaces the manifest.
+    package let manifestThread = DiskThread(HoldPoint("aof-manifest", diskTask: "replace the AOF's manifest"))
 
     /// `StartPreparation` has not decided yet what the node starts from.
     package let isPreparing = Atomic<Bool>(false)

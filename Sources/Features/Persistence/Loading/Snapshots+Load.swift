@@ -30,6 +30,7 @@ extension Snapshots {
         into shard: inout Shard, upTo ceiling: Int, stripeWidth: Int?, at now: UnixMillis
     ) {
         guard let share = load else { return }
+        guard !status.points.load.holds() else { return share.isStarved = true }
         let queues = share.job.queues
         var end = Cycles.now() &+ Cycles.ticks(micros: Self.loadSliceMicros)
         var hasInput = true
@@ -124,6 +125,9 @@ extension Snapshots {
 
     /// Gives the loader more bytes. False if those of a full sync have not arrived yet.
     private func read(_ job: LoadJob, into loader: inout RDBLoader) throws(RDBReader.Failure) -> Bool {
+        if let error = status.points.load.failure() {
+            throw RDBReader.Failure(.unreadable("\(error)"), at: loader.offset)
+        }
         let wanted = loader.wanted
         if let incoming = job.incoming, wanted.lowerBound >= incoming.fileBytes {
             var piece = ByteBuffer()

@@ -38,6 +38,8 @@ package final class SnapshotJob: Sendable {
     /// Microseconds to wait after every few keys: for tests that want a snapshot to take its time.
     let delayMicros: UInt64
     let startedAt: Instant
+    /// The memory that the data took then.
+    let dataBytes: Int
 
     /// Where the next chunk goes. 0 until the header has its place: no chunk is written before.
     let offset = Atomic<Int>(0)
@@ -109,6 +111,7 @@ package final class SnapshotJob: Sendable {
         delayMicros = settings.keyDelayMicros
         self.isInBackground = isInBackground
         self.startedAt = startedAt
+        self.dataBytes = dataBytes
     }
 
     /// The replicas' pipe, if this job writes no file.

@@ -23,6 +23,9 @@ package struct SnapshotSettings: Sendable {
 
     package init() {}
 
+    /// Whether the node saves without being asked.
+    package var hasSavePoints: Bool { !savePoints.isEmpty && !fileName.isEmpty }
+
     package init(_ settings: Settings) {
         fileName = settings.snapshotFile
         savePoints = settings.savePoints

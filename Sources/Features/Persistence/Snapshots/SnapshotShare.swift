@@ -89,9 +89,14 @@ final class SnapshotShare {
         return Self.sliceMicrosWithRequests + Int64(min(late / (restPerWork + 1), Self.sliceMicrosMax))
     }
 
+    /// Whether writes have to wait. They add nothing to a job that has failed, however long the disk keeps its chunks.
+    func isBacklogged(beyond limit: Int) -> Bool {
+        encoder.backlogBytes > limit && !job.isFailed.load(ordering: .relaxed)
+    }
+
     /// Whether a slice would make progress.
     func hasWork(at instant: Instant, isFileOpen: Bool) -> Bool {
-        if job.isFailed.load(ordering: .relaxed) { return true }
+        if job.isFailed.load(ordering: .relaxed) { return !isWalkDone || !awaitsKernel }
         guard mayWalk else { return false }
         let mayWrite = job.pipe != nil || isFileOpen && freeTag != nil
         if mayWrite, encoder.hasChunk, !isHeldUp { return true }

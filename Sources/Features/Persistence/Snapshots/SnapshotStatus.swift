@@ -31,6 +31,12 @@ package final class SnapshotStatus: Sendable {
     /// Cores that hold so much of a snapshot that writes have to wait for the disk.
     package let coresCongested = Atomic<Int>(0)
 
+    package let points = SnapshotPoints()
+    /// The sizes of the last good file, and of the memory that its data took.
+    let lastSizes = Mutex<(fileBytes: Int, dataBytes: Int)?>(nil)
+    /// The node stops, and its last snapshot has all of its writes.
+    package let hasSavedForStop = Atomic<Bool>(false)
+
     /// The file that is being loaded.
     package let load = Mutex<LoadJob?>(nil)
     /// Set in a node that only tries to load files.

@@ -49,6 +49,10 @@ extension Snapshots {
         status.keysDone.store(0, ordering: .relaxed)
         status.keysTotal.store(0, ordering: .relaxed)
         status.temporaryPath.withLock { $0 = nil }
+        if job.failure == nil, job.pipe == nil {
+            let sizes = (job.offset.load(ordering: .relaxed), job.dataBytes)
+            status.lastSizes.withLock { $0 = sizes }
+        }
         if job.sync != nil { return actions.request(.syncEnded(job.syncOutcome)) }
         if job.failure == nil { logger.notice("\(SnapshotSummary(job, until: moment.instant))") }
         if let rewrite = job.rewrite { return actions.request(.rewriteEnded(rewrite, job)) }

@@ -110,7 +110,9 @@ extension Snapshots {
         case .answer(let waiter, let job): answer(waiter, after: job, at: moment)
         case .startQueuedJob: startQueuedJob(totals, at: moment)
         case .stopIfAllIsSaved(let waiter, let saved):
-            if totals.changes == saved { stop(for: waiter) } else { save(for: waiter, totals, at: moment) }
+            guard totals.changes == saved else { return save(for: waiter, totals, at: moment) }
+            status.hasSavedForStop.store(true, ordering: .relaxed)
+            stop(for: waiter)
         case .stopFailed(let waiter): stopFailed(for: waiter)
         case .handOverEnded(let ownsSlots): stopAfterHandOver(ownsSlots: ownsSlots, totals, at: moment)
         case .librariesAdopted(let job, var outcome, let failure):

@@ -23,9 +23,17 @@ extension Snapshots {
     ) -> Bool {
         var (due, choosesPriority) = ([FileOperation](), false)
         swap(&due, &operations)
+        for operation in due { status.points.point(of: operation)?.beginOperation() }
+        if heldOperations.contains(where: { status.points.point(of: $0)?.setting != .held }) {
+            due = exchange(&heldOperations, with: []) + due
+        }
         for operation in due {
             if case .choosePriority = operation { choosesPriority = true }
-            submit(operation, to: &ring, sharesLockedMemory: sharesLockedMemory)
+            if status.points.point(of: operation)?.holds() == true {
+                heldOperations.append(operation)
+            } else {
+                submit(operation, to: &ring, sharesLockedMemory: sharesLockedMemory)
+            }
         }
         return choosesPriority
     }
@@ -36,23 +44,29 @@ extension Snapshots {
         switch operation {
         case .choosePriority: break
         case .open(let path, let mode, let isDirect):
-            file = .opening(ring.openFile(path, mode, isDirect: isDirect))
+            file = .opening(open(path, mode, isDirect: isDirect, on: &ring))
         case .write(let chunk, let tag):
-            guard let id = file.id else { return }
+            guard let id = openFile(for: operation) else { return }
             // The share or the coordinator keeps the chunk, unchanged, until the event.
             unsafe ring.write(
                 id, chunk.content.bytes.unsafeBytes, at: Int64(chunk.offset), tag: tag, .passing)
         case .syncIncrementally:
-            if let id = file.id { ring.sync(id, dataOnly: true, tag: FileOperation.incrementalSyncTag) }
-        case .sync: if let id = file.id { ring.sync(id, dataOnly: false, tag: FileOperation.syncTag) }
+            guard let id = openFile(for: operation) else { return }
+            ring.sync(id, dataOnly: true, tag: FileOperation.incrementalSyncTag)
+        case .sync:
+            if let id = openFile(for: operation) {
+                ring.sync(id, dataOnly: false, tag: FileOperation.syncTag)
+            }
         case .allocate(let end, let folder): allocate(upTo: end, in: folder, on: &ring)
-        case .truncate(let length): if let id = file.id { ring.cut(id, to: Int64(length)) }
+        case .truncate(let length): if let id = openFile(for: operation) { ring.cut(id, to: Int64(length)) }
         case .close(let id): ring.closeFile(id)
-        case .openOld(let path): coordinator.oldFile = ring.openFile(path, .read)
+        case .openOld(let path): coordinator.oldFile = open(path, .read, on: &ring)
         case .rename(let job):
             coordinator.namingBegan = Cycles.now()
-            coordinator.naming = ring.renameFile(job.temporaryPath, to: job.path)
-        case .openFolder(let path): coordinator.folder = ring.openFile(path, .read)
+            // A rename that is to fail must not happen.
+            let source = status.points.rename.failure() == nil ? job.temporaryPath : ""
+            coordinator.naming = ring.renameFile(source, to: job.path)
+        case .openFolder(let path): coordinator.folder = open(path, .read, on: &ring)
         case .syncFolder(let folder): ring.sync(folder, dataOnly: false, tag: 0)
         case .remove(let path):
             coordinator.namingBegan = Cycles.now()
@@ -71,6 +85,20 @@ extension Snapshots {
         }
     }
 
+    /// No point holds it, so that a held job has its snapshot point behind it. A stall counts as one of the writes.
+    private func open<Ring: FileDriver & ~Copyable>(
+        _ path: String, _ mode: FileMode, isDirect: Bool = false, on ring: inout Ring
+    ) -> FileID {
+        status.points.write.beginOperation()
+        return ring.openFile(path, mode, isDirect: isDirect)
+    }
+
+    /// The job's file. If it has been closed, the operation is over.
+    private func openFile(for operation: FileOperation) -> FileID? {
+        if file.id == nil { status.points.point(of: operation)?.endOperation() }
+        return file.id
+    }
+
     /// Without preallocation the file grows with each write, which is only slower.
     private func allocate<Ring: FileDriver & ~Copyable>(upTo end: Int, in folder: String, on ring: inout Ring)
     {
@@ -79,6 +107,7 @@ extension Snapshots {
             ring.allocate(id, upTo: Int64(end))
         } else {
             share?.isAllocating = false
+            status.points.write.endOperation()
         }
     }
 
@@ -109,6 +138,15 @@ extension Snapshots {
 
     /// Takes a file event of the ring. Events of other files are ignored.
     package mutating func handle(_ event: Event, at moment: Moment) {
+        let id = event.file
+        guard
+            file == .opening(id) || id == file.id || id == coordinator.oldFile || id == coordinator.folder
+                || id == coordinator.naming || coordinator.removals[id] != nil
+        else { return }
+        handle(own: status.points.end(event), at: moment)
+    }
+
+    private mutating func handle(own event: Event, at moment: Moment) {
         if file == .opening(event.file) { return fileOpened(event.file, failure: event.failure, at: moment) }
         if event.file == coordinator.oldFile || event.file == coordinator.folder {
             return nameFile(after: event, at: moment)
@@ -122,7 +160,6 @@ extension Snapshots {
         if let path = coordinator.removals.removeValue(forKey: event.file) {
             return replacedFileRemoved(path, failure: event.failure, at: moment)
         }
-        guard event.file == file.id else { return }
         switch event.kind {
         case .fileWritten where event.tag < FileOperation.lastChunkTag:
             share?.chunkWritten(tag: event.tag, failure: event.failure)

@@ -44,14 +44,21 @@ extension Snapshots {
 
     /// Walks for `SnapshotShare.sliceMicros`, and at most a few buckets beyond, and passes on the chunks that are full.
     /// - Parameter requestCount: changes whenever the core has received requests that the walk should make room for.
+    /// - Parameter awaitsSpace: disk space that the file needs is being freed.
     /// - Returns: the cycles that the slice took.
-    package mutating func runSlice(on shard: inout Shard, requestCount: UInt64, at instant: Instant) -> UInt64
-    {
+    package mutating func runSlice(
+        on shard: inout Shard, requestCount: UInt64, awaitsSpace: Bool = false, at instant: Instant
+    ) -> UInt64 {
         guard isWalking, let share else { return 0 }
         let began = Cycles.now()
         if share.job.isFailed.load(ordering: .acquiring) {
             shard.endSnapshot()
             share.isWalkDone = true
+        }
+        if share.mayWalk, !share.isWalkDone,
+            awaitsSpace && share.job.pipe == nil || status.points.slice.holds()
+        {
+            share.restsUntil = instant.advanced(byMillis: 5)
         }
         walk(share, on: &shard, requestCount: requestCount, at: instant)
         if share.mayWalk, !share.job.isFailed.load(ordering: .relaxed) {
@@ -161,7 +168,7 @@ extension Snapshots {
         share.bytesHeldMax = max(share.bytesHeldMax, share.encoder.pendingBytes + shard.bytesAside)
         share.heldBytesLimit = max(SnapshotShare.heldBytesLimitMin, shard.usedBytes / 32)
         let limit = share.isCongested ? share.heldBytesLimit / 2 : share.heldBytesLimit
-        setCongested(share.encoder.backlogBytes > limit, share)
+        setCongested(share.isBacklogged(beyond: limit), share)
     }
 
     private func setCongested(_ isCongested: Bool, _ share: SnapshotShare) {
@@ -173,7 +180,7 @@ extension Snapshots {
 
     /// Whether writes must wait. Call it before each write while `isWalking`: one batch of them may encode more than a slice passes on.
     package func checkCongestion() -> Bool {
-        guard let share, share.encoder.backlogBytes > share.heldBytesLimit else { return false }
+        guard let share, share.isBacklogged(beyond: share.heldBytesLimit) else { return false }
         setCongested(true, share)
         return true
     }

@@ -30,6 +30,8 @@ package struct Snapshots {
     var file = SnapshotFile.closed
     /// What the ring has to do at the end of the turn.
     var operations: [FileOperation] = []
+    /// What a hold point has kept from the ring.
+    var heldOperations: [FileOperation] = []
     /// The memory that snapshots are written from, up to 6 MB, kept between jobs. `MEMORY PURGE` frees it.
     var chunks: [SnapshotChunk] = []
     /// The chunks last registered with the ring. It knows them by address, so they must outlive the registration.
@@ -55,7 +57,20 @@ package struct Snapshots {
     /// Whether this core takes part in loading one.
     package var isLoading: Bool { load != nil }
 
-    package var isInUse: Bool { isWalking || load != nil || !operations.isEmpty }
+    package var isInUse: Bool { isWalking || load != nil || !operations.isEmpty || !heldOperations.isEmpty }
+
+    /// The free space that `dir` needs for the file under way, or for the next one. On the first core.
+    /// - Parameter isDue: the node writes such files without being asked.
+    package func diskBytesNeeded(forData dataBytes: Int, isDue: Bool) -> Int {
+        let job = coordinator.job?.pipe == nil ? coordinator.job : nil
+        guard isDue || job != nil else { return 0 }
+        var expected = dataBytes
+        // The last file shows how well the data compresses, unless there was much less of it.
+        if let last = status.lastSizes.withLock({ $0 }), last.dataBytes > dataBytes / 2 {
+            expected = Int(Double(dataBytes) * Double(last.fileBytes) / Double(last.dataBytes))
+        }
+        return max(0, expected - (job?.offset.load(ordering: .relaxed) ?? 0)) + expected / 8
+    }
 
     package func deadline(at instant: Instant) -> Instant? {
         if !operations.isEmpty || load?.isStarved == false { return .past }

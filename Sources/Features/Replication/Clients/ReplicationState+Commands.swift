@@ -196,7 +196,8 @@ extension ReplicationState {
         let isOffering = options.acceptsFlows && usesFlows && options.flowOffer == nil
         let offer = isOffering ? FlowOffer(coreCount: coreCount) : nil
         if isOffering { options.flowOffer = offer }
-        reply.status(offer?.status ?? "OK")
+        let announcesCatchUp = options.awaitsCatchUpNotice && !client.options.awaitsCatchUpNotice
+        reply.status((offer?.status ?? "OK") + (announcesCatchUp ? " \(CatchUpProgress.offer)" : ""))
         return .configured(options)
     }
 

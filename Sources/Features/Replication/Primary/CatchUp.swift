@@ -6,7 +6,7 @@ import ReplicationProtocol
 import Service
 import Wire
 
-/// What a feed has from the snapshot point of a full sync until its replica has caught up. Lives on the feed's core.
+/// What a feed has from the snapshot point of a full sync until its replica is close to the end of the stream. Lives on the feed's core.
 ///
 /// For that time the writes, and the old values that they put into the snapshot, wait on the disk, so memory does not grow with the
 /// duration. The replica notices nothing of it, and can be any server.
@@ -15,18 +15,16 @@ final class CatchUp {
     let stream: Spool
     /// If the stream goes out in frames: flow 0, which takes all of them for now.
     var firstFlow: FlowSender?
-    /// Ticks in which clients' writes have waited for this reader, whose spool has failed.
-    var congestedTicks = 0
     /// The lag with which it passed the output limit; nil once the spool has taken that.
     var burstBytes: Int?
 
     /// The journal keeps so much of the stream in memory.
     static let lagBytesMax = 8 << 20
-    static let congestedTicksMax = 10
 
-    init(thread: DiskThread) {
+    init(_ shared: SharedReplication, disk: any Disk) {
         let folder = workingFolder()
-        (snapshot, stream) = (Spool(in: folder, thread: thread), Spool(in: folder, thread: thread))
+        snapshot = Spool(in: folder, thread: shared.spoolThread, space: shared.spoolSpace, disk: disk)
+        stream = Spool(in: folder, thread: shared.spoolThread, space: shared.spoolSpace, disk: disk)
     }
 
     var spooledBytes: Int { snapshot.count + stream.count }
@@ -38,14 +36,11 @@ final class CatchUp {
         return stream.writeError == nil && lag - burst < limit
     }
 
-    /// Why the stream has not been spooled.
-    var obstacle: String {
-        stream.writeError.map { "the writes \(Self.text(of: $0))" }
-            ?? "the disk of dir is slower than the writes"
-    }
-
-    static func text(of error: DiskError) -> String {
-        "cannot be spooled in dir, where a spool may take half of the free space: \(error)"
+    /// Why a spool has not taken its bytes.
+    static func obstacle(to spool: Spool, of subject: String) -> String {
+        spool.writeError.map {
+            "\(subject) cannot be spooled in dir, where spools may take half of the free space that snapshots do not need: \($0)"
+        } ?? "the disk of dir is slower than the writes"
     }
 }
 
@@ -53,8 +48,9 @@ extension ReplicationState {
     /// Once a turn: moves to the spools what a feed is too far behind with.
     package func spool(_ feed: ReplicaFeed) {
         guard let catchUp = feed.catchUp else { return }
+        // Writes would wait for the pipe, so the spool takes from it whether or not the disk keeps up.
         if let (pipe, reader) = feed.snapshot {
-            while pipe.unread(by: reader) > SnapshotPipe.spoolsAbove, catchUp.snapshot.hasRoom {
+            while pipe.unread(by: reader) > pipe.unspooledBytesMax {
                 var piece = ByteBuffer()
                 _ = pipe.read(reader, into: &piece, bytesMax: Spool.pieceBytes)
                 if piece.isEmpty { break }
@@ -70,6 +66,12 @@ extension ReplicationState {
         if lag(of: feed) <= unspooledBytesMax { catchUp.burstBytes = nil }
     }
 
+    /// Whether so much of the snapshot waits for the disk that its reader has to go.
+    func isOverflowing(_ catchUp: CatchUp) -> Bool {
+        let limit = Int(clamping: tuning.outputLimit.hardBytes)
+        return catchUp.snapshot.unwrittenBytes > (limit > 0 ? max(limit, 32 << 20) : 256 << 20)
+    }
+
     /// Well below any limit. What the backlog keeps anyway costs nothing.
     private var unspooledBytesMax: Int {
         let limits = [tuning.outputLimit.hardBytes, tuning.outputLimit.softBytes]
@@ -79,7 +81,11 @@ extension ReplicationState {
 
     private func readJournal(for feed: ReplicaFeed, into buffer: inout ByteBuffer) {
         if let cursor = feed.cursor {
-            journal.read(cursor, into: &buffer, bytesMax: ReplicaFeed.sendBytesMax)
+            let position = journal.read(
+                cursor, into: &buffer, bytesMax: ReplicaFeed.sendBytesMax, upTo: feed.noticePosition ?? .max)
+            guard position >= feed.noticePosition ?? .max else { return }
+            feed.noticePosition = nil
+            buffer.append(word: UInt64(CatchUpProgress.notice), length: 1)
         } else if let sender = feed.catchUp?.firstFlow {
             _ = fill(sender, upTo: journal.tip.offset, into: &buffer)
         }
@@ -96,7 +102,7 @@ extension ReplicationState {
         return .open
     }
 
-    /// The next bytes of a feed's stream. Frames go out through the group's senders once the replica has caught up.
+    /// The next bytes of a feed's stream. Frames go out through the group's senders once nothing is spooled any more.
     mutating func readStream(of feed: ReplicaFeed, into buffer: inout ByteBuffer) throws(DiskError) {
         if let catchUp = feed.catchUp {
             guard catchUp.stream.isEmpty else {
@@ -104,19 +110,45 @@ extension ReplicationState {
             }
             // Until its first acknowledgement a replica may be loading. SYNC has none.
             let hasLoaded = feed.acknowledgedOffset >= 0 || feed.request.position == nil
-            if hasLoaded, lag(of: feed) <= unspooledBytesMax { noteCaughtUp(feed) }
+            if hasLoaded, lag(of: feed) <= unspooledBytesMax { endSpooling(of: feed) }
         }
         readJournal(for: feed, into: &buffer)
-        if feed.catchUp == nil, let group = feed.group { startFirstFlow(of: group) }
+        guard feed.catchUp == nil, let group = feed.group else { return }
+        startFirstFlow(of: group)
+        if feed.noticePosition.take() != nil { senders.first { $0.client == feed.client }?.owesNotice = true }
     }
 
-    private mutating func noteCaughtUp(_ feed: ReplicaFeed) {
+    private mutating func endSpooling(of feed: ReplicaFeed) {
         if let sender = endCatchUp(of: feed) {
             sender.group.endCatchUp()
             senders.append(sender)
         }
-        let (client, address) = (feed.request.clientID, feed.request.address)
+        let client = feed.request.clientID
         shared.changeRoster { $0.noteCatchUp(of: client, spooledBytes: nil) }
+        judgeProgress(of: feed, mayDrop: false)
+    }
+
+    /// Puts a replica online that has caught up. One that does not gain on the writes is dropped, unless this is in the middle of a send.
+    mutating func judgeProgress(of feed: ReplicaFeed, mayDrop: Bool = true) {
+        // SYNC has no acknowledgements.
+        let unsent = Int64(feed.catchUp?.stream.count ?? 0)
+        let applied = feed.request.position == nil ? journal.offset - unsent : feed.appliedOffset
+        guard feed.stage == .catchingUp, let applied else { return }
+        let verdict = feed.progress.judge(
+            applied: applied, end: journal.offset, isSpooling: feed.catchUp != nil,
+            now: clock, timeoutMillis: settings.timeoutMillis)
+        if verdict == .notGaining, mayDrop {
+            let lag = FixedText.size(Int(journal.offset - applied))
+            fail(
+                feed,
+                because:
+                    "it has not gained on the writes within repl-timeout, and is \(lag) behind: its link, the replica or the disk of dir is too slow"
+            )
+        }
+        guard verdict == .caughtUp else { return }
+        set(feed, to: .online)
+        if feed.request.options.awaitsCatchUpNotice { feed.noticePosition = journal.tip.position }
+        let address = feed.request.address
         shared.syncFailure.withLock { if $0?.replica == address { $0 = nil } }
     }
 
@@ -128,17 +160,16 @@ extension ReplicationState {
         return catchUp.firstFlow
     }
 
-    /// Once a tick. Without a spool, writes wait for a slow reader; that must not last.
+    /// Once a tick.
     mutating func checkCatchUp(of feed: ReplicaFeed) {
+        judgeProgress(of: feed)
         guard let catchUp = feed.catchUp else { return }
         let (client, bytes) = (feed.request.clientID, catchUp.spooledBytes)
         shared.lockedRoster.withLock { $0.noteCatchUp(of: client, spooledBytes: bytes) }
-        guard let error = catchUp.snapshot.writeError, let (pipe, reader) = feed.snapshot,
-            pipe.congestedCores.load(ordering: .relaxed) > 0,
-            pipe.unread(by: reader) > SnapshotPipe.spoolsAbove
-        else { return }
-        catchUp.congestedTicks += 1
-        guard catchUp.congestedTicks >= CatchUp.congestedTicksMax else { return }
-        fail(feed, because: "writes wait for it, and the snapshot \(CatchUp.text(of: error))")
+        for spool in [catchUp.snapshot, catchUp.stream] { spool.measureDisk() }
+        guard shared.spoolSpace.isOverdrawn, catchUp.snapshot.hasFiles || catchUp.stream.hasFiles else {
+            return
+        }
+        fail(feed, because: "its spool takes space in dir that a snapshot or the AOF needs")
     }
 }

@@ -98,6 +98,8 @@ package final class FlowSender {
     package let client: ClientID
     /// Text that goes out before the first frame.
     var preamble = ""
+    /// Ahead of its next frame, it tells the replica that it has caught up.
+    var owesNotice = false
     /// What is left of the frame that it has taken.
     var frame: (cursor: Journal.Cursor, offsets: Range<Int64>)?
 
@@ -107,11 +109,12 @@ package final class FlowSender {
 
     /// Whether it has something of its own to send, or the group has bytes before `offset` that any connection may take.
     package func hasMore(before offset: Int64) -> Bool {
-        frame != nil || !preamble.isEmpty || group.untakenBytes(before: offset) > 0
+        frame != nil || !preamble.isEmpty || owesNotice || group.untakenBytes(before: offset) > 0
     }
 
     /// The same, but the group's bytes count only if it is this connection's turn.
     package func hasBytesToSend(before offset: Int64) -> Bool {
-        frame != nil || !preamble.isEmpty || group.untakenBytes(before: offset) > 0 && group.maySend(number)
+        frame != nil || !preamble.isEmpty || owesNotice
+            || group.untakenBytes(before: offset) > 0 && group.maySend(number)
     }
 }

@@ -110,8 +110,9 @@ extension ReplicationState {
         for (index, file) in coordinator.snapshotFiles.enumerated() where !file.isReading && !file.pipe.isFull
         {
             coordinator.snapshotFiles[index].isReading = true
-            runBlocking { [disk] in
+            runBlocking { [disk, point = shared.spoolThread.point] in
                 let read = Result { () throws(DiskError) -> Int in
+                    try point.check()
                     let bytes = try disk.read(
                         file.path, from: file.sentBytes, count: min(1 << 20, file.length - file.sentBytes))
                     guard !bytes.isEmpty else { throw DiskError.notFound }

@@ -17,8 +17,13 @@ package final class ReplicaFeed {
     var cursor: Journal.Cursor?
     /// Takes the cursor's place if the stream goes over a connection per core.
     var group: FlowGroup?
-    /// Set from the snapshot point until the replica has caught up.
+    /// Set from the snapshot point until nothing is spooled any more.
     var catchUp: CatchUp?
+    var progress = CatchUpProgress()
+    /// The offset that a partial resync has begun at.
+    var resumedAt: Int64?
+    /// The replica has caught up, and is told so at this position of the journal, where a command ends.
+    var noticePosition: Int64?
     var stage = ReplicaRoster.Stage.awaitingSnapshot
     /// A replica finds a snapshot's end mark only at the end of what it has received, so the stream waits for its ACK.
     var awaitsAck = false
@@ -36,8 +41,11 @@ package final class ReplicaFeed {
 
     package var client: ClientID { request.client }
 
+    /// Nil while the replica has not said that it has its snapshot.
+    var appliedOffset: Int64? { acknowledgedOffset >= 0 ? acknowledgedOffset : resumedAt }
+
     /// Whether more follows its last send, so that the core has to hear when that is over.
-    package var hasMore: Bool { isBehind || group != nil || catchUp != nil }
+    package var hasMore: Bool { isBehind || group != nil || stage != .online || noticePosition != nil }
 }
 
 /// What a feed sends. The feed owns the cursors once it has this.
@@ -76,17 +84,20 @@ extension ReplicationState {
         }
         feed.preamble += start.preamble
         feed.snapshot = start.snapshot
-        if start.snapshot != nil { feed.catchUp = CatchUp(thread: shared.spoolThread) }
+        if start.snapshot != nil { feed.catchUp = CatchUp(shared, disk: disk) }
         if let cursor = start.cursor, let offer = feed.request.options.flowOffer {
             openFlowGroup(for: feed, token: offer.token, cursor: cursor)
         } else {
             feed.cursor = start.cursor
         }
         feed.awaitsAck = start.snapshot != nil && feed.request.options.acceptsEndMark
-        if start.snapshot == nil { set(feed, to: .online) }
+        guard start.snapshot == nil else { return }
+        feed.resumedAt = feed.request.position?.offset
+        set(feed, to: .catchingUp)
+        judgeProgress(of: feed)
     }
 
-    private mutating func set(_ feed: ReplicaFeed, to stage: ReplicaRoster.Stage) {
+    mutating func set(_ feed: ReplicaFeed, to stage: ReplicaRoster.Stage) {
         let (client, now) = (feed.request.clientID, clock)
         (feed.stage, feed.progressAt) = (stage, now)
         shared.changeRoster { $0.set(client, to: stage, now: now) }
@@ -130,17 +141,17 @@ extension ReplicationState {
         actions.append(.close(feed.client))
     }
 
-    /// Drops a replica that cannot go on. A full sync that ends so is a health condition.
+    /// Drops a replica that cannot go on. A sync that ends so is a health condition.
     mutating func fail(_ feed: ReplicaFeed, because reason: String) {
-        if feed.catchUp != nil, feed.request.options.wantsStream {
-            noteSyncFailure(of: feed.request.address, reason)
+        if feed.stage != .online, feed.request.options.wantsStream {
+            noteSyncFailure(of: feed.request.address, reason, isFull: feed.resumedAt == nil)
         }
         drop(feed, because: reason)
     }
 
     /// REPLCONF ACK
     mutating func acknowledged(_ offset: Int64, synced: Int64?, on socket: ClientID) {
-        guard let feed = feed(on: socket), feed.stage == .online else { return }
+        guard let feed = feed(on: socket), feed.stage.getsStream else { return }
         let (client, now, offset) = (
             feed.request.clientID, clock, min(offset, journal.offset)
         )
@@ -150,6 +161,7 @@ extension ReplicationState {
             roster.acknowledge(client, offset: offset, now: now)
             if let synced { roster.acknowledge(client, syncedOffset: min(synced, offset)) }
         }
+        if feed.stage == .catchingUp { judgeProgress(of: feed) }
         // They look at their waits in every turn.
         for core in shared.offsets.takeWaitingCores() where core != id { send(.wake, to: core) }
     }
@@ -162,7 +174,7 @@ extension ReplicationState {
             (feed.preamble, feed.progressAt) = ("\n", clock)
         case .receivingSnapshot:
             if waited > timeout { fail(feed, because: "it has not read the snapshot within repl-timeout") }
-        case .online:
+        case .catchingUp, .online:
             // SYNC has no acknowledgements.
             if feed.request.position != nil, waited > timeout {
                 fail(feed, because: "no acknowledgement within repl-timeout")
@@ -172,7 +184,7 @@ extension ReplicationState {
 
     /// A replica has sent something, if only an empty line.
     package func noteSignOfLife(on socket: ClientID, at instant: Instant) {
-        if let feed = feed(on: socket), feed.stage == .online { feed.progressAt = instant.millis }
+        if let feed = feed(on: socket), feed.stage.getsStream { feed.progressAt = instant.millis }
     }
 
     /// Bytes that the journal keeps for a client; 0 unless it is a replica.
@@ -186,7 +198,7 @@ extension ReplicationState {
     package var replicasHaveCaughtUp: Bool {
         shared.stopsAtOnce.load(ordering: .relaxed)
             || feeds.allSatisfy {
-                $0.stage != .online || $0.request.position == nil
+                !$0.stage.getsStream || $0.request.position == nil
                     || $0.acknowledgedOffset >= journal.offset
             }
                 && senders.allSatisfy {
@@ -257,9 +269,13 @@ extension ReplicationState {
 
     /// Disconnects a replica that is too far behind, and says whether it has.
     package mutating func dropIfOverLimit(_ feed: ReplicaFeed) -> Bool {
-        guard exceedsLimit(feed) else { return false }
+        let overflowing = feed.catchUp.flatMap { isOverflowing($0) ? $0.snapshot : nil }
+        guard overflowing != nil || exceedsLimit(feed) else { return false }
         request(.count(.outputLimitDisconnection))
-        let cause = feed.catchUp.map { ", because \($0.obstacle)" } ?? ""
+        let obstacle =
+            overflowing.map { CatchUp.obstacle(to: $0, of: "the snapshot") }
+            ?? feed.catchUp.map { CatchUp.obstacle(to: $0.stream, of: "the writes") }
+        let cause = obstacle.map { ", because \($0)" } ?? ""
         fail(feed, because: "it is too far behind (client-output-buffer-limit replica)\(cause)")
         return true
     }
@@ -272,6 +288,7 @@ extension ReplicationState {
         }
         do throws(DiskError) {
             if let (pipe, reader) = feed.snapshot {
+                if pipe.state != .failed, shared.fullSyncPoint.holds() { return !buffer.isEmpty }
                 let before = buffer.count
                 let state = try readSnapshot(pipe, reader, of: feed, into: &buffer)
                 guard state != .failed else {
@@ -300,7 +317,7 @@ extension ReplicationState {
         if feed.cursor == nil, feed.group == nil {
             request(.closeAfterSending(feed.client))
         } else {
-            set(feed, to: .online)
+            set(feed, to: .catchingUp)
         }
         request(.runAgain)
     }

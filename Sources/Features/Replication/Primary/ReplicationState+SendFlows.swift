@@ -101,6 +101,9 @@ extension ReplicationState {
         }
         while buffer.count < FlowSchedule.leadBytesMax {
             let wasUnfinished = sender.frame != nil
+            if !wasUnfinished, exchange(&sender.owesNotice, with: false) {
+                Frame.appendHeader(for: 0..<0, to: &buffer)
+            }
             if !wasUnfinished, group.untakenBytes(before: offset) > 0 {
                 sender.frame = group.takeFrame(for: sender.number)
                 if let frame = sender.frame {

@@ -9,7 +9,7 @@ import Wire
 ///
 ///     append ─▶ unwritten ─▶ files ─▶ ready ─▶ read
 ///
-/// Bound: `unwrittenBytesMax` and `readyBytesMax` of memory, and half of the free space in `dir`.
+/// Bound: `readyBytesMax` of memory and what the caller lets wait to be written; on the disk, `SpoolSpace`.
 final class Spool: Sendable {
     private final class Piece: Sendable {
         let bytes: ByteBuffer
@@ -39,6 +39,8 @@ final class Spool: Sendable {
         var readyBytes = 0
         var isWorking = false
         var isClosed = false
+        /// The disk's free space is to be looked at.
+        var wantsMeasure = false
         var writeError: DiskError?
         var readError: DiskError?
 
@@ -57,13 +59,16 @@ final class Spool: Sendable {
     private static let unwrittenBytesMax = 8 << 20
     private static let readyBytesMax = 4 << 20
 
+    private let folder: String
     private let thread: DiskThread
+    private let space: SpoolSpace
+    private let disk: any Disk
     private let state = Mutex(State())
     /// Used by the thread only.
     private let files: Mutex<SpoolFiles>
 
-    init(in folder: String, thread: DiskThread) {
-        self.thread = thread
+    init(in folder: String, thread: DiskThread, space: SpoolSpace, disk: any Disk) {
+        (self.folder, self.thread, self.space, self.disk) = (folder, thread, space, disk)
         files = Mutex(SpoolFiles(in: folder, name: newSyncFileName()))
     }
 
@@ -72,12 +77,15 @@ final class Spool: Sendable {
     var hasRoom: Bool {
         state.withLock { $0.writeError == nil && $0.unwrittenBytes < Self.unwrittenBytesMax }
     }
+    /// What waits in memory for the disk.
+    var unwrittenBytes: Int { state.withLock { $0.unwrittenBytes } }
+    var hasFiles: Bool { state.withLock { $0.storedBytes > 0 } }
     /// Why it takes no more. What it has can still be read.
     var writeError: DiskError? { state.withLock { $0.writeError } }
 
     func append(_ bytes: consuming ByteBuffer) {
         let piece = Piece(bytes)
-        state.withLock { state in
+        change { state in
             state.unwritten.append(piece)
             state.unwrittenBytes += piece.bytes.count
         }
@@ -92,14 +100,33 @@ final class Spool: Sendable {
         continueWork()
     }
 
-    /// Frees the files, on the thread: closing a large one takes long.
+    /// Brings `SpoolSpace` up to date, although nothing may be appended.
+    func measureDisk() {
+        state.withLock { $0.wantsMeasure = $0.storedBytes > 0 }
+        continueWork()
+    }
+
+    /// Frees the memory at once, whatever the thread waits for. The files go on the thread: closing a large one takes long.
     func close() {
-        state.withLock { $0.isClosed = true }
-        thread.perform { self.files.withLock { $0.removeAll() } }
+        change { state in
+            (state.unwritten, state.unwrittenBytes, state.ready, state.readyBytes) = ([], 0, [], 0)
+            state.isClosed = true
+        }
+        thread.perform { self.withFiles { $0.removeAll() } }
+    }
+
+    /// Keeps the node's count of memory.
+    private func change<Result: Sendable>(_ body: (inout State) -> Result) -> Result {
+        state.withLock { state in
+            let before = state.unwrittenBytes + state.readyBytes
+            let result = body(&state)
+            space.memoryBytes.add(state.unwrittenBytes + state.readyBytes - before, ordering: .relaxed)
+            return result
+        }
     }
 
     private func takePiece() -> Piece? {
-        state.withLock { state in
+        change { state in
             guard !state.ready.isEmpty else {
                 return state.storedBytes == 0 && !state.unwritten.isEmpty ? state.takeUnwritten() : nil
             }
@@ -113,7 +140,9 @@ final class Spool: Sendable {
     /// One piece in each direction at a time, so that several spools share the thread.
     private func continueWork() {
         let begins = state.withLock { state in
-            guard !state.isWorking, state.mayWrite || state.mayRead else { return false }
+            guard !state.isWorking, state.mayWrite || state.mayRead || state.wantsMeasure else {
+                return false
+            }
             state.isWorking = true
             return true
         }
@@ -121,27 +150,52 @@ final class Spool: Sendable {
         thread.perform {
             self.writePiece()
             self.readPiece()
+            self.measureIfWanted()
             self.state.withLock { $0.isWorking = false }
             self.continueWork()
         }
     }
 
+    /// Keeps the node's count of disk space.
+    private func withFiles(_ body: (inout SpoolFiles) -> Void) {
+        files.withLock { files in
+            let before = files.bytesOnDisk
+            body(&files)
+            space.noteGrowth(by: files.bytesOnDisk - before)
+        }
+    }
+
+    private func measureIfWanted() {
+        guard state.withLock({ exchange(&$0.wantsMeasure, with: false) }) else { return }
+        do throws(DiskError) { try space.measure(folder, on: disk) } catch {
+            state.withLock { $0.writeError = $0.writeError ?? error }
+        }
+    }
+
     private func writePiece() {
-        let next: Piece? = state.withLock { state in
+        let next: Piece? = change { state in
             guard state.mayWrite else { return nil }
             state.storedBytes += state.unwritten[0].bytes.count
             return state.takeUnwritten()
         }
         guard let piece = next else { return }
-        do throws(DiskError) {
-            try files.withLock { files throws(DiskError) in try piece.write(to: &files) }
-        } catch {
-            state.withLock { state in
-                state.writeError = error
-                state.storedBytes -= piece.bytes.count
-                state.unwritten.insert(piece, at: 0)
-                state.unwrittenBytes += piece.bytes.count
+        var failure: DiskError?
+        withFiles { files in
+            do throws(DiskError) {
+                try thread.point.check()
+                try space.admit(piece.bytes.count, in: folder, on: disk)
+                try piece.write(to: &files)
+            } catch {
+                failure = error
             }
+        }
+        guard let error = failure else { return }
+        change { state in
+            guard !state.isClosed else { return }
+            state.writeError = error
+            state.storedBytes -= piece.bytes.count
+            state.unwritten.insert(piece, at: 0)
+            state.unwrittenBytes += piece.bytes.count
         }
     }
 
@@ -149,7 +203,7 @@ final class Spool: Sendable {
         guard state.withLock({ $0.mayRead }) else { return }
         var bytes = ByteBuffer(capacity: Self.pieceBytes)
         var failure: DiskError?
-        files.withLock { files in
+        withFiles { files in
             _ = bytes.append(upTo: Self.pieceBytes) { room in
                 do throws(DiskError) { return try files.take(into: &room) } catch {
                     failure = error
@@ -158,8 +212,8 @@ final class Spool: Sendable {
             }
         }
         let (piece, error) = (Piece(bytes), failure)
-        state.withLock { state in
-            guard error == nil else { return state.readError = error }
+        change { state in
+            guard error == nil, !state.isClosed else { return state.readError = error }
             state.storedBytes -= piece.bytes.count
             state.ready.append(piece)
             state.readyBytes += piece.bytes.count

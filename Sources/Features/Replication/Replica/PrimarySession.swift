@@ -18,6 +18,8 @@ final class PrimarySession {
     var stage = Stage.handshake
     var handshake: Handshake
     var scanner = StreamScanner()
+    /// The stream flows, and the primary has yet to say that this replica has caught up. Until then the link counts as down.
+    var isCatchingUp = false
     /// The connection through which the stream is dispatched like a client's pipeline. It has the link's socket ID.
     var applier: ClientID?
     /// The batch being applied. Its bytes stay at the start of the link's input until then.
@@ -249,9 +251,17 @@ extension ReplicationState {
         (session.applier, session.stage, session.heardAt, session.ackedAt) = (
             socket, .streaming, clock, 0
         )
+        // Redis and earlier versions do not say.
+        let waits = session.handshake.announcesCatchUp
+        (session.isCatchingUp, session.scanner.expectsNotice) = (waits, waits)
         if let offer = session.handshake.flowOffer { beginFlows(offer, of: session, &links) }
+        if !waits { noteCaughtUp(session) }
+    }
+
+    mutating func noteCaughtUp(_ session: PrimarySession) {
+        (session.isCatchingUp, session.scanner.expectsNotice) = (false, false)
         guard session.address == coordinator.target else { return }
-        coordinator.lastContact = clock
+        (coordinator.lastContact, coordinator.holdsLaggingCopy) = (clock, false)
         coordinator.acceptsAnyPrimary = false
         shared.syncFailure.withLock { if $0?.replica == nil { $0 = nil } }
         request(.linkEstablished)

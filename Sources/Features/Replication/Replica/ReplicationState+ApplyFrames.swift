@@ -16,6 +16,7 @@ extension ReplicationState {
         openIncomingFlows(of: shared)
         incoming?.applier = session.applier
         incoming?.flows[0].stage = .joined(session.link)
+        incoming?.flows[0].reader.expectsNotice = session.isCatchingUp
         shared.gauges[0].receivedBytes.store(0, ordering: .relaxed)
         // Frames may have come with the end of the handshake.
         advanceIncomingFlows(&links)
@@ -54,6 +55,9 @@ extension ReplicationState {
             broadcast(.closeFlows(flows.shared, reason: reason))
         }
         flows.hasNews = false
+        if session.isCatchingUp, session.failure == nil, incoming?.flows[0].reader.expectsNotice == false {
+            noteCaughtUp(session)
+        }
         guard flows.coresApplying == 0 else { return }
         if let batch = flows.batch, flows.nextRound == batch.rounds.count {
             try complete(batch, flows, session, &links)

@@ -15,6 +15,12 @@ extension ReplicationState {
         guard let applier = session.applier else { return }
         let link = session.link
         if let batch = session.batch, let applied { try complete(batch, of: session, applied, &links) }
+        if session.isCatchingUp, session.batch == nil, session.failure == nil, !link.input.isEmpty,
+            link.input.bytes.byte(at: 0) == CatchUpProgress.notice
+        {
+            link.input.removePrefix(1)
+            noteCaughtUp(session)
+        }
         if session.batch == nil { startFullSyncIfPossible() }
         let isReady = session.batch == nil && mayApply(session)
         if isReady, !link.input.isEmpty { try beginBatch(session, link.input, on: applier) }
@@ -32,6 +38,7 @@ extension ReplicationState {
         // What a closed link has brought is applied in any case: a promotion may be waiting for it.
         return session.link.isClosed
             || inputs.pause == .none && !inputs.awaitsRoom && !inputs.conditions.contains(.cannotLog)
+                && !shared.applyPoint.holds()
     }
 
     /// Whether the primary's transactions pass a `BlockJoiner`. Under strict order, the events of two must not mix.

@@ -78,6 +78,7 @@ extension ReplicationState {
             removeFile(of: receiver)
             beginHistory(id: receiver.id, offset: receiver.offset)
             coordinator.streamDatabase = database
+            coordinator.holdsLaggingCopy = true
             return beginStreaming(session, &links)
         case .loaded: if !hasRoom { throw ReplicationError("the primary's snapshot goes on after its end") }
         case .loading: hasRoom = pipe.unreadBytes <= SnapshotReceiver.readAheadBytes
@@ -117,12 +118,13 @@ extension ReplicationState {
         else { return true }
         let (count, reader) = (2 << 20, pipe.openReader(at: start))
         receiver.isWritingFile = true
-        runBlocking {
+        runBlocking { [point = shared.spoolThread.point] in
             var piece = ByteBuffer(capacity: count)
             // In steps: the core that receives needs the pipe's lock too.
             for _ in 0..<8 { _ = pipe.read(reader, into: &piece, bytesMax: count / 8) }
             var failure: DiskError?
             do throws(DiskError) {
+                try point.check()
                 try disk.commit(path, piece.bytes.copied(), at: start, durable: false)
             } catch {
                 failure = error

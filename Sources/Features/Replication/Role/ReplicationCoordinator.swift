@@ -26,6 +26,8 @@ final class ReplicationCoordinator {
     var loaded: LoadedHistory?
     /// No full sync has replaced the data since the start.
     var holdsLoadedData = true
+    /// A full sync has replaced it, and this replica has not caught up since.
+    var holdsLaggingCopy = false
     /// The AOF is to record the position even if there is no write.
     var isPositionDue = false
     /// A command has named this primary, so `replica-refuse-full-sync` does not apply until the link has been up.

@@ -11,8 +11,10 @@ import Wire
 package struct ReplicationProgress {
     package let offset: Int64
     package let isLinkUp: Bool
-    /// Nil while the node holds no complete copy.
+    /// Nil while the node holds no complete copy that has been in sync.
     package let millisSinceContact: Int64?
+    /// Set while it holds a complete copy that has yet to catch up.
+    package let laggingCopy: HistoryPosition?
 }
 
 // Changing between primary and replica. On the first core unless said otherwise.
@@ -21,7 +23,8 @@ extension ReplicationState {
         ReplicationProgress(
             offset: coordinator.hasHistory ? journal.offset : 0,
             isLinkUp: isLinkUp && coordinator.session?.link.isClosed == false,
-            millisSinceContact: coordinator.lastContact.map { instant.millis - $0 })
+            millisSinceContact: coordinator.lastContact.map { instant.millis - $0 },
+            laggingCopy: coordinator.holdsLaggingCopy ? currentPosition : nil)
     }
 
     /// No change of role is under way or due.
@@ -40,7 +43,7 @@ extension ReplicationState {
         guard address != coordinator.target else { return }
         (coordinator.formerTarget, coordinator.acceptsAnyPrimary) = (coordinator.target, true)
         setLinkUp(false)
-        (coordinator.target, coordinator.retryAt) = (address, 0)
+        (coordinator.target, coordinator.retryAt, coordinator.holdsLaggingCopy) = (address, 0, false)
         (coordinator.failures, coordinator.lastError) = (0, "")
         if let session = coordinator.session { links.close(session.link, reason: "no longer its replica") }
         // A cluster keeps its roles in nodes.conf.
@@ -146,7 +149,7 @@ extension ReplicationState {
     ///   than its replicas.
     func leaveHistory(asPrimary: Bool) {
         let offset = journal.offset
-        (coordinator.hasHistory, coordinator.lastContact) = (false, nil)
+        (coordinator.hasHistory, coordinator.lastContact, coordinator.holdsLaggingCopy) = (false, nil, false)
         coordinator.lastWrite = LastWrite()
         journal.setBacklog(bytes: 0)
         guard asPrimary else { return }

@@ -187,6 +187,9 @@ extension ClusterMachine {
         guard option != nil || !head.hasFailed && head.isConnected else {
             throw CommandFailure("Master is down or failed, please use CLUSTER FAILOVER FORCE")
         }
+        guard option != nil || !hasDiskTrouble else {
+            throw CommandFailure("this replica's disk has stalled or failed; see INFO health")
+        }
         beginManualFailover(from: head, isForced: option != nil)
     }
 

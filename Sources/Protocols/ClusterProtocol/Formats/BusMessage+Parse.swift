@@ -109,12 +109,14 @@ private struct FrameReader {
         }
         message.address.ip = try ip(bytes)
         let extensionCount = Int(try short(bytes))
-        try take(25)
+        try take(24)
+        let stopsWithData = try number(bytes, 1) & 1 != 0
         message.isCoronet = try number(bytes, 4) == BusMessage.coronetMark
         let coronetFlags = try number(bytes, 1)
         message.hasLostData = coronetFlags & 1 != 0 && message.isCoronet
         message.discardsStrayKeys = coronetFlags & 2 != 0 && message.isCoronet
         if message.isCoronet { message.restartFlags = RestartFlags(rawValue: UInt8(coronetFlags & 0x7C)) }
+        message.stopsWithData = stopsWithData && message.isCoronet
         message.canTakeOver = coronetFlags & 128 != 0 && message.isCoronet
         message.otherPort = try short(bytes)
         message.address.busPort = try short(bytes)

@@ -90,6 +90,8 @@ package struct BusMessage: Equatable, Sendable {
     var restartFlags: RestartFlags = []
     /// A replica that starts a manual failover when its primary sends it MFSTART.
     var canTakeOver = false
+    /// A primary that stops, and whose files have the stream up to `offset`.
+    var stopsWithData = false
     var body = Body.empty
 
     package func encoded() -> [UInt8] {
@@ -110,7 +112,8 @@ package struct BusMessage: Equatable, Sendable {
         if let primaryID { primaryID.write(into: &frame) } else { frame.padded("", NodeID.length) }
         frame.padded(address.ip, MemberAddress.ipFieldBytes)
         frame.number(UInt64(counts.extensions), 2)
-        frame.padded("", 25)
+        frame.padded("", 24)
+        frame.number(stopsWithData ? 1 : 0, 1)
         frame.number(isCoronet ? Self.coronetMark : 0, 4)
         let marks: UInt64 = (hasLostData ? 1 : 0) | (discardsStrayKeys ? 2 : 0)
         frame.number(marks | UInt64(restartFlags.rawValue) | (canTakeOver ? 128 : 0), 1)

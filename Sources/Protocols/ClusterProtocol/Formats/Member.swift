@@ -106,6 +106,8 @@ final class Member {
     var hasLostData = false
     var restartFlags: RestartFlags = []
     var canTakeOver = false
+    /// A primary that has stopped: the offset up to which its files have the stream. Nil once it serves again.
+    var savedOffset: Int64?
     /// What a replica of this node has last said that it holds.
     var copy: DataCopy?
     /// This node has resumed after a restart without this replica's answer, and has not heard from it since.

@@ -34,7 +34,7 @@ extension ClusterMachine {
     /// Whether this replica would start a manual failover if its primary asked for one.
     var canTakeOver: Bool {
         myself.isReplica && hasCopy && replication.isLinkUp && !options.neverFailsOver && departure == nil
-            && !isStopping
+            && !isStopping && !hasDiskTrouble
     }
 
     /// MFSTART from this replica's primary. Other servers ignore that.

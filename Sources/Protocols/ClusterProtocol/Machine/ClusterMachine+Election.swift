@@ -109,14 +109,18 @@ extension ClusterMachine {
         replicas(of: head).filter { $0 !== myself && !$0.hasFailed && !$0.flags.has(.noFailover) }
     }
 
-    /// How many replicas should try first: those with more data, or as much and a smaller ID.
+    /// How many replicas should try first: those with more data, or as much and a smaller ID. With a bad disk this one lets all
+    /// that have as much go first, and waits once more, because they may be waiting for it.
     private func rank(under head: Member) -> Int {
-        let offset = advertisedOffset
-        return rivals(under: head).count { $0.offset > offset || $0.offset == offset && $0.id < myself.id }
+        let (offset, rivals) = (advertisedOffset, rivals(under: head))
+        if hasDiskTrouble, rivals.contains(where: { $0.offset == offset }) {
+            return rivals.count { $0.offset >= offset } + 1
+        }
+        return rivals.count { $0.offset > offset || $0.offset == offset && $0.id < myself.id }
     }
 
     private func mayReplace(_ head: Member) -> Bool {
-        guard !options.neverFailsOver else { return false }
+        guard !options.neverFailsOver, !lacksSavedWrites(of: head, at: advertisedOffset) else { return false }
         if standsWithLoadedCopy { return true }
         guard hasCopy, let silence = replication.millisSinceContact else {
             return options.replicaValidityFactor == 0
@@ -152,6 +156,7 @@ extension ClusterMachine {
         else { return }
         if !request.isForced {
             let hasFailed = head === myself ? recovery?.yieldedAt != nil : head.hasFailed
+            if lacksSavedWrites(of: head, at: request.offset) { return }
             // The pause keeps a second replica from replacing the winner. The same replica may try again.
             guard hasFailed, head.votedFor == candidate.id || age(head.votedAt) >= 2 * options.nodeTimeout
             else { return }

@@ -107,6 +107,7 @@ extension ClusterMachine {
         message.discardsStrayKeys = config.discardsStrayKeys
         message.restartFlags = restartFlags
         message.canTakeOver = canTakeOver
+        message.stopsWithData = announcedStop != nil
         if let handover, let offset = handover.finalOffset, now < handover.offerEnd {
             (message.isPaused, message.offset) = (true, offset)
         }

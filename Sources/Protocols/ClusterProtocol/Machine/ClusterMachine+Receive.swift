@@ -90,6 +90,7 @@ extension ClusterMachine {
         if (sender.offset == 0) != (message.offset == 0) { viewVersion += 1 }
         (sender.offset, sender.canTakeOver) = (message.offset, message.canTakeOver)
         learnRestartState(of: sender, message)
+        learnStop(of: sender, message)
         if sender.id == myself.primaryID { setDiscardsStrayKeys(message.discardsStrayKeys) }
         if message.currentEpoch > config.currentEpoch {
             config.currentEpoch = message.currentEpoch

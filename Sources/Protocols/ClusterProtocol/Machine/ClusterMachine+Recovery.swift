@@ -100,8 +100,10 @@ extension ClusterMachine {
         announce(to: [head])
     }
 
-    /// A full sync has begun to replace the data.
-    package func forgetLoadedCopy() { loadedCopy = nil }
+    /// A full sync has begun to replace the data. Once that is complete, and until it has caught up, it counts as a file does.
+    package func forgetLoadedCopy(for lagging: HistoryPosition? = nil) {
+        loadedCopy = lagging.map { DataCopy(source: .file, hasKeys: true, position: $0) }
+    }
 
     var copyForPrimary: DataCopy? { isAskedForCopy ? reportedCopy : loadedCopy }
 

@@ -58,12 +58,18 @@ package final class ClusterMachine {
     var departure: Departure?
     /// The node has begun to shut down, so it takes over from nobody.
     package var isStopping = false
+    /// Its disk has stalled or failed, so that it would not take writes as a primary.
+    package var hasDiskTrouble = false
+    /// It is stopping, and will find all of its writes in its files when it starts again.
+    package var stopsWithData = false
+    /// What it has last told the others of that.
+    var announcedStop: (offset: Int64, at: Int64)?
     var recovery: Recovery? { didSet { if (oldValue == nil) != (recovery == nil) { viewVersion += 1 } } }
     /// Where replication has been told to connect.
     var followed: MemberAddress?
     /// This replica's data did not come from its current group.
     var awaitsSync = false { didSet { if !awaitsSync { loadedCopy = nil } } }
-    /// What this replica has loaded of its group's data, until it synchronizes.
+    /// What this replica has loaded of its group's data, from its files or by a full sync, until it has caught up.
     var loadedCopy: DataCopy?
     /// What it has last told its restarted primary about the copy that it has kept in sync.
     var reportedCopy: DataCopy?
@@ -131,6 +137,7 @@ package final class ClusterMachine {
             followPrimary()
             continueElection()
             continueDeparture()
+            announceStopIfDue()
             updateState()
             migrations.advance()
         }

@@ -130,7 +130,8 @@ extension SlotMigrations {
         case .opening where job.questions.isEmpty && (age < 20 || machine.tickedAt == machine.now):
             askToBegin(job)
         case .converging where age > Self.convergeMillis: enter(.pausing, job)
-        case .recording where node.savedVersion >= job.recordedVersion: enter(.committing, job)
+        case .recording where node.savedVersion >= job.recordedVersion && !node.holdsCommit:
+            enter(.committing, job)
         default: break
         }
     }

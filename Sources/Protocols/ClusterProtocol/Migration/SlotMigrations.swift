@@ -39,6 +39,9 @@ package final class SlotMigrations {
         return job.slots
     }
 
+    /// Whether an export's next step is to give its slots up.
+    package var isAboutToCommit: Bool { exports.first?.stage == .recording }
+
     /// Slots of which this node has an incomplete copy.
     package var hiddenSlots: SlotSet { incoming.flatMap { $0.stage == .claiming ? nil : $0.slots } ?? .empty }
 
@@ -102,6 +105,8 @@ package struct MigrationInputs {
     package var hasAOF = false
     /// The machine's `fileVersion` that is on disk.
     package var savedVersion = 0
+    /// An export stops before it gives its slots up.
+    package var holdsCommit = false
 }
 
 package enum MigrationAction: Equatable, Sendable {

@@ -83,6 +83,8 @@ package struct FrameReader: ~Copyable {
     private let core: Int
     private let coreCount: Int
     private var scanner = StreamScanner()
+    /// Set until a frame without bytes has said that this replica has caught up.
+    package var expectsNotice = false
 
     package init(flow: Int, core: Int, coreCount: Int) {
         (self.flow, self.core, self.coreCount) = (flow, core, coreCount)
@@ -97,6 +99,10 @@ package struct FrameReader: ~Copyable {
         var (frames, position): ([Frame], Int) = ([], 0)
         while input.count - position >= Frame.headerBytes {
             let (offset, length) = (input.bytes.word(at: position), input.bytes.word(at: position + 8))
+            if expectsNotice, offset == 0, length == 0 {
+                (expectsNotice, position) = (false, position + Frame.headerBytes)
+                continue
+            }
             guard offset < 1 << 62, (1...UInt64(Frame.bytesMax)).contains(length) else {
                 throw StreamScanner.malformed("a frame of \(length) bytes at offset \(offset)")
             }

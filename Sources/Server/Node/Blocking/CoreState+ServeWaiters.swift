@@ -174,7 +174,9 @@ extension CoreState {
         }
         var reply = ReplyWriter(version: waiter.version)
         waiter.account?.limit(&reply)
-        if effects.isOn {
+        if let error = refusal(ofWoken: call) {
+            reply.error(error)
+        } else if effects.isOn {
             Executor.execute(call, on: &shard, reply: &reply, effects: &effects)
         } else {
             Executor.execute(call, on: &shard, reply: &reply)

@@ -7,6 +7,7 @@ extension NodeContext {
     /// Whoever connects over TCP from now on is refused by the kernel. The ports stay taken, in case the node goes on.
     func refuseClients() {
         lockForShutdown()
+        isRefusingClients.store(true, ordering: .relaxed)
         // The snapshot waits for a long script, and an operator must be able to connect and end that.
         guard scripting.running.oldest == nil else { return }
         for listener in listeners {
@@ -18,6 +19,7 @@ extension NodeContext {
     /// The node goes on after all.
     func admitClients() {
         defer { shutdownLock.release() }
+        isRefusingClients.store(false, ordering: .relaxed)
         let backlog = settings.tcpBacklog
         for listener in listeners {
             do throws(Listener.Failure) {

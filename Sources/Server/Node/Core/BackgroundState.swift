@@ -16,6 +16,7 @@ struct BackgroundState {
     var looked = UnixMillis(rawValue: 0)
     /// The same for `lookAround`.
     var lookedAround = UnixMillis(rawValue: 0)
+    var clock = TurnClock()
 
     init() {}
 }

@@ -22,7 +22,8 @@ extension Core where Ring: ~Copyable {
         state.reclaimInvalidatedKeys()
         state.holdExpiry(true)
         state.panel.keys.store(state.shard.keyCount, ordering: .relaxed)
-        while ring.now() < end {
+        // At least one turn: in it a cluster's primary tells the others what its files have.
+        repeat {
             turn()
             // It may never end, and none of its writes is in the journal.
             if state.node.scripting.running.busyError != nil { break }
@@ -35,7 +36,7 @@ extension Core where Ring: ~Copyable {
             {
                 break
             }
-        }
+        } while ring.now() < end
         state.replication.warnOfLaggingReplicas()
         finishAOF()
         // One turn more: what the last one asked for still has to reach the kernel.

@@ -27,7 +27,7 @@ extension Core where Ring: ~Copyable {
         if state.coreCount > 1 { state.office.wokeUp() }
         state.instant = ring.now()
         state.admin.ring = ring.counters
-        state.now = clock.read(at: state.instant) { ring.wallClockNanos() }
+        state.now = state.background.clock.read(at: state.instant) { ring.wallClockNanos() }
         let cyclesAtBegin = Cycles.now()
         state.nowCycles = cyclesAtBegin
         if state.pacing.isOver(at: state.instant) { pace() }

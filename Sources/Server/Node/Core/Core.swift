@@ -10,7 +10,6 @@ struct Core<Ring: RingDriver & ~Copyable>: ~Copyable {
     var state: CoreState
     var batch = RequestBatch()
     var events = EventBatch()
-    var clock = TurnClock()
     var acceptPacing = AcceptPacing()
 
     init(ring: consuming Ring, state: consuming CoreState) {

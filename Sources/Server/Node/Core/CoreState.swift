@@ -126,7 +126,7 @@ struct CoreState: ~Copyable {
     var heldReplies = HeldReplies()
     var aof: AOFState
     /// What goes on when the disk thread is done.
-    var diskWaits: [DiskWait] = []
+    var diskWaits = DiskWaits()
     var admin: Administration
     /// The node is stopping: connections go as soon as they are answered.
     var isStopping = false

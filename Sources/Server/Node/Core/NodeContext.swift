@@ -44,7 +44,6 @@ final class NodeContext: Sendable {
     let caching = NodeCaching()
     let disk: any Disk
     let aof: SharedAOF
-    let diskThread = DiskThread()
     let resolver = NameResolver()
     let shutdownLock = ShutdownLock()
     let persistence: SnapshotStatus
@@ -63,6 +62,8 @@ final class NodeContext: Sendable {
     let cores: [CorePanel]
     /// Asked to stop: cores finish what is in flight and end.
     let isStopping = Atomic<Bool>(false)
+    /// A stop has begun, by a signal or by SHUTDOWN. It may still fail.
+    let isRefusingClients = Atomic<Bool>(false)
     /// The data has been loaded.
     let isServing = Atomic<Bool>(false)
     /// The exit code of the process, once it is stopping.
@@ -99,6 +100,22 @@ final class NodeContext: Sendable {
         placement = NodePlacement(coreCount: coreCount)
         multiWrites = MultiWrites(coreCount: coreCount)
         cores = (0..<coreCount).map { _ in CorePanel() }
+        if store.flag("debug-hold-load") { persistence.points.load.set(.held) }
+    }
+
+    /// The threads that wait for a disk.
+    var diskThreads: [DiskThread] {
+        [
+            aof.manifestThread, replication.spoolThread, admin.fileThread, cluster?.fileThread,
+            region?.fileThread,
+        ]
+        .compactMap { $0 }
+    }
+
+    /// All places where this node waits for something outside it.
+    var holdPoints: [HoldPoint] {
+        persistence.points.all + [aof.writePoint, aof.syncPoint] + diskThreads.map(\.point)
+            + [replication.fullSyncPoint, replication.applyPoint] + (cluster.map { [$0.handOverPoint] } ?? [])
     }
 
     /// A client id that was never given before.

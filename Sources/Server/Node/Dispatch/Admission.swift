@@ -23,8 +23,8 @@ extension CoreState {
             if room == .none, demand.isImport, memory.groups.isNearItsMax(group, on: shard) { continue }
             guard room == .made else { return room == .later ? .later : .groupIsFull(group) }
         }
-        var room = makeRoom(for: bytes, isCopy: demand.isCopy)
-        if room == .none, let group = demand.soleGroup {
+        var room = makeRoom(for: bytes, isCopy: demand.isCopy, bytesToFit: demand.bytesToFit)
+        if room == .none, demand.bytesToFit == 0, let group = demand.soleGroup {
             room = memory.evictOwnKeys(of: group, for: bytes, on: &shard, at: moment)
         }
         return room == .made ? .admitted : room == .later ? .later : .lacksMemory

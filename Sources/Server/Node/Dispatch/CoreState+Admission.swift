@@ -62,7 +62,14 @@ extension CoreState {
             demand.pausesAs = nil
         }
         let needsMemory = isOverLimit && (isQueued || flags?.contains(.denyOOM) == true)
-        let isTooLarge = needsMemory && !pause.isTimed && isTooLarge(command, arguments)
+        var isTooLarge = needsMemory && !pause.isTimed && isTooLarge(command, arguments)
+        // Under `noeviction` that depends on what else is there, which expiry and compression may yet shrink.
+        if isTooLarge, tuning.eviction.policy == .noEviction,
+            case let bytes = arguments.byteCount + command.unpackedBytes(in: arguments),
+            bytes < tuning.maxMemory
+        {
+            (isTooLarge, demand.bytesToFit) = (false, bytes)
+        }
         var groupError: String?
         if needsMemory, !isTooLarge {
             let keys = (isQueued ? .set : command).keyIndices(in: arguments).count

@@ -61,7 +61,7 @@ extension CoreState {
     }
 
     /// WATCH, MEMORY USAGE and shard channels have slots, although they begin on the connection's core.
-    private func routedKeys(_ command: CommandID, _ arguments: Arguments) -> KeyIndices {
+    func routedKeys(_ command: CommandID, _ arguments: Arguments) -> KeyIndices {
         let isUsage = command == .memory && arguments.count > 2 && arguments[1].spells("usage")
         let model: CommandID =
             switch command {
@@ -112,7 +112,7 @@ extension CoreState {
         case nil: return postpone(connection)
         case .refuse(let error): return redirect(connection, command, error)
         case .checkKeys
-        where command != .watch && command != .clusterscan && !profile.flags.contains(.pubsub):
+        where command != .clusterscan && !profile.flags.contains(.pubsub):
             cluster.target = .checkedCore(owner(of: slot))
         case .serve, .checkKeys: break
         }
@@ -204,6 +204,8 @@ extension CoreState {
         // It travels as mail even to this core, so nothing else of the connection may be under way.
         guard connections[connection].order.isEmpty else { return stopUntilAnswered(connection) }
         if call.command.isContainer, refusesSubcommand(connection, call) { return .goOn }
+        // Its handler has the keys checked.
+        if call.command == .watch { return nil }
         var flags = call.flags.union(.checksKeys)
         if connections[connection].flags.contains(.corePort) { flags.insert(.redirectsToCore) }
         let hash = shard.hash(call.arguments[routedKeys(call.command, call.arguments)[0]])
@@ -217,32 +219,6 @@ extension CoreState {
         return .stopAfter
     }
 
-    /// On the slot's core, right before a call with `checksKeys` would execute: the error to give instead.
-    @inline(never)
-    mutating func redirection(of call: borrowing Call, usesOtherPort: Bool) -> String? {
-        let indices = routedKeys(call.command, call.arguments)
-        var keys: Set<[UInt8]> = []
-        for index in indices { keys.insert(call.arguments[index].copied()) }
-        var request = RoutingTable.Request(slot: Int(Slot.of(key: call.arguments[indices[0]]).rawValue))
-        request.isWrite = commands.profile(of: call.command).flags.contains(.write)
-        request.isAsking = true
-        request.isOnCorePort = call.flags.contains(.redirectsToCore)
-        request.usesOtherPort = usesOtherPort
-        return redirection(of: request, keys: keys)
-    }
-
-    private mutating func redirection(of request: RoutingTable.Request, keys: Set<[UInt8]>) -> String? {
-        refreshRoutes()
-        var present = 0
-        for key in keys {
-            let hash = shard.hash(key.span.raw)
-            if shard.find(key.span.raw, hash, in: DatabaseIndex(rawValue: 0), at: now, .peek) != nil {
-                present += 1
-            }
-        }
-        return cluster.routes.table.redirection(of: request, present: present, missing: keys.count - present)
-    }
-
     // MARK: Transactions
 
     /// EXEC is routed like one command with the keys of all that are queued. A refusal discards the transaction.
@@ -252,20 +228,34 @@ extension CoreState {
         forEachKey(of: transaction.commands.body) {
             if let other = exchange(&last, with: Slot.of(key: $0)), other != last { crossesSlots = true }
         }
-        guard let slot = last else { return nil }
-        let request = request(connection, slot, isWrite: transaction.writes)
-        switch crossesSlots ? .refuse(RoutingTable.crossSlot) : verdict(on: request) {
-        case nil: return postpone(connection)
-        case .serve: transaction.routing.check = nil
-        case .checkKeys:
-            var keys: Set<[UInt8]> = []
-            forEachKey(of: transaction.commands.body) { keys.insert($0.copied()) }
-            transaction.routing.check = (request, keys)
-        case .refuse(let error):
-            forgetTransaction(connection)
-            return redirect(connection, .exec, error)
+        var keys: NeededKeys?
+        transaction.routing.check = nil
+        let request = last.map { self.request(connection, $0, isWrite: transaction.writes) }
+        if let request {
+            switch crossesSlots ? .refuse(RoutingTable.crossSlot) : verdict(on: request) {
+            case nil: return postpone(connection)
+            case .serve: break
+            case .checkKeys: keys = neededKeys(of: transaction.commands.body)
+            case .refuse(let error):
+                forgetTransaction(connection)
+                return redirect(connection, .exec, error)
+            }
         }
+        guard noteWatches(of: transaction, in: last, &keys) else {
+            forgetTransaction(connection)
+            let start = beginReply(connection)
+            connections[connection].reply.nullArray()
+            endReply(connection, since: start)
+            return .goOn
+        }
+        if let request, let keys { transaction.routing.check = (request, keys) }
         return nil
+    }
+
+    private func neededKeys(of queued: borrowing HopBatch.Body) -> NeededKeys {
+        var keys = NeededKeys()
+        for request in queued.requests { note(request.command, queued.arguments(of: request), in: &keys) }
+        return keys
     }
 
     private func forEachKey(of queued: borrowing HopBatch.Body, _ body: (RawSpan) -> Void) {
@@ -273,15 +263,6 @@ extension CoreState {
             let arguments = queued.arguments(of: request)
             for index in routedKeys(request.command, arguments) { body(arguments[index]) }
         }
-    }
-
-    /// On each core that holds keys of a transaction: whether it is redirected instead of executed.
-    mutating func isRedirected(_ transaction: Transaction) -> Bool {
-        guard let check = transaction.routing.check, owner(of: Slot(UInt16(check.request.slot))) == id else {
-            return false
-        }
-        transaction.redirect = redirection(of: check.request, keys: check.keys)
-        return transaction.redirect != nil
     }
 }
 

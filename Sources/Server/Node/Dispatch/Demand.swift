@@ -10,6 +10,8 @@ struct Demand {
     var pausesAs: CommandFlags?
     /// Bytes that it brings, if a limit is passed; otherwise nil.
     var bytesOverLimit: Int?
+    /// The size of a large value under `noeviction`, which is let in only if it fits.
+    var bytesToFit = 0
     /// They come from another node or a backup.
     var isCopy = false
     /// They come with a slot. Its former owner may have been a little above its limit.

@@ -69,7 +69,7 @@ extension CoreState {
     }
 
     /// Runs `body` with a borrowed shard in the place of this core's own.
-    private mutating func withShard<Result>(of core: CoreID, _ body: (inout CoreState) -> Result) -> Result {
+    mutating func withShard<Result>(of core: CoreID, _ body: (inout CoreState) -> Result) -> Result {
         guard core != id else { return body(&self) }
         guard let loan = handOver.loans[core] else {
             preconditionFailure("a shard is used only by its owner or borrower")

@@ -48,7 +48,7 @@ package struct NodeHandle: Sendable {
             settings, aof: context.aof, snapshots: context.persistence, coreCount: context.coreCount,
             logger: context.logger)
         do throws(PinnedThread.Failure) {
-            try context.diskThread.begin()
+            try context.aof.manifestThread.begin()
             try context.replication.spoolThread.begin(name: "spool")
             try context.admin.fileThread.begin(name: "config-files")
             try context.cluster?.fileThread.begin(name: "nodes-file")
@@ -76,6 +76,7 @@ package struct NodeHandle: Sendable {
     package var isServing: Bool { context.isServing.load(ordering: .acquiring) }
     package var isStopping: Bool { context.isStopping.load(ordering: .sequentiallyConsistent) }
     package var isSavingBeforeStop: Bool { context.persistence.isAskedToStop.load(ordering: .relaxed) }
+    package var isRefusingClients: Bool { context.isRefusingClients.load(ordering: .relaxed) }
     /// A node that stopped in this state would lose writes that it has acknowledged.
     package var isWritingFirstAOFBase: Bool { context.isBeginningLog }
     package var exitCode: Int32 { context.exitCode.load(ordering: .acquiring) }

@@ -29,12 +29,21 @@ extension CoreState {
         case .send(let message, let core): tell(core) { deliver(&$0, message) }
         case .broadcast(let message): tellAllCores { deliver(&$0, message) }
         case .step(let step): begin(step, deliver: deliver)
-        case .runBlocking(let thread, let work): onDiskThread(using: thread, work, then: deliver)
+        case .runBlocking(let thread, let work):
+            let results = diskWaits.begin()
+            active.insert(.diskWaits)
+            thread.perform {
+                let message = work()
+                results.put(DiskWaits.Sequel { deliver(&$0, message) })
+            }
         case .setCondition(let condition, let isOn): setCondition(condition, isOn: isOn)
         case .request(let request): return request
         }
         return nil
     }
+
+    /// In each turn while a thread has work of this core; the core looks once a millisecond.
+    mutating func endDiskWaits() { for sequel in diskWaits.takeEnded() { sequel.run(&self) } }
 
     mutating func setCondition(_ condition: Conditions, isOn: Bool) {
         if isOn { conditions.formUnion(condition) } else { conditions.subtract(condition) }

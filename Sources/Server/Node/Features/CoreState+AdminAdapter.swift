@@ -3,7 +3,9 @@ import CShims
 import Commands
 import Glibc
 import Hooks
+import Keyspace
 import Logging
+import Reactor
 import Service
 
 extension CoreState {
@@ -38,6 +40,11 @@ extension CoreState {
         let lines = admin.takeWarnings(
             statistics, maxClients: tuning.maxClients, isProtected: admitsLoopbackOnly)
         for line in lines { logger.warning("\(line)") }
+        guard id == .first else { return }
+        for point in node.holdPoints {
+            guard let task = point.diskTask, point.passSecond() else { continue }
+            logger.warning("the disk has stalled: waiting for it to \(task)")
+        }
     }
 
     mutating func performACL(_ index: ConnectionIndex, _ subcommand: SubcommandID, _ call: borrowing Call)
@@ -142,6 +149,20 @@ extension CoreState {
             logger.warning("\(line)")
             connections[index].reply.ok()
             return .goOn
+        case .point:
+            guard PointCommand.perform(call.arguments, on: node.holdPoints, reply: &connections[index].reply)
+            else { return .goOn }
+            for thread in node.diskThreads { thread.resume() }
+            return changeAllCores(index) { $0.slice.hasLeftWork = true }
+        case .advanceClock(let millis):
+            guard SystemClock.advanceWall(byMillis: millis) else {
+                connections[index].reply.error("ERR the clock can be 100 years ahead at most" as StaticString)
+                return .goOn
+            }
+            return changeAllCores(index) { state in
+                state.background.clock.nextLook = .past
+                state.now = max(state.now, UnixMillis(rawValue: SystemClock.wallNanos / 1_000_000))
+            }
         case .setActiveExpire(let isOn): return changeAllCores(index) { $0.tuning.expiresActively = isOn }
         case .timeTurns(let isOn): return changeAllCores(index) { $0.statistics.turnTimes.set(isOn: isOn) }
         case .sleep(let micros):

@@ -107,6 +107,7 @@ extension CoreState {
         var report = admin.report(
             of: shard, statistics, databaseCount: tuning.databases, withLatencies: withLatencies, at: now)
         report.isLoading = conditions.contains(.loading)
+        report.isCongested = pause.isCongested || pause.isForGood
         addClients(to: &report)
         let budget = memory.report(at: instant)
         report.compactionEffort = budget.compactionEffort
@@ -127,9 +128,8 @@ extension CoreState {
 
     private func addClients(to report: inout CoreReport) {
         report.clients = connectionCount
-        report.scriptBytes = memory.scriptBytes
         report.clientBytes = memory.clientBytes + memory.arrivingBytes
-        report.spareBufferBytes = memory.spareBufferBytes
+        report.connectionBytes = memory.connectionBytes
         report.clientsBlocked =
             aof.waits.count + blocking.waiters.count + caching.leaseWaitCount
             + replication.waitingClients.count
@@ -153,11 +153,11 @@ extension CoreState {
     private mutating func nodeReport(_ cores: [CoreAnswer]) -> NodeReport {
         let nowMicros = SystemClock.wallNanos / 1000
         var info = FeatureInfo()
+        addDiskStalls(to: &info)
         addPersistence(cores, nowSeconds: nowMicros / 1_000_000, to: &info)
         addReplication(cores[0].replication, to: &info)
         addCaching(cores.map(\.caching), to: &info)
-        let compression = CompressionReport(sumOf: cores.map(\.compression))
-        (info.compression, info.compressionBytes) = (compression.infoLines, compression.overheadBytes)
+        info.compression = CompressionReport(sumOf: cores.map(\.compression)).infoLines
         info.keyGroups = { KeyGroupReport(cores.map(\.keyGroups)).infoLines }
         info.fullestKeyGroup = { [policy = tuning.eviction.policy] in
             KeyGroupReport(cores.map(\.keyGroups)).fullestGroup(unableToEvictBy: policy)
@@ -180,6 +180,14 @@ extension CoreState {
         report.facts.usedBytesPeak = node.memory.updatePeak()
         report.facts.usedBytesAtStart = node.memory.startupBytes
         return report
+    }
+
+    private func addDiskStalls(to info: inout FeatureInfo) {
+        for point in node.holdPoints {
+            guard let task = point.diskTask, let seconds = point.stalledSeconds else { continue }
+            info.diskStalls.append((task, seconds, aof.holdsWrites(whileStalledAt: point)))
+        }
+        info.cannotSaveNodesFile = node.cluster?.cannotSave.load(ordering: .relaxed) ?? false
     }
 
     private func addPersistence(_ cores: [CoreAnswer], nowSeconds: Int64, to info: inout FeatureInfo) {
@@ -218,6 +226,5 @@ extension CoreState {
         info.tracking = CachingReport.trackingLines(cores)
         info.caching = CachingReport.coronetLines(cores)
         info.trackingClients = cores.reduce(0) { $0 + $1.trackingClients }
-        info.cachingBytes = cores.reduce(0) { $0 + $1.bytes }
     }
 }

@@ -1,6 +1,7 @@
 import Cluster
 import Commands
 import Hooks
+import Persistence
 import PubSub
 import Keyspace
 import Reactor
@@ -39,7 +40,9 @@ extension CoreState {
         }
         performClusterActions()
         if migration.isExporting { continueExport() }
-        guard cluster.isBusDue(at: instant, hasLinkEvents: !links.changedBusLinks.isEmpty) else { return }
+        // A node may stop before the next tick, and has to say so.
+        guard cluster.isBusDue(at: instant, hasLinkEvents: !links.changedBusLinks.isEmpty || isStopping)
+        else { return }
         cluster.runBus(clusterInputs, links: &links)
         performClusterActions()
     }
@@ -200,6 +203,10 @@ extension CoreState {
         let progress = replication.progress(at: instant)
         inputs.isServing = node.isServing.load(ordering: .acquiring)
         inputs.isStopping = isStopping || pause.isForGood
+        inputs.stopsWithData =
+            isStopping && (node.persistence.hasSavedForStop.load(ordering: .relaxed) || aof.keepsAllWrites)
+        inputs.cannotLog = conditions.contains(.cannotLog) || aof.isStalled
+        inputs.laggingCopy = progress.laggingCopy
         inputs.flushCount = shard.flushCount
         inputs.hasKeys = cluster.servesWithoutData && publishedKeyCount > 0
         (inputs.replicationOffset, inputs.isPrimaryLinkUp) = (progress.offset, progress.isLinkUp)

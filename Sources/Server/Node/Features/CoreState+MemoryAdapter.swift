@@ -1,3 +1,4 @@
+import Compression
 import Hooks
 import Keyspace
 import MemoryBudget
@@ -71,16 +72,29 @@ extension CoreState {
 
     /// The one way to make room, before a write that may bring so many bytes: reclaims what has expired, compresses, evicts, and only then
     /// refuses. A client's write evicts rather than wait for compression.
-    /// - Parameter isCopy: the data has fitted on another node, so it waits.
+    /// - Parameters:
+    ///   - isCopy: the data has fitted on another node, so it waits.
+    ///   - bytesToFit: the write runs only if so many more bytes are below `maxmemory`. Nothing is evicted for them.
     @inline(never)
-    mutating func makeRoom(for bytes: Int, in scope: KeyScope = .all, isCopy: Bool = false) -> Room {
-        guard isOverLimit(of: scope) else { return .made }
+    mutating func makeRoom(
+        for bytes: Int, in scope: KeyScope = .all, isCopy: Bool = false, bytesToFit: Int = 0
+    ) -> Room {
+        guard isOverLimit(of: scope, with: bytesToFit) else { return .made }
         let hasMoreExpired = reclaimExpired()
-        guard isOverLimit(of: scope) else { return .made }
+        guard isOverLimit(of: scope, with: bytesToFit) else { return .made }
         if hasMoreExpired { return .later }
-        if isCopy || !memory.hasKeysToEvict(in: scope, with: shard), compression.isFreeingMemory(of: shard) {
+        if bytesToFit > 0, compression.requestRoom(bytesToFit, at: instant) {
+            tellAllCores { state in
+                state.compression.expectWrite(of: bytesToFit, at: state.instant)
+                state.active.insert(.compression)
+            }
+        }
+        if isCopy || !memory.hasKeysToEvict(in: scope, with: shard),
+            compression.isFreeingMemory(of: shard, in: scope)
+        {
             return .later
         }
+        if bytesToFit > 0, !pressure.isOver { return .none }
         if scope == .all {
             if memory.needsClientCount(at: instant) { countClientBytes() }
             // Reserves have to be known as they are now.
@@ -90,8 +104,10 @@ extension CoreState {
         return memory.makeRoom(bytes, in: scope, on: &shard, locks: ordering.locks, at: moment)
     }
 
-    private mutating func isOverLimit(of scope: KeyScope) -> Bool {
-        guard case .group(let group) = scope else { return tuning.maxMemory > 0 && pressure.isOver }
+    private mutating func isOverLimit(of scope: KeyScope, with bytes: Int) -> Bool {
+        guard case .group(let group) = scope else {
+            return tuning.maxMemory > 0 && (pressure.isOver || pressure.used + bytes > tuning.maxMemory)
+        }
         return memory.review(group, on: &shard)
     }
 

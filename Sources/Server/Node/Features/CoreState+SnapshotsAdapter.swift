@@ -15,7 +15,9 @@ extension CoreState {
             // All writers wait for the last snapshot, so it does not rest for readers.
             let requests =
                 pause.isForGood ? 0 : statistics.counters.receives &+ statistics.counters.hopBatchesServed
-            let cycles = snapshots.runSlice(on: &shard, requestCount: requests, at: instant)
+            let cycles = snapshots.runSlice(
+                on: &shard, requestCount: requests, awaitsSpace: node.replication.spoolSpace.isOverdrawn,
+                at: instant)
             noteLatency(cycles, of: .snapshotSlice)
             performSnapshotActions()
             followCongestion()
@@ -47,6 +49,7 @@ extension CoreState {
     /// Once a second.
     mutating func saveIfDue() {
         guard id == .first, !isStopping, !conditions.contains(.loading) else { return }
+        reserveDiskSpace()
         snapshots.saveIfDue(shardTotals, at: moment)
         performSnapshotActions()
     }
@@ -134,6 +137,12 @@ extension CoreState {
         performSnapshotActions()
     }
 
+    /// On the first core: keeps the spools out of the space that the next snapshot or AOF rewrite needs.
+    func reserveDiskSpace() {
+        let isDue = tuning.log.isOn || tuning.snapshots.hasSavePoints
+        node.replication.spoolSpace.reserve(snapshots.diskBytesNeeded(forData: node.usedBytes, isDue: isDue))
+    }
+
     var snapshotBytesHeld: Int { snapshots.bytesHeld(beside: shard) }
     var snapshotBytesPeak: Int { snapshots.bytesHeldMax }
 
@@ -172,6 +181,7 @@ extension CoreState {
         case .resume(let message): deliverToSnapshots(message)
         case .noteLatency(let cycles, let event): noteLatency(cycles, of: event)
         case .fixSnapshotPoint(let job):
+            reserveDiskSpace()
             beginStepOnAllShards {
                 $0.deliverToSnapshots(.beginShare(job))
             } whileHeld: {

@@ -12,13 +12,14 @@ extension CoreState {
             scripting.code.limitCompiledScripts(memoryOfCore: replication.configuredMaxMemory / coreCount)
             memory.scriptBytes = scripting.code.byteCount(withSources: id == .first)
         }
-        var sum = connections.byteCount + bufferPool.bytes
-        sum += caching.byteCount(with: shard) + (zeroCopy?.heldBytes ?? 0) + memory.scriptBytes
-        sum += compression.dictionaryBytes
+        var sum = connections.byteCount + (zeroCopy?.heldBytes ?? 0)
+        let spare =
+            bufferPool.bytes + caching.byteCount(with: shard) + memory.scriptBytes
+            + compression.dictionaryBytes
         // Beyond `maxmemory-clients` it is clients that go, not keys.
         guard tuning.clientBytesMax == 0 else {
             sum += min(clientBudget.bytes + clientBudget.backlogBytes, tuning.clientBytesMax)
-            return memory.setClientBytes(sum, spare: bufferPool.bytes, at: instant)
+            return memory.setClientBytes(sum, spare: spare, at: instant)
         }
         var arriving = ArrivingRequests(limit: tuning.maxMemory)
         for index in connections.indices
@@ -30,7 +31,7 @@ extension CoreState {
             arriving.add(
                 connections[index].carry.residentBytes, awaiting: connections[index].parser.awaitedLength)
         }
-        memory.setClientBytes(sum, arriving: arriving.bytes, spare: bufferPool.bytes, at: instant)
+        memory.setClientBytes(sum, arriving: arriving.bytes, spare: spare, at: instant)
     }
 
     /// Memory of a client outside its buffers: its names, subscriptions, blocked request and tracked prefixes.

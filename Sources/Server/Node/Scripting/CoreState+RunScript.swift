@@ -130,7 +130,14 @@ extension CoreState {
         connections[client].hold = holder
         handOver.isAllowed = coreCount > 1 && run.request.isExclusive && run.request.mayBorrowShards
         scripting.reply.buffer.removeAll(keepingCapacity: scripting.reply.buffer.capacity <= 64 << 10)
-        if cluster.isOn, run.request.keyCount > 0 { run.slot = Slot.of(key: arguments[3]) }
+        if cluster.isOn, run.request.keyCount > 0 {
+            let slot = Slot.of(key: arguments[3])
+            run.slot = slot
+            if cluster.routes.table.isMoving(Int(slot.rawValue)) {
+                for key in 3..<(3 + run.request.keyCount) { run.foundKeys.insert(arguments[key].copied()) }
+                run.isInMovingSlot = true
+            }
+        }
         if holder == nil, effects.isOn {
             effects.noteRemovals(of: &shard, at: now)
             swap(&effects, &journaling.spare)

@@ -113,6 +113,9 @@ extension CoreState {
         if handOver.isAllowed, let holder = run.holder, mustAwaitShards(holder.shards, for: call, profile) {
             return .stopBefore
         }
+        if run.isInMovingSlot, !hasKeys(for: command, words, of: &run) {
+            return reject(client, StatIndex(command)) { $0.error(ScriptRequest.keyIsElsewhere) }
+        }
         if run.request.tracksReads, profile.flags.contains(.readonly) {
             track(call, of: client, for: ClientAddress(run.request.caller, on: run.request.origin))
             // The next read may follow a write, and must not be entered ahead of it.

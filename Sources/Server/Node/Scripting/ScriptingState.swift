@@ -68,6 +68,10 @@ struct RunningScript {
     var arguments: RequestCopy?
     /// In cluster mode: the hash slot of its keys.
     var slot: Slot?
+    /// That slot was moving when the script began. No key leaves while it runs.
+    var isInMovingSlot = false
+    /// In a moving slot: its declared keys, and the others that were here.
+    var foundKeys: Set<[UInt8]> = []
     var hasWritten = false
     var hasPublished = false
     var repeatsError = false

@@ -1,3 +1,4 @@
+import Cluster
 import Commands
 import Hooks
 import Keyspace
@@ -16,9 +17,18 @@ extension CoreState {
             connections[connection].reply.error(Refusal.watchInside)
             return .goOn
         }
+        if cluster.isOn, case .checkedCore(let owner) = cluster.target {
+            return watch(connection, call, checkedBy: owner)
+        }
         // What it has written before may still wait for a lock.
         let isBehind = !connections[connection].order.isEmpty
         if isBehind, !mayAwaitMore(connection) || isLocked(call) { return stopUntilAnswered(connection) }
+        beginWatches(connection, call, isBehind: isBehind)
+        connections[connection].reply.ok()
+        return .goOn
+    }
+
+    mutating func beginWatches(_ connection: ConnectionIndex, _ call: borrowing Call, isBehind: Bool) {
         let (transaction, client) = (transaction(of: connection), connections[connection].socket)
         for index in transaction.watched.add(call, of: client, on: id, shard, owner: { owner(of: $0) }) {
             let watch = transaction.watched.watches[index]
@@ -32,8 +42,6 @@ extension CoreState {
             outbox.request(
                 watch, ticket: connections[connection].order.await(isWanted: false), isBehind: isBehind)
         }
-        connections[connection].reply.ok()
-        return .goOn
     }
 
     private func isLocked(_ call: borrowing Call) -> Bool {

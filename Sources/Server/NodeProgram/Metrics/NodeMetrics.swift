@@ -66,7 +66,7 @@ final class NodeMetrics: MetricsSource {
     }
 
     private func reasonNotReady(_ report: NodeReport) -> String? {
-        if node.isSavingBeforeStop { return "shutting down" }
+        if node.isRefusingClients { return "shutting down" }
         if !node.isServing || report.cores.contains(where: \.isLoading) {
             return "loading"
         }

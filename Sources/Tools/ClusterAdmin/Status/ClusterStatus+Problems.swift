@@ -77,9 +77,10 @@ extension ClusterStatus {
 
     private static func linkDetails(_ state: NodeState) -> String {
         // During a sync, the last error is that of an earlier attempt.
-        let reason =
+        var reason =
             state.info["master_sync_in_progress"] == "1"
             ? "a full sync is under way" : state.info["master_link_last_error"] ?? ""
+        if state.info["master_sync_catching_up"] == "1" { reason = "it is catching up" }
         let staysReplica = state.settings?["cluster-replica-validity-factor"] != "0"
         return (reason.isEmpty ? "" : " (\(TopTable.printable(reason.utf8)))")
             + (state.hasNeverSynced ? "; it \(HealthCondition.neverSynced(staysReplica: staysReplica))" : "")

@@ -45,7 +45,9 @@ extension ClusterStatus {
         guard let primary = primaryState(of: replica), let link = link(of: replica, at: primary),
             link["state"] != "online" || link["spool_bytes"] != nil
         else { return nil }
-        var stage = replica.state?.isLinkUp == true ? "is catching up" : "is loading the snapshot"
+        let hasLoaded =
+            replica.state?.isLinkUp == true || replica.state?.info["master_sync_catching_up"] == "1"
+        var stage = hasLoaded ? "is catching up" : "is loading the snapshot"
         if link["state"] == "wait_bgsave" { stage = "waits for a snapshot" }
         if link["state"] == "send_bulk" {
             stage = "is receiving the snapshot"

@@ -3,7 +3,7 @@ import Reactor
 
 // Every core replays its own keys, a slice a turn.
 extension AOFState {
-    package var hasReplayWork: Bool { replay?.isStarved == false }
+    package var hasReplayWork: Bool { replay?.isStarved == false && !snapshots.points.load.holds() }
 
     mutating func beginReplay(_ job: ReplayJob) {
         actions.request(.setReplaying(true))

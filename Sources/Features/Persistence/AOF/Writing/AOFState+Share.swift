@@ -172,7 +172,7 @@ extension AOFWriter {
     /// Whether there is nothing to do but to write and sync the present file.
     fileprivate var isRoutine: Bool {
         standing == .open && cursor != nil && switches.isEmpty && !isEnding && !awaitsBase && !isBacklogged
-            && stream.condition == .good
+            && stream.condition == .good && !isWriteHeld && !isSyncHeld
     }
 
     /// What the first core keeps of a routine writer while it is shared: enough to say that the AOF is on.

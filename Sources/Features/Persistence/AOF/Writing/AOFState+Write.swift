@@ -39,10 +39,15 @@ extension AOFState {
             writer.stream.opened()
         case .fileWritten where event.file == writingFile:
             writingFile = .none
-            shared.writer.writeResult.store(event.failure, ordering: .sequentiallyConsistent)
+            shared.writePoint.endOperation()
+            let injected = shared.writePoint.failure() ?? (isWriteASync ? shared.syncPoint.failure() : nil)
+            let failure = injected?.errno ?? event.failure
+            shared.writer.writeResult.store(failure, ordering: .sequentiallyConsistent)
         case .fileSynced where event.file == syncingFile:
             syncingFile = .none
-            shared.writer.syncResult.store(event.failure, ordering: .sequentiallyConsistent)
+            shared.syncPoint.endOperation()
+            let failure = shared.syncPoint.failure()?.errno ?? event.failure
+            shared.writer.syncResult.store(failure, ordering: .sequentiallyConsistent)
         default: return
         }
         if holdsWriter { takeResults(&ring, at: now) }
@@ -59,6 +64,7 @@ extension AOFState {
     }
 
     private mutating func writeEnded(failure: Int32, at now: Instant) {
+        guard writer.filler.isEmpty else { return fillerWritten(failure: failure, at: now) }
         noteWrite(from: writer.writeBegan, to: now, as: writer.writeEvent)
         guard failure == 0 else { return writeFailed(failure, isPartlyWritten: true, at: now) }
         writer.inFlightWritten()
@@ -80,17 +86,21 @@ extension AOFState {
     /// Does what the stream says until it rests.
     private mutating func advance(_ ring: inout some RingDriver & ~Copyable, at now: inout Instant) {
         if writer.switches.isEmpty { writer.sealBatch(at: now) }
+        writer.stream.writesInPlace = !settings.writesInBackground && shared.writePoint.setting == .open
+        if writer.isWriteHeld { submitWrite(&ring) }
+        if writer.isSyncHeld { submitSync(&ring) }
         while true {
             switch writer.stream.step(appended: writer.nextBatchEnd, now: now.nanoseconds) {
             case .rest: return
             case .writeNow: writeNow(&ring, at: &now)
             case .write(let durable): writeThroughRing(&ring, durable: durable, at: now)
-            case .makeRoom: preallocate(&ring, at: &now)
+            case .makeRoom where writer.stream.writesInPlace: preallocate(&ring, at: &now)
+            case .makeRoom: preallocateThroughRing(&ring)
             case .sync:
                 writer.syncBegan = now
                 writer.syncingBytes = writer.offset
-                syncingFile = writer.file
-                return ring.sync(writer.file, dataOnly: true, tag: 0)
+                shared.syncPoint.beginOperation()
+                return submitSync(&ring)
             case .giveUp(let errno):
                 let step = writer.stream.commitsByWrite ? "a write with O_DSYNC to" : "fdatasync of"
                 return giveUp("\(step) \(writer.path) failed (\(errorName(errno)))")
@@ -130,17 +140,59 @@ extension AOFState {
         }
         writer.writeBegan = now
         writer.writeEvent = durable ? .aofFsyncAlways : writer.nextWriteEvent
+        writer.isWritingDurably = durable
+        shared.writePoint.beginOperation()
+        submitWrite(&ring)
+    }
+
+    private mutating func submitWrite(_ ring: inout some RingDriver & ~Copyable) {
+        isWriteASync = writer.isWritingDurably && writer.filler.isEmpty
+        writer.isWriteHeld = shared.writePoint.holds() || isWriteASync && shared.syncPoint.holds()
+        guard !writer.isWriteHeld else { return }
         writingFile = writer.file
-        // Not touched before `.fileWritten`.
-        unsafe ring.write(
-            writer.file, writer.inFlight.unsafeBytes, at: writer.offset, tag: 0, durable: durable)
+        // Neither buffer is touched before `.fileWritten`.
+        if writer.filler.isEmpty {
+            unsafe ring.write(
+                writer.file, writer.inFlight.unsafeBytes, at: writer.offset, tag: 0,
+                durable: writer.isWritingDurably)
+        } else {
+            unsafe ring.write(writer.file, writer.filler.unsafeBytes, at: writer.fillerStart, tag: 0, .cached)
+        }
+    }
+
+    private mutating func submitSync(_ ring: inout some RingDriver & ~Copyable) {
+        writer.isSyncHeld = shared.syncPoint.holds()
+        guard !writer.isSyncHeld else { return }
+        syncingFile = writer.file
+        ring.sync(writer.file, dataOnly: true, tag: 0)
+    }
+
+    private mutating func preallocateThroughRing(_ ring: inout some RingDriver & ~Copyable) {
+        let (start, end) = (writer.fillerStart, LogRoom.end(after: writer.offset))
+        guard start < end else { return writer.preallocated(upTo: start) }
+        let piece = Array(LogRoom.piece(at: start))
+        while case let rest = Int(end - start) - writer.filler.count, rest > 0 {
+            writer.filler.append(piece.span.raw.extracting(first: rest))
+        }
+        writer.stream.roomWriteBegan()
+        shared.writePoint.beginOperation()
+        submitWrite(&ring)
+    }
+
+    private mutating func fillerWritten(failure: Int32, at now: Instant) {
+        let end = writer.fillerStart + Int64(writer.filler.count)
+        writer.filler.removeAll(keepingCapacity: true)
+        writer.stream.roomWriteEnded()
+        guard failure != 0 else { return writer.preallocated(upTo: end) }
+        reportWriteFailure(failure)
+        writer.stream.roomFailed(failure, now: now.nanoseconds)
     }
 
     /// Fills the file up behind its records.
     private mutating func preallocate(_ ring: inout some RingDriver & ~Copyable, at now: inout Instant) {
         let began = ring.now()
         let (file, end) = (writer.file, LogRoom.end(after: writer.offset))
-        var start = max(writer.offset, writer.preallocatedEnd)
+        var start = writer.fillerStart
         var failure: Int32 = 0
         while start < end, failure == 0 {
             let count = unsafe LogRoom.piece(at: start).withUnsafeBytes { piece in

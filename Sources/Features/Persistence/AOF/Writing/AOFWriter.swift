@@ -53,6 +53,13 @@ package struct AOFWriter: ~Copyable, Sendable {
     var sealedCount = 0
     /// A batch that goes, or failed to go, through the ring.
     var inFlight = ByteBuffer()
+    /// The preallocation that goes through the ring; it begins at `fillerStart`.
+    var filler = ByteBuffer()
+    /// The write through the ring uses O_DSYNC.
+    var isWritingDurably = false
+    /// The write or sync that the stream has begun waits at its hold point, and the ring does not know of it yet.
+    var isWriteHeld = false
+    var isSyncHeld = false
     /// So much is waiting to be written that writes wait.
     var isBacklogged = false
     /// Bytes of the file that an annotation says are on the disk, and when the next such annotation is due.
@@ -93,6 +100,9 @@ package struct AOFWriter: ~Copyable, Sendable {
     /// Everything sealed has been written and, if that was wanted, is on the disk.
     var isSettled: Bool { inFlight.isEmpty && switches.isEmpty && stream.isIdle }
     var preallocatedBytes: Int { max(0, Int(preallocatedEnd - offset)) }
+    /// Where the next preallocation begins.
+    var fillerStart: Int64 { max(offset, preallocatedEnd) }
+
     /// The position in the stream at which the file begins.
     var start: UInt64 { base &- UInt64(offset) }
 
