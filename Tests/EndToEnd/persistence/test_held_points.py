@@ -255,7 +255,8 @@ def test_configuration_files(start, folder, error):
 @contextlib.contextmanager
 def loop_disk(folder):
     made = subprocess.run(
-        "truncate -s 256M image && mkfs.ext4 -q image && mkdir disk && mount -o loop image disk", shell=True, cwd=folder, capture_output=True)
+        "truncate -s 256M image && mkfs.ext4 -q image && mkdir disk && mount -o loop image disk",
+        shell=True, cwd=folder, capture_output=True)
     if made.returncode:
         pytest.skip("a file system that can be frozen needs root and a loop device")
     try:
@@ -303,15 +304,16 @@ def test_a_node_is_not_ready_while_shutdown_waits_for_its_snapshot(start):
         assert operator.ask("DEBUG", "POINT", "FAIL", "snapshot-write", "EIO") == b"OK"
         assert stopper.read().startswith(b"-ERR")
         assert operator.ask("DEBUG", "POINT", "RELEASE") == b"OK"
-    assert Port(port).request("/readyz").text.startswith("ok")
+    wait_for(lambda: Port(port).request("/readyz").text.startswith("ok"))
 
 
 @pytest.mark.parametrize("bad, how", [(0, "hand-over"), (1, "hand-over"), (0, "crash"), (1, "crash")])
 def test_the_replica_with_the_good_disk_takes_over(cluster, bad, how):
-    nodes = cluster.start(3, {**AOF, "cluster-allow-replica-migration": "no", "repl-ping-replica-period": 3600})
+    directives = {**AOF, "cluster-allow-replica-migration": "no", "repl-ping-replica-period": 3600}
+    nodes = cluster.start(3, directives)
     cluster.form(primaries=3)
     primary, key = nodes[0], next(nodes[0].keys())
-    replicas = [cluster.add(AOF), cluster.add(AOF)]
+    replicas = cluster.start(2, directives)
     for replica in replicas:
         replica.run("CLUSTER", "MEET", *primary.address)
         eventually(lambda replica=replica: primary.id in replica.view(), "they do not meet")
@@ -320,6 +322,7 @@ def test_the_replica_with_the_good_disk_takes_over(cluster, bad, how):
         wait_for(lambda replica=replica: is_idle(replica))
     cluster.settle()
     replicas.sort(key=lambda replica: replica.id)
+    assert all(replica.myself().primary == primary.id for replica in replicas)
     with held(replicas[bad], "aof-write"):
         assert primary.run("SET", key, 1) == b"OK"
         wait_for_condition(replicas[bad], "disk_stalled")

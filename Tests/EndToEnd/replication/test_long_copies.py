@@ -52,7 +52,8 @@ def test_writes_beyond_the_limit_wait_on_the_disk(start, primary_cores, kind):
         write_mix(primary, count=50)
         ask(primary, "SET", "huge", bytes(40 * MIB))
         wait_for(lambda: int(replica_line(primary)["spool_bytes"]) > 144 * MIB)
-        assert int(primary.info()["mem_total_replication_buffers"]) < 32 * MIB
+        # It includes what the spools have yet to write.
+        wait_for(lambda: int(primary.info()["mem_total_replication_buffers"]) < 32 * MIB)
         assert [path.name for path in primary.directory.iterdir()] == ["log"]
         with under_load(primary):
             relay.release()

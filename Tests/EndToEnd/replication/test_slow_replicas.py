@@ -214,7 +214,8 @@ def small_disk(folder, megabytes):
 
 
 @pytest.mark.parametrize("directives, megabytes, rounds", [
-    (SAVES, 64, 1), ({}, 64, 1), ({"appendonly": "yes", "auto-aof-rewrite-percentage": 0}, 220, 3)], ids=["save points", "pure cache", "aof"])
+    (SAVES, 64, 1), ({}, 64, 1), ({"appendonly": "yes", "auto-aof-rewrite-percentage": 0}, 220, 3),
+], ids=["save points", "pure cache", "aof"])
 def test_spools_leave_room_for_a_snapshot_and_the_aof(start, folder, directives, megabytes, rounds):
     """The data takes 40 MB, and so does each round of writes. The two spools would take as much each."""
     with small_disk(folder, megabytes) as disk:

@@ -47,7 +47,9 @@ struct HeldPointTests {
     @Test(arguments: rows)
     func anHourAtAPointCostsNothingElse(row: Row) throws {
         let network = SimulatedNetwork(seed: 1)
-        let common = ["enable-debug-command": "yes", "appendonly": "yes"].merging(row.directives) { $1 }
+        // The harness replays records only.
+        let common = ["enable-debug-command": "yes", "appendonly": "yes", "aof-use-rdb-preamble": "no"]
+            .merging(row.directives) { $1 }
         for _ in 0..<2 { try network.add(cores: 2, common) }
         try network[0]?.node.disk.makeFolder(workingFolder())
         network.run(millis: 100)

@@ -17,6 +17,8 @@ final class CatchUp {
     var firstFlow: FlowSender?
     /// The lag with which it passed the output limit; nil once the spool has taken that.
     var burstBytes: Int?
+    /// How much of the snapshot waited for the disk at the last look; nil while that is within the limit.
+    var overflow: (bytes: Int, at: Int64)?
 
     /// The journal keeps so much of the stream in memory.
     static let lagBytesMax = 8 << 20
@@ -66,10 +68,22 @@ extension ReplicationState {
         if lag(of: feed) <= unspooledBytesMax { catchUp.burstBytes = nil }
     }
 
-    /// Whether so much of the snapshot waits for the disk that its reader has to go.
+    /// Whether so much of the snapshot waits for the disk that its reader has to go. One command can hand out many old values at
+    /// once, so a disk that works gets time for them.
     func isOverflowing(_ catchUp: CatchUp) -> Bool {
-        let limit = Int(clamping: tuning.outputLimit.hardBytes)
-        return catchUp.snapshot.unwrittenBytes > (limit > 0 ? max(limit, 32 << 20) : 256 << 20)
+        let hard = Int(clamping: tuning.outputLimit.hardBytes)
+        let (bytes, limit) = (catchUp.snapshot.unwrittenBytes, hard > 0 ? max(hard, 32 << 20) : 256 << 20)
+        guard bytes > limit else {
+            catchUp.overflow = nil
+            return false
+        }
+        if catchUp.snapshot.writeError != nil || bytes / 8 > limit { return true }
+        if let last = catchUp.overflow {
+            guard clock - last.at >= Int64(HoldPoint.stallSeconds) * 1000 else { return false }
+            if bytes >= last.bytes { return true }
+        }
+        catchUp.overflow = (bytes, clock)
+        return false
     }
 
     /// Well below any limit. What the backlog keeps anyway costs nothing.

@@ -112,6 +112,12 @@ final class NodeContext: Sendable {
         .compactMap { $0 }
     }
 
+    /// Whether a disk may be awaited although no feature is in use on the first core.
+    var hasFileWork: Bool {
+        persistence.temporaryPath.withLock { $0 != nil } || admin.fileThread.point.operationCount > 0
+            || replication.spoolThread.point.operationCount > 0
+    }
+
     /// All places where this node waits for something outside it.
     var holdPoints: [HoldPoint] {
         persistence.points.all + [aof.writePoint, aof.syncPoint] + diskThreads.map(\.point)

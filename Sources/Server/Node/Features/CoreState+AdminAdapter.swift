@@ -40,7 +40,7 @@ extension CoreState {
         let lines = admin.takeWarnings(
             statistics, maxClients: tuning.maxClients, isProtected: admitsLoopbackOnly)
         for line in lines { logger.warning("\(line)") }
-        guard id == .first else { return }
+        guard id == .first, !active.isEmpty || node.hasFileWork else { return }
         for point in node.holdPoints {
             guard let task = point.diskTask, point.passSecond() else { continue }
             logger.warning("the disk has stalled: waiting for it to \(task)")

@@ -49,7 +49,7 @@ extension CoreState {
     /// Once a second.
     mutating func saveIfDue() {
         guard id == .first, !isStopping, !conditions.contains(.loading) else { return }
-        reserveDiskSpace()
+        if active.contains(.replication) { reserveDiskSpace() }
         snapshots.saveIfDue(shardTotals, at: moment)
         performSnapshotActions()
     }
