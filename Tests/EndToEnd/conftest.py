@@ -1,5 +1,6 @@
 """Fixtures: the server under test on one and two cores, and the servers that it is compared with."""
 
+import contextlib
 import os
 import sys
 
@@ -9,6 +10,8 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 from support import settings  # noqa: E402
 from support.cluster import Cluster  # noqa: E402
+from support.futures import raising_unread_errors  # noqa: E402
+from support.pausing import pausing  # noqa: E402
 from support.server import Server, directories  # noqa: E402
 
 
@@ -21,9 +24,21 @@ def pytest_collection_modifyitems(items):
     if not os.path.exists(settings.CORONET):
         pytest.exit(f"{settings.CORONET} does not exist: build it or set CORONET", returncode=2)
     for item in items:
-        if settings.LONG or item.get_closest_marker("long"):
+        if settings.LONG or settings.PAUSES or item.get_closest_marker("long"):
             # Appended, so that a test's own time-out takes precedence.
             item.add_marker(pytest.mark.timeout(1800))
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_pyfunc_call(pyfuncitem):
+    pauses = []
+    try:
+        with raising_unread_errors(), contextlib.ExitStack() as stack:
+            if settings.PAUSES:
+                stack.enter_context(pausing(settings.PAUSES, lambda line, seconds: pauses.append(f"{seconds:.1f} s before {line}")))
+            return (yield)
+    finally:
+        pyfuncitem.add_report_section("call", "last pauses", "\n".join(pauses[-8:]))
 
 
 @pytest.hookimpl(hookwrapper=True)

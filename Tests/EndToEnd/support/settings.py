@@ -34,6 +34,9 @@ TIMED = os.environ.get("CORONET_TIMED", "") not in ("", "0")
 # CORONET_COMPRESS=1 has every node compress each string as soon as it is stored.
 COMPRESS = os.environ.get("CORONET_COMPRESS", "") not in ("", "0")
 
+# CORONET_PAUSES=SEED pauses each test before its lines; see pausing.py.
+PAUSES = os.environ.get("CORONET_PAUSES", "")
+
 # Servers take ports from this range. It and its cluster bus ports (+ 10000) are below the kernel's ephemeral ports.
 PORTS = os.environ.get("CORONET_TEST_PORTS", "12000-21999")
 

@@ -1,0 +1,26 @@
+"""The suite's own guards, each seen to fail a small test that deserves it."""
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+TESTS = Path(__file__).resolve().parents[1]
+START = "import threading, time\nfrom concurrent.futures import ThreadPoolExecutor\nimport pytest\ndef wrong(): assert 1 == 2\n"
+
+
+@pytest.mark.parametrize(("body", "pauses", "complaint"), [
+    ("thread = threading.Thread(target=wrong); thread.start(); thread.join()", "", "Exception in thread"),
+    ("with ThreadPoolExecutor() as pool: pool.submit(wrong)", "", "did not read its result"),
+    ("with ThreadPoolExecutor() as pool, pytest.raises(AssertionError): pool.submit(wrong).result()", "", None),
+    ("began = time.monotonic()\n    assert time.monotonic() - began < 0.2", "1", "test_small.py:7"),
+], ids=["thread", "unread future", "read future", "race under pauses"])
+def test_a_guard(tmp_path, body, pauses, complaint):
+    (tmp_path / "test_small.py").write_text(f"{START}def test_small():\n    {body}\n")
+    result = subprocess.run(
+        [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-p", "conftest", "-c", TESTS / "pytest.ini", tmp_path],
+        env={**os.environ, "PYTHONPATH": str(TESTS), "CORONET_PAUSES": pauses}, cwd=tmp_path, capture_output=True, text=True)
+    assert result.returncode == (1 if complaint else 0), result.stdout
+    assert (complaint or "1 passed") in result.stdout
