@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, NoReturn
 
-from . import lineup, results, scenario, servers, table, targets
+from . import comparison, lineup, results, scenario, servers, table, targets
 from .marks import with_part
 from .session import FAILURES, Run
 
@@ -54,8 +54,9 @@ def publish(name: str, text: str) -> None:
     page.write_text(with_part(page.read_text(), name, text, script=name))
 
 
-def perform(run: Run, out: Path | None = None, checks_targets: bool = False) -> int:
-    """Measures, writes the result and prints its tables. Returns the exit status; with `checks_targets`, a missed target fails too."""
+def perform(run: Run, out: Path | None = None, checks_targets: bool = False, threshold: float = comparison.THRESHOLD) -> int:
+    """Measures, writes the result and prints its tables. Returns the exit status: with a baseline build that of the comparison,
+    and otherwise 1 if a scenario has failed. With `checks_targets`, a missed target gives 1 in either case."""
     path = out or servers.ROOT / ".build-perf" / time.strftime("%Y%m%d-%H%M%S.json")
     result = run.perform(save=lambda so_far: results.write(so_far, path))
     print(table.whole(result))
@@ -63,7 +64,21 @@ def perform(run: Run, out: Path | None = None, checks_targets: bool = False) -> 
     for failure in run.failures:
         print(f"{sys.argv[0]}: {failure}", file=sys.stderr)
     has_missed = checks_targets and any(row[-1] != "met" for row in targets.rows(result)[1])
-    return int(bool(run.failures) or has_missed)
+    if "baseline" not in run.programs:
+        return int(bool(run.failures) or has_missed)
+    status = against_baseline(comparison.against_baseline(result, threshold), list(result.scenarios), not run.failures)
+    return 1 if has_missed else status
+
+
+def against_baseline(lines: Sequence[comparison.Line], scenarios: Sequence[str], is_complete: bool) -> int:
+    """Prints how a build compares with the one given by --baseline. Returns the exit status."""
+    print(f"\n### Against the baseline\n\n{comparison.report(lines, scenarios)}")
+    return comparison.status(lines, is_complete)
+
+
+def add_check_targets(made: argparse.ArgumentParser) -> None:
+    """For a script whose targets depend so much on the machine that a miss fails it only on request."""
+    made.add_argument("--check-targets", action="store_true", help="exit with 1 if Coronet misses a target")
 
 
 def node_parser(description: str) -> argparse.ArgumentParser:

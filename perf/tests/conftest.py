@@ -33,7 +33,7 @@ def synthetic(node=1.0, scatter=0.01, repeats=7, calls=1.0, machine="a", seed=1,
                     metrics["callsPerTurn"] = calls * generator.gauss(1, 0.002)
                 measurements.append(Measurement("mix", cell, server, repetition, metrics, {"percentiles": [[50, 40.0], [99, 90.0]]}))
     scenario = {"title": "A mix", "kind": "cost", "unit": "operation", "servers": ["coronet", "redis", "memcached", "floor"],
-                "leftOut": {}, "budget": {"cpuMicrosPerOperation": 0.15, "callsPerTurn": 0.1}, "cells": cells}
+                "leftOut": {}, "budget": {"callsPerTurn": 0.1}, "cells": cells}
     facts = {"machine": machine, "cpu": "a CPU", "cores": 2, "kernel": "6", "governor": "none", "hypervisor": "none", "commit": "abc",
              "mitigations": {}, "network": {"used": "lo"}, "seconds": 1}
     return Result(facts, {"short": True}, {}, {"mix": scenario}, measurements)

@@ -2,6 +2,8 @@
 
 import contextlib
 import shutil
+import subprocess
+import sys
 
 import pytest
 from harness import comparison, results, servers
@@ -117,6 +119,24 @@ def test_a_slower_cell_or_family_is_a_regression(after, worse, monkeypatch):
     monkeypatch.setattr(comparison.stats, "RESAMPLES", 20)
     lines = comparison.compare(report.result(cells(), {}, 1), report.result(after, {}, 1))
     assert {line.cell for line in comparison.regressions(lines)} == worse
+
+
+@pytest.mark.parametrize(
+    "factor, verdict, status", [(1.05, "same", 0), (1.15, "unconfirmed", 3), (1.7, "unconfirmed", 3), (1.8, "worse", 1)]
+)
+def test_a_cell_above_the_threshold_never_passes(factor, verdict, status, monkeypatch):
+    monkeypatch.setattr(comparison.stats, "RESAMPLES", 20)
+    lines = comparison.compare(report.result(cells(), {}, 1), report.result(cells({("LOAD3", 100): factor}), {}, 1))
+    assert {line.verdict for line in lines if line.cell.startswith("LOAD3, n=100,")} == {verdict}
+    assert comparison.status(lines) == status
+
+
+@pytest.mark.parametrize("factor, flags, status", [(1, ["--check-targets"], 0), (8, ["--check-targets"], 1), (8, [], 0)])
+def test_a_slow_cell_fails_the_run_on_request(factor, flags, status, tmp_path):
+    results.write(report.result(cells({("LOAD3", 100): factor}), {}, 1), tmp_path / "result.json")
+    line = [sys.executable, servers.ROOT / "perf/commands", "--read", tmp_path / "result.json", *flags]
+    done = subprocess.run(line, capture_output=True, text=True, timeout=60)
+    assert (done.returncode, done.stderr) == (status, "")
 
 
 def test_a_saved_result_is_published(tmp_path):

@@ -3,9 +3,10 @@
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
-from harness import comparison, results
+from harness import command, comparison, results
 
 COMPARE = Path(__file__).resolve().parents[1] / "compare"
 
@@ -94,6 +95,62 @@ def test_the_exit_status_tells(result, tmp_path):
     assert "4 same" in same.stdout
     assert "callsPerTurn" in slow.stdout and "2 worse" in slow.stdout
     assert "different machines" in other.stderr
+
+
+@pytest.mark.parametrize("change, budget, flags, verdict, status", [
+    ({"node": 1.15}, None, "", "worse", 1),
+    ({"node": 1.11}, None, "", "worse", 1),
+    ({"node": 1.09}, None, "", "same", 0),
+    ({"node": 0.8}, None, "", "better", 0),
+    ({"node": 0.91, "scatter": 0.02}, None, "", "no worse", 0),
+    ({"node": 1.15}, 0.2, "", "worse", 1),
+    ({"node": 1.07}, 0.05, "", "worse", 1),
+    ({"node": 1.07}, 0.05, "--threshold 20", "worse", 1),
+    ({"node": 1.03}, 0.05, "--threshold 2", "worse", 1),
+    ({"node": 1.07}, None, "--threshold 5", "worse", 1),
+    ({"node": 1.15}, None, "--threshold 20", "same", 0),
+    ({"node": 1.25}, 0.2, "--threshold 30", "same", 0),
+    ({"node": 1.1, "scatter": 0.3}, None, "", "too noisy", 3),
+    ({"node": 1.1, "scatter": 0.3, "calls": 2}, None, "", "too noisy", 1),
+    ({"node": 2, "repeats": 2}, None, "", "too few repetitions", 3),
+    ({"repeats": 0}, None, "", "not measured", 3),
+])  # fmt: skip
+def test_verdict_and_exit_status(result, tmp_path, change, budget, flags, verdict, status):
+    """`budget` is the scenario's own for CPU time."""
+    after = result(**{"scatter": 0, "repeats": 9} | change)
+    if budget:
+        after.scenarios["mix"]["budget"][comparison.CPU] = budget
+    results.write(result(scatter=0, repeats=9), tmp_path / "before.json")
+    results.write(after, tmp_path / "after.json")
+    done = run(*flags.split(), tmp_path / "before.json", tmp_path / "after.json")
+    assert [line.split("|")[-2].strip() for line in done.stdout.splitlines() if comparison.CPU in line] == [verdict] * 2
+    assert (done.returncode, done.stderr) == (status, "")
+
+
+@pytest.mark.parametrize("threshold", ["0", "-5", "nan", "inf", "ten"])
+def test_a_bad_threshold_is_refused(threshold):
+    refused = run("--threshold", threshold, "before.json", "after.json")
+    assert refused.returncode == 2 and "--threshold" in refused.stderr
+
+
+@pytest.mark.parametrize("change, kind, failures, threshold, summary, status", [
+    ({}, "cost", [], 0.1, "2 same", 0),
+    ({"node": 1.15}, "cost", [], 0.1, "2 worse", 1),
+    ({"node": 1.15}, "cost", [], 0.2, "2 same", 0),
+    ({"node": 1.1, "scatter": 0.3}, "cost", [], 0.1, "2 too noisy", 3),
+    ({"node": 2, "repeats": 2}, "cost", [], 0.1, "2 too few repetitions", 3),
+    ({}, "cost", ["another: the server died"], 0.1, "2 same", 3),
+    ({"node": 1.15}, "cost", ["another: the server died"], 0.1, "2 worse", 1),
+    ({}, "idle", [], 0.1, "Not compared: mix.", 3),
+])  # fmt: skip
+def test_a_run_is_judged_against_its_baseline(result, tmp_path, capsys, change, kind, failures, threshold, summary, status):
+    whole = result(**change)
+    for each in whole.measurements:
+        each.server = each.server.replace("floor", "baseline")
+    whole.scenarios["mix"] |= {"kind": kind, "servers": ["coronet", "baseline", "redis"], "budget": {}}
+    finished = SimpleNamespace(perform=lambda save: whole, failures=failures, programs={"coronet": "new", "baseline": "old"})
+    assert command.perform(finished, tmp_path / "result.json", threshold=threshold) == status
+    assert capsys.readouterr().out.splitlines()[-1] == summary
 
 
 def test_what_is_no_result_is_refused(tmp_path):

@@ -12,8 +12,6 @@ from .session import CORES, CPU, PEERS, SAMPLES, Cell, Seat, geometric_mean, gro
 from .workloads import FAMILY as WORKLOADS
 
 BAR = 2.0
-# How much worse perf/compare lets one cell get, and a geometric mean. A cell's samples are short, so they scatter.
-CELL_BUDGET, MEAN_BUDGET = 0.75, 0.15
 CORE_NAMES = {1: "one core", 2: "two cores"}
 PAGE, CHART = "perf/measurements.md", "perf/charts/commands.svg"
 
@@ -22,7 +20,7 @@ def result(cells: list[Cell], programs: dict[str, str], seconds: float) -> Resul
     """The scenario `commands`, and `command-means` with each family's geometric means. The peers' samples serve both core counts."""
     identities = {name: servers.identity(name, binary) for name, binary in programs.items()}
     made = Result(machine.environment() | {"seconds": round(seconds)}, {"short": False}, identities, {}, [])
-    for name, members, budget in (("commands", cells, CELL_BUDGET), ("command-means", _means(cells), MEAN_BUDGET)):
+    for name, members in (("commands", cells), ("command-means", _means(cells))):
         described = []
         for cell, cores in ((cell, cores) for cell in members for cores in CORES):
             title = f"{cell.title}, {CORE_NAMES[cores]}"
@@ -33,7 +31,7 @@ def result(cells: list[Cell], programs: dict[str, str], seconds: float) -> Resul
                     made.measurements += [Measurement(name, title, server, turn, sample) for turn, sample in enumerate(samples)]
         made.scenarios[name] = {
             **{"title": "Every command", "kind": "commands", "unit": "operation", "servers": ["coronet", *PEERS], "leftOut": {}},
-            **{"budget": {CPU: budget}, "cells": described},
+            **{"budget": {}, "cells": described},
         }
     return made
 
@@ -69,6 +67,11 @@ def cells_of(saved: Result) -> list[Cell]:
 def faults(cells: list[Cell]) -> list[Cell]:
     """The cells above the bar, but for those that are so only on two cores, and atomic across them."""
     return [cell for cell in cells if cell.ratio(1) > BAR or cell.ratio(2) > BAR and cell.name not in atomic.names()]
+
+
+def meets_targets(cells: list[Cell]) -> bool:
+    """Whether atomicity across cores explains each cell above the bar, and each cost that grows faster than the peer's."""
+    return not faults(cells) and not _growing(cells)
 
 
 def _growing(cells: list[Cell]) -> list[tuple[str, int, list[float]]]:

@@ -3,6 +3,8 @@
 from dataclasses import dataclass
 from statistics import median
 
+from .. import comparison
+
 # One repetition of a scenario: server name -> metric name -> value.
 Repetition = dict[str, dict[str, float]]
 
@@ -37,9 +39,26 @@ TARGETS = (
     Target("regions", "CPU, merged", 1.3),
     Target("regions", "extra bytes", 16),
     Target("tls", "CPU us", 0.8, "redis"),
-    Target("get", "CPU us", 1.05, "baseline"),
-    Target("everysec", "operations/s", 0.8, "baseline", is_minimum=True),
 )
+# The scenarios in which a baseline build is measured too, and their budgets for time.
+BASELINE_BUDGETS = {"get": 0.05} | dict.fromkeys(("everysec", "publish", "replica-set", "tls"), comparison.THRESHOLD)
+
+
+def against_baseline(measured: dict[str, list[Repetition]], threshold: float) -> list[comparison.Line]:
+    """Judges each CPU time and rate that the baseline has too. A rate is judged as the time per operation, so above one is worse."""
+    lines = []
+    for scenario, repetitions in measured.items():
+        for metric in repetitions[0].get("baseline", {}):
+            is_rate = metric == "operations/s"
+            if not is_rate and not metric.startswith("CPU us"):
+                continue
+            old, new = (
+                {turn: 1e6 / each[name][metric] if is_rate else each[name][metric] for turn, each in enumerate(repetitions)}
+                for name in ("baseline", "coronet")
+            )
+            budget = comparison.time_budget(threshold, BASELINE_BUDGETS[scenario])
+            lines.append(comparison.paired(scenario, "-", "us per operation" if is_rate else metric, old, new, budget))
+    return lines
 
 
 def rows(scenario: str, repetitions: list[Repetition]) -> list[list[str]]:
