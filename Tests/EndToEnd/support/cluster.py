@@ -20,9 +20,12 @@ from .slots import SLOTS, slot
 from .waiting import wait_for
 
 WAIT_SECONDS = 60
+# For tests that need a failure to be noticed. A stall of the machine is then noticed too, so prefer `Cluster.detecting_failures`.
+FAILURE_DETECTION = {"cluster-node-timeout": 2000}
 DIRECTIVES = {
     "cluster-enabled": "yes",
-    "cluster-node-timeout": 2000,
+    # No stall of the machine causes a failover.
+    "cluster-node-timeout": 60_000,
     "repl-diskless-sync-delay": 0,
     # redis-server leaves a replica out of CLUSTER SLOTS until its offset has moved.
     "repl-ping-replica-period": 1,
@@ -195,6 +198,22 @@ class Cluster:
             eventually(is_settled, "time-out")
         except AssertionError as error:
             raise AssertionError(f"the cluster did not settle: {reasons[-1:]}") from error
+
+    @contextlib.contextmanager
+    def detecting_failures(self):
+        """The nodes that are live now have the time-out of FAILURE_DETECTION while the block runs."""
+        def is_a_live_node_failed():
+            ids = {node.id for node in self.live}
+            return any("fail" in member.flags for node in self.live for member in node.view().values() if member.id in ids)
+
+        [(name, millis)] = FAILURE_DETECTION.items()
+        for node in self.live:
+            node.run("CONFIG", "SET", name, millis)
+        yield
+        # Redis takes two node time-outs to forgive a primary that has kept its slots.
+        eventually(lambda: not is_a_live_node_failed(), "a live node still counts as failed")
+        for node in self.live:
+            node.run("CONFIG", "SET", name, dict(node.directives)[name])
 
     def at(self, endpoint):
         return self.nodes[self.endpoints.index(endpoint)]
