@@ -4,6 +4,7 @@ import random
 import socket
 import struct
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import redis
@@ -112,23 +113,6 @@ def test_default_pipelines_of_a_library(start, cores):
     assert client.get("b") == b"y"
 
 
-def _run(threads: int, body):
-    failures = []
-
-    def guarded(number):
-        try:
-            body(number)
-        except Exception as error:  # noqa: BLE001: shown by the test
-            failures.append(error)
-
-    running = [threading.Thread(target=guarded, args=(number,)) for number in range(threads)]
-    for thread in running:
-        thread.start()
-    for thread in running:
-        thread.join()
-    assert not failures, failures[0]
-
-
 def test_watched_counters_lose_nothing(start, cores):
     """Read, add, write: whoever was overtaken does it again."""
     server = start(cores=cores)
@@ -145,7 +129,8 @@ def test_watched_counters_lose_nothing(start, cores):
         for _ in range(100):
             client.transaction(add, *KEYS[:2])
 
-    _run(4, count)
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(count, range(4)))
     assert redis.Redis(port=server.port).mget(KEYS[:2]) == [b"400", b"400"]
 
 
@@ -169,34 +154,43 @@ def test_nobody_sees_half_of_one(start, cores):
     client = redis.Redis(port=server.port)
     client.mset({key: 1000 for key in KEYS})
     done = threading.Event()
+    moves, seen = [0] * 4, [set(), set()]
 
     def move(number):
         dice = random.Random(number)
         mine = redis.Redis(port=server.port)
-        for _ in range(400):
+        while not done.is_set():
             source, target = dice.sample(KEYS, 2)
             amount = dice.randrange(10)
             pipeline = mine.pipeline().decrby(source, amount)
             if dice.random() < 0.3:
                 pipeline.mget(KEYS)
             pipeline.incrby(target, amount).execute()
+            moves[number] += 1
 
-    def look(_):
+    def look(number):
         mine = redis.Redis(port=server.port)
         while not done.is_set():
             assert sum(int(value) for value in mine.mget(KEYS)) == 1000 * len(KEYS)
             inside = mine.pipeline()
             for key in KEYS:
                 inside.get(key)
-            assert sum(int(value) for value in inside.execute()) == 1000 * len(KEYS)
+            balances = tuple(inside.execute())
+            assert sum(int(value) for value in balances) == 1000 * len(KEYS)
+            seen[number].add(balances)
 
-    lookers = threading.Thread(target=lambda: _run(2, look))
-    lookers.start()
-    try:
-        _run(4, move)
-    finally:
-        done.set()
-        lookers.join()
+    def is_enough():
+        """Only a reader that runs between the writes sees different balances."""
+        return min(moves) >= 400 and min(map(len, seen)) >= 100
+
+    with ThreadPoolExecutor(6) as pool:
+        jobs = [pool.submit(look, number) for number in range(2)] + [pool.submit(move, number) for number in range(4)]
+        try:
+            wait_for(lambda: is_enough() or any(job.done() for job in jobs), "writers or readers do not get on", seconds=120)
+        finally:
+            done.set()
+    for job in jobs:
+        job.result()
 
 
 def test_whoever_leaves_has_done_all_or_nothing(start, cores):

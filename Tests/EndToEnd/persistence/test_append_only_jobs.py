@@ -3,6 +3,7 @@
 import random
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import redis
@@ -51,15 +52,16 @@ class Model:
                 self.databases[index], self.databases[partner] = self.databases[partner], self.databases[index]
 
 
-def begin_jobs(port: int, seed: int, is_over: threading.Event):
+def begin_jobs(port: int, seed: int, has_begun: threading.Event, is_over: threading.Event):
     """One job after the other, as often as the node takes them, until it is gone."""
     chance = random.Random(seed)
     control = redis.Redis(port=port)
     while not is_over.wait(chance.uniform(0, 0.02)):
         try:
             control.execute_command(chance.choice(["BGREWRITEAOF", "BGREWRITEAOF", "BGSAVE"]))
+            has_begun.set()
         except redis.ConnectionError:
-            return
+            assert is_over.is_set(), "the node has hung up before it was killed"
         except redis.ResponseError as error:
             assert "in progress" in str(error) or "active" in str(error)
 
@@ -74,12 +76,17 @@ def test_every_mix_of_jobs_and_writes_survives_a_kill(policy, folder):
         connections = [client(server)] + [redis.Redis(port=server.port, db=index) for index in DATABASES[1:]]
         for connection, held in zip(connections, model.databases):
             assert {key: connection.get(key) for key in connection.scan_iter()} == held, f"life {life}"
-        is_over = threading.Event()
-        jobs = threading.Thread(target=begin_jobs, args=(server.port, seed + life, is_over))
-        jobs.start()
-        end = time.monotonic() + model.chance.uniform(0.05, 0.4)
-        while time.monotonic() < end:
-            model.step(connections)
-        is_over.set()
-        kill(server)
-        jobs.join()
+        has_begun, is_over = threading.Event(), threading.Event()
+        with ThreadPoolExecutor(1) as pool:
+            jobs = pool.submit(begin_jobs, server.port, seed + life, has_begun, is_over)
+            try:
+                while not has_begun.is_set() and not jobs.done():
+                    model.step(connections)
+                end = time.monotonic() + model.chance.uniform(0.05, 0.4)
+                model.step(connections)
+                while time.monotonic() < end:
+                    model.step(connections)
+            finally:
+                is_over.set()
+                kill(server)
+            jobs.result()

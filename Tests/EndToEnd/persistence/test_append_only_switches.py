@@ -52,8 +52,8 @@ def test_waitaof_waits_for_the_log_that_follows(folder):
         while not is_over.is_set():
             try:
                 client(server).execute_command("BGREWRITEAOF")
-            except redis.ResponseError:
-                pass  # one is under way
+            except redis.ResponseError as error:
+                assert "already in progress" in str(error)
 
     rewriter = threading.Thread(target=rewrite)
     rewriter.start()

@@ -97,7 +97,7 @@ class Bystander:
 
     def _run(self):
         try:
-            while not self._stop.is_set():
+            while not self.times or not self._stop.is_set():
                 began = time.monotonic()
                 assert self.connection.command("PING") == b"+PONG\r\n"
                 self.times.append(time.monotonic() - began)
@@ -122,4 +122,4 @@ class Bystander:
         times = sorted(self.times)
         if len(times) >= 10 and times[-1] < HOST_STALL_SECONDS:
             times.pop()
-        return times[min(len(times) - 1, int(len(times) * part))] if times else 0.0
+        return times[min(len(times) - 1, int(len(times) * part))]
