@@ -60,6 +60,10 @@ final class NodeContext: Sendable {
     let listeners: [Int32]
     /// What each core shows the others.
     let cores: [CorePanel]
+    /// The threads that wait for a disk.
+    let diskThreads: [DiskThread]
+    /// All places where this node waits for something outside it.
+    let holdPoints: [HoldPoint]
     /// Asked to stop: cores finish what is in flight and end.
     let isStopping = Atomic<Bool>(false)
     /// A stop has begun, by a signal or by SHUTDOWN. It may still fail.
@@ -100,28 +104,15 @@ final class NodeContext: Sendable {
         placement = NodePlacement(coreCount: coreCount)
         multiWrites = MultiWrites(coreCount: coreCount)
         cores = (0..<coreCount).map { _ in CorePanel() }
-        if store.flag("debug-hold-load") { persistence.points.load.set(.held) }
-    }
-
-    /// The threads that wait for a disk.
-    var diskThreads: [DiskThread] {
-        [
+        diskThreads = [
             aof.manifestThread, replication.spoolThread, admin.fileThread, cluster?.fileThread,
             region?.fileThread,
         ]
         .compactMap { $0 }
-    }
-
-    /// Whether a disk may be awaited although no feature is in use on the first core.
-    var hasFileWork: Bool {
-        persistence.temporaryPath.withLock { $0 != nil } || admin.fileThread.point.operationCount > 0
-            || replication.spoolThread.point.operationCount > 0
-    }
-
-    /// All places where this node waits for something outside it.
-    var holdPoints: [HoldPoint] {
-        persistence.points.all + [aof.writePoint, aof.syncPoint] + diskThreads.map(\.point)
+        holdPoints =
+            persistence.points.all + [aof.writePoint, aof.syncPoint] + diskThreads.map(\.point)
             + [replication.fullSyncPoint, replication.applyPoint] + (cluster.map { [$0.handOverPoint] } ?? [])
+        if store.flag("debug-hold-load") { persistence.points.load.set(.held) }
     }
 
     /// A client id that was never given before.

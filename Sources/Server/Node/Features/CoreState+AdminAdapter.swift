@@ -40,9 +40,9 @@ extension CoreState {
         let lines = admin.takeWarnings(
             statistics, maxClients: tuning.maxClients, isProtected: admitsLoopbackOnly)
         for line in lines { logger.warning("\(line)") }
-        guard id == .first, !active.isEmpty || node.hasFileWork else { return }
-        for point in node.holdPoints {
-            guard let task = point.diskTask, point.passSecond() else { continue }
+        guard id == .first else { return }
+        for point in node.holdPoints where point.passSecond() {
+            guard let task = point.diskTask else { continue }
             logger.warning("the disk has stalled: waiting for it to \(task)")
         }
     }
