@@ -1,1 +1,1 @@
-../../../../Sources/Server/Coordination/Mail/Inbox.swift
+../../../../Sources/Server/Node/Coordination/Mail/Inbox.swift
