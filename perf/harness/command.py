@@ -49,8 +49,8 @@ def verdicts(rows: Sequence[tuple[str, str, str, bool]]) -> int:
 
 
 def publish(name: str, text: str) -> None:
-    """Replaces the part of perf/measurements.md that perf/NAME writes."""
-    page = servers.ROOT / "perf/measurements.md"
+    """Replaces the part of perf/docs/measurements.md that perf/NAME writes."""
+    page = servers.ROOT / "perf/docs/measurements.md"
     page.write_text(with_part(page.read_text(), name, text, script=name))
 
 

@@ -147,7 +147,7 @@ def ratios(result: Result) -> str:
         ratio = _ratio(result, (*cell, "coronet"), (*cell, targets.best_peer(result, *cell)))
         rows.append([f"1 KiB, {title}, with TLS, a user and cluster mode", ratio, "", "", ""])
     head = ["CPU time per request", "One core / best peer", "One core / floor", "Two cores / one, main port", "Two cores / one, core ports"]
-    return f"{_table(head, rows)}\n\nFrom [perf/results.md](../perf/results.md), measured on {_machine(result)}."
+    return f"{_table(head, rows)}\n\nFrom [perf/docs/results.md](../perf/docs/results.md), measured on {_machine(result)}."
 
 
 def _inputs(result: Result) -> list[capacity.Inputs]:
@@ -167,7 +167,7 @@ def inputs(result: Result) -> str:
         ["`s`: CPU per `SET` of 64 B with a replica, µs", *(f"{load.replicated_set_micros:.2f}" for load in loads)],
         ["`m`: resident bytes per key beyond key and value, with a TTL", *(f"{load.key_overhead_bytes:.0f}" for load in loads)],
     ]
-    return f"{_table(['Input', *LOADS.values()], rows)}\n\nFrom [perf/results.md](../perf/results.md), measured on {_machine(result)}."
+    return f"{_table(['Input', *LOADS.values()], rows)}\n\nFrom [perf/docs/results.md](../perf/docs/results.md), measured on {_machine(result)}."
 
 
 def bound(result: Result) -> str:
@@ -208,7 +208,7 @@ PAGES = {
     "README.md": {"headline": headline},
     "docs/performance.md": {"ratios": ratios},
     "docs/capacity.md": {"inputs": inputs, "bound": bound, "example": example},
-    "perf/results.md": {"figures": lambda result: table.whole(result, has_targets=False)},
+    "perf/docs/results.md": {"figures": lambda result: table.whole(result, has_targets=False)},
 }
 
 

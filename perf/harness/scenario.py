@@ -1,4 +1,4 @@
-"""A scenario: what is measured, read from one small TOML file. perf/README.md says how to write one."""
+"""A scenario: what is measured, read from one small TOML file. perf/docs/scenarios.md says how to write one."""
 
 import fnmatch
 import itertools

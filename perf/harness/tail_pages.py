@@ -61,5 +61,5 @@ def ratios(rows: Sequence[Row], events: Mapping[str, Runs], plan: Plan) -> str:
 
 
 def publish(text: str) -> None:
-    page = ROOT / "perf/measurements.md"
+    page = ROOT / "perf/docs/measurements.md"
     page.write_text(with_part(page.read_text(), "latency", text, script="latency"))

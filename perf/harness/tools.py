@@ -14,7 +14,7 @@ from typing import Any
 from .scenario import Load
 from .servers import Contender
 
-PERF = Path(__file__).resolve().parents[1]
+NATIVE = Path(__file__).resolve().parents[1] / "native"
 # These tools count operations, not seconds. By pipeline: what the slowest server answers in about a second.
 OPERATIONS_PER_SECOND = {1: 60_000, 4: 200_000, 16: 600_000}
 LEAST_CONNECTIONS = 50
@@ -23,10 +23,10 @@ RUN_SECONDS_MAX = 300
 
 @functools.cache
 def compiled(name: str) -> str:
-    """The program built from perf/NAME.c. It is removed at exit."""
+    """The program built from perf/native/NAME.c. It is removed at exit."""
     folder = tempfile.mkdtemp(prefix="coronet-perf-")
     atexit.register(shutil.rmtree, folder)
-    subprocess.run(["cc", "-O2", "-Wall", "-pthread", "-o", f"{folder}/{name}", PERF / f"{name}.c"], check=True)
+    subprocess.run(["cc", "-O2", "-Wall", "-pthread", "-o", f"{folder}/{name}", NATIVE / f"{name}.c"], check=True)
     return f"{folder}/{name}"
 
 

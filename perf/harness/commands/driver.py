@@ -34,7 +34,7 @@ class _Outcome(ctypes.Structure):
 @functools.cache
 def _exchange() -> Any:
     with tempfile.TemporaryDirectory(prefix="coronet-perf-") as folder:
-        run(["cc", "-O2", "-Wall", "-shared", "-fPIC", "-o", f"{folder}/exchange.so", ROOT / "perf/exchange.c"], check=True)
+        run(["cc", "-O2", "-Wall", "-shared", "-fPIC", "-o", f"{folder}/exchange.so", ROOT / "perf/native/exchange.c"], check=True)
         function = ctypes.CDLL(f"{folder}/exchange.so").exchange
     function.restype = ctypes.c_bool
     return function

@@ -13,7 +13,7 @@ from .workloads import FAMILY as WORKLOADS
 
 BAR = 2.0
 CORE_NAMES = {1: "one core", 2: "two cores"}
-PAGE, CHART = "perf/measurements.md", "perf/charts/commands.svg"
+PAGE, CHART = "perf/docs/measurements.md", "perf/charts/commands.svg"
 
 
 def result(cells: list[Cell], programs: dict[str, str], seconds: float) -> Result:
