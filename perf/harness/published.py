@@ -167,7 +167,8 @@ def inputs(result: Result) -> str:
         ["`s`: CPU per `SET` of 64 B with a replica, µs", *(f"{load.replicated_set_micros:.2f}" for load in loads)],
         ["`m`: resident bytes per key beyond key and value, with a TTL", *(f"{load.key_overhead_bytes:.0f}" for load in loads)],
     ]
-    return f"{_table(['Input', *LOADS.values()], rows)}\n\nFrom [perf/docs/results.md](../perf/docs/results.md), measured on {_machine(result)}."
+    source = f"From [perf/docs/results.md](../perf/docs/results.md), measured on {_machine(result)}."
+    return f"{_table(['Input', *LOADS.values()], rows)}\n\n{source}"
 
 
 def bound(result: Result) -> str:
