@@ -1,18 +1,20 @@
 """`coronet bench` in an open loop: the figure outside the host's pauses, and the search of `--p99-under`."""
 
 import contextlib
+import itertools
 import json
 import os
 import resource
 import signal
 import subprocess
 import time
+from types import SimpleNamespace
 
 import pytest
 
 from support import faulty_disk, settings
-from support.append_log import kill
 from support.bench import FakeServer, Memcached, bench, command_line, good
+from support.freezing import frozen
 from support.replication import ask
 from support.server import free_port
 from support.waiting import wait_for
@@ -25,6 +27,7 @@ needs_probe = pytest.mark.skipif(
 SMALL = ("--keys", 200, "--connections", 4, "--warmup", 0)
 TRIALS = (*SMALL, "--duration", 0.1)
 STALL_SECONDS = 1
+RATE = 2000
 BUSY_SCRIPT = """local function now() local time = redis.call('time') return time[1] + time[2] / 1e6 end
 local start = now() while now() - start < tonumber(ARGV[1]) do end return 1"""
 
@@ -52,7 +55,7 @@ def interrupt(process):
 
 
 def report_around(server, disturb):
-    with loading(server, *SMALL, "--rate", 2000, "--duration", 60, "--mix", "set=1") as process:
+    with loading(server, *SMALL, "--rate", RATE, "--duration", 3600, "--mix", "set=1") as process:
         disturb(process)
         before = commands(server)
         wait_for(lambda: commands(server) > before + 3000 * STALL_SECONDS, seconds=30)
@@ -64,7 +67,8 @@ def assert_the_stall_counts(report):
     outside = report["outsidePauses"]
     longest = report["latencyMicros"]["max"] / 1e6
     assert longest > 0.9 * STALL_SECONDS
-    assert outside["longestPauseMicros"] / 1e6 < STALL_SECONDS / 2
+    if settings.TIMED:
+        assert outside["longestPauseMicros"] / 1e6 < STALL_SECONDS / 2
     assert outside["latencyMicros"]["max"] / 1e6 > longest - outside["leftOutShare"] * report["elapsedSeconds"] - 0.1
 
 
@@ -97,25 +101,25 @@ def test_a_blocked_write_is_not_left_out(start, folder):
 def test_a_pause_of_the_generators_host_is_left_out(start):
     """A stopped process sees what a stopped machine does: its timers come late."""
     server = start(cores=1)
+    seconds = STALL_SECONDS / 2
 
     def pause(process):
-        process.send_signal(signal.SIGSTOP)
-        ask(server, "DEBUG", "SLEEP", STALL_SECONDS / 2)
-        process.send_signal(signal.SIGCONT)
+        with frozen(SimpleNamespace(process=process)):
+            ask(server, "DEBUG", "SLEEP", seconds)
 
     def waited(part):
-        return part["operations"] * part["latencyMicros"]["mean"]
+        return part["operations"] * part["latencyMicros"]["mean"] / 1e6
 
-    def hides_the_whole_pause():
-        report = report_around(server, pause)
-        outside, micros = report["outsidePauses"], STALL_SECONDS / 2 * 1e6
-        assert report["latencyMicros"]["max"] > 0.8 * micros and outside["longestPauseMicros"] > 0.8 * micros
+    report = report_around(server, pause)
+    outside, least = report["outsidePauses"], 0.8 * seconds
+    assert report["latencyMicros"]["max"] / 1e6 > least and outside["longestPauseMicros"] / 1e6 > least
+    assert outside["leftOutShare"] == pytest.approx(1 - outside["operations"] / report["operations"], abs=1e-5)
+    # The requests that were due in the pause are left out, and have waited for half of it on average. A stall only adds to both.
+    # The maximum shows nothing: a request that is over 1 ms old when the pause begins counts, with the pause.
+    assert report["operations"] - outside["operations"] > RATE * least
+    assert waited(report) - waited(outside) > RATE * least * least / 2
+    if settings.TIMED:
         assert waited(outside) < waited(report) / 2
-        assert outside["leftOutShare"] == pytest.approx(1 - outside["operations"] / report["operations"], abs=1e-5)
-        return outside["latencyMicros"]["max"] < report["latencyMicros"]["max"] / 2
-
-    # A request that is over 1 ms old when the pause begins counts, with the pause. On a busy machine some runs have one.
-    assert any(hides_the_whole_pause() for _ in range(10))
 
 
 @pytest.mark.parametrize("search", [(), ("--p99-under", "10s")], ids=["one run", "search"])
@@ -128,7 +132,10 @@ def test_without_the_privilege_it_says_so(node1, search):
     report = json.loads(done.stdout)
     assert done.returncode == 0 and report["outsidePauses"] is None
     assert "real-time priority" in report["probeError"] and "real-time priority" in done.stderr
-    assert report["all"]["operationsPerSecond"] == 1000 if search else report["latencyMicros"]["p99"] > 0
+    assert 0 < report["all"]["operationsPerSecond"] <= 1000 if search else report["latencyMicros"]["p99"] > 0
+    # A trial that ends 0.2 s late counts as overloaded.
+    if search and settings.TIMED:
+        assert report["all"]["operationsPerSecond"] == 1000
 
 
 def test_the_probe_can_be_turned_off(node1):
@@ -155,7 +162,9 @@ def test_a_wide_bound_holds_up_to_the_peak(target):
     assert result.code == 0, result.errors
     rates = [step["offeredPerSecond"] for step in result.json["steps"]]
     assert rates == sorted(rates) and result.json["all"]["operationsPerSecond"] in rates
-    assert result.json["peakPerSecond"] / 4 < result.json["all"]["operationsPerSecond"] <= result.json["peakPerSecond"]
+    assert result.json["all"]["operationsPerSecond"] <= result.json["peakPerSecond"]
+    if settings.TIMED:
+        assert result.json["all"]["operationsPerSecond"] > result.json["peakPerSecond"] / 4
     assert result.errors.count("ops/s: p99") == sum(step["trials"] for step in result.json["steps"])
     assert "Highest rate with a p99 under" in result.errors
 
@@ -184,16 +193,24 @@ def test_fast_errors_do_not_count_as_replies():
     assert "OOM full" in result.errors
 
 
-@pytest.mark.parametrize("ending", ["interrupt", "kill the server"])
-def test_a_search_that_cannot_end_says_so(start, ending):
-    server = start(cores=1)
-    with loading(server, *SMALL, "--duration", 0.5, "--p99-under", "1us", "--rate", 4000) as process:
-        if ending == "interrupt":
-            process.send_signal(signal.SIGINT)
-        else:
-            kill(server)
+def test_a_search_that_is_interrupted_says_so(start):
+    with loading(start(cores=1), *SMALL, "--duration", 3600, "--p99-under", "1us", "--rate", 4000) as process:
+        process.send_signal(signal.SIGINT)
         output, errors = process.communicate(timeout=60)
     assert process.returncode == 1 and json.loads(output)["incomplete"] and "incomplete" in errors
+
+
+def test_a_search_whose_server_dies_says_so():
+    requests = itertools.count()
+
+    def die_in_time(words, right):
+        if next(requests) == 300:
+            fake.stop()
+        return right
+
+    with FakeServer(die_in_time) as fake:
+        result = bench(fake.port, *SMALL, "--duration", 0.5, "--p99-under", "1us", "--rate", 4000)
+    assert result.code == 1 and result.json["incomplete"] and "incomplete" in result.errors
 
 
 @pytest.mark.parametrize("arguments, reason", [

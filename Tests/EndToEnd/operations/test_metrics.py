@@ -117,7 +117,7 @@ def test_cluster_state_migrations_and_failovers(cluster):
     found = ports[0].expect(cluster_up=1, cluster_nodes=4, cluster_slots_owned=5461, cluster_slots_uncovered=0, replicas=1)
     assert f'replica_lag_seconds{{replica="{replica.endpoint}"}}' in found
     ports[3].expect(primary=0, primary_link_up=1, failovers_total=0)
-    ports[3].get("/readyz")
+    ports[3].expect_ready()
     check_with_promtool(ports[0])
 
     def announced():
@@ -131,10 +131,11 @@ def test_cluster_state_migrations_and_failovers(cluster):
     ports[0].expect(migrations_completed_total=1, migrations_running=0, migrations_failed_total=0, cluster_slots_owned=5400)
     cluster.settle()
     first.kill()
-    ports[3].expect(primary=1, failovers_total=1, cluster_slots_owned=5400)
-    ports[1].expect(cluster_nodes_failing=1, cluster_slots_uncovered=0)
-    replica.kill()
-    ports[1].expect(cluster_slots_uncovered=5400)
+    with cluster.detecting_failures():
+        ports[3].expect(primary=1, failovers_total=1, cluster_slots_owned=5400)
+        ports[1].expect(cluster_nodes_failing=1, cluster_slots_uncovered=0)
+        replica.kill()
+        ports[1].expect(cluster_slots_uncovered=5400)
 
 
 def test_every_listed_metric_is_exported(cluster, start):
@@ -163,7 +164,7 @@ def test_every_listed_metric_is_exported(cluster, start):
 def test_a_replica_without_its_primary_is_alive_but_not_ready(start):
     port, primary = Port(), start()
     start({"metrics-port": port.number, "replicaof": list(primary.address)})
-    port.get("/readyz")
+    port.expect_ready()
     primary.stop()
     port.expect_not_ready("primary link down")
     assert port.get("/healthz").text == "ok\n"

@@ -11,6 +11,8 @@ from typing import NamedTuple
 from .ports import free_port
 from .waiting import wait_for
 
+MISSED_DEADLINE = (503, "a core does not answer\n")
+
 
 class Response(NamedTuple):
     status: int
@@ -36,12 +38,14 @@ class Port:
             return Response(response.status, response.headers, response.read().decode())
 
     def get(self, path, headers=None):
-        """A response with status 200. A node on a crowded machine may miss its deadline, so this tries again."""
+        """A response with status 200. Only if the node has missed its deadline for a report is it asked again."""
         def attempt():
             response = self.request(path, headers=headers)
-            return response.status == 200 and response
+            return response[::2] != MISSED_DEADLINE and response
 
-        return wait_for(attempt, f"{path} does not give 200")
+        response = wait_for(attempt, f"{path} keeps saying that a core does not answer")
+        assert response.status == 200, f"{path} gives {response.status}: {response.text}"
+        return response
 
     def metrics(self):
         """Values by series, without `coronet_`."""
@@ -62,6 +66,9 @@ class Port:
         except AssertionError:
             assert {name: seen[-1].get(name) for name in values} == values
         return seen[-1]
+
+    def expect_ready(self):
+        wait_for(lambda: self.request("/readyz")[::2] == (200, "ok\n"), "/readyz does not say ok", 60)
 
     def expect_not_ready(self, reason):
         wait_for(lambda: self.request("/readyz")[::2] == (503, reason + "\n"), f"/readyz does not say {reason!r}", 60)
