@@ -192,7 +192,7 @@ def test_replication(start):
 
 
 def test_slot_migration(cluster):
-    source, target = cluster.start(2, {"masteruser": "mover", "masterauth": "pw", "cluster-node-timeout": 15000})
+    source, target = cluster.start(2, {"masteruser": "mover", "masterauth": "pw"})
     cluster.form(primaries=2)
     source.run("SET", "b", "kept")
 

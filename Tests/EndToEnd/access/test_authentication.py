@@ -1,13 +1,12 @@
 """AUTH and HELLO with a password set, and what the unauthenticated may do."""
 
-import time
-
 import pytest
 
 from support import settings
 from support.compare import same
 from support.resp import Connection, encode, shown, words
 from support.server import Server
+from support.waiting import wait_for
 
 PASSWORD = "s3cret"
 
@@ -61,10 +60,12 @@ def test_quit_closes(ours):
 
 
 def test_nothing_is_said_behind_the_answer_to_quit(ours):
-    with ours.connect() as connection:
-        connection.command("AUTH", PASSWORD)
+    with ours.connect() as connection, ours.connect() as observer:
+        for each in (connection, observer):
+            each.command("AUTH", PASSWORD)
+        number = connection.ask("CLIENT", "ID")
         connection.send(b"*1\r\n$4\r\nQU")
-        time.sleep(0.05)  # so that the rest comes by itself
+        wait_for(lambda: b" qbuf=10 " in observer.ask("CLIENT", "LIST", "ID", number), "the first part is not read")
         connection.send(b"IT\r\n*1\r\n+no request\r\n")
         assert connection.read_to_close() == b"+OK\r\n"
 

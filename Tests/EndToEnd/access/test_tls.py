@@ -1,6 +1,7 @@
 """One node with TLS: real clients, refused connections, reloads."""
 
 import contextlib
+import functools
 import random
 import shutil
 import signal
@@ -8,6 +9,8 @@ import socket
 import ssl
 import subprocess
 import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import redis as redis_py
@@ -15,6 +18,7 @@ import redis as redis_py
 from support import settings
 from support.freezing import frozen
 from support.ports import free_port
+from support.replication import writes_paused
 from support.resp import Connection, ConnectionClosed, ErrorReply, encode
 from support.server import Server, raise_file_limit
 from support.tls import Authority, Identity, TLSConnection, TLSOnly, authority, expired, identity, openssl, stranger
@@ -79,6 +83,22 @@ def test_values_of_every_size_in_one_pipeline(secure):
         assert connection.read_many(len(values)) == [b"$%d\r\n%b\r\n" % (len(value), value) for value in values]
 
 
+def repeated_after_a_stall(test):
+    """A node ends a handshake after 10 s on its monotonic clock. A run that took longer and lost its connection proves nothing."""
+    @functools.wraps(test)
+    def repeated(**fixtures):
+        for _ in range(2):
+            began = time.monotonic()
+            try:
+                return test(**fixtures)
+            except (ConnectionError, ssl.SSLWantReadError):
+                if time.monotonic() - began < 10:
+                    raise
+        return test(**fixtures)
+
+    return repeated
+
+
 class ByHand:
     """A client whose ciphertext the test cuts as it likes."""
 
@@ -96,7 +116,8 @@ class ByHand:
             except ssl.SSLWantReadError:
                 self.flush(piece)
                 received = self.socket.recv(1 << 16)
-                assert received
+                if not received:
+                    raise ConnectionResetError from None
                 self.incoming.write(received)
 
     def flush(self, piece=1 << 20):
@@ -116,6 +137,7 @@ class ByHand:
 
 @pytest.mark.parametrize("piece", [1, 1 << 20])
 @pytest.mark.parametrize("ending", ["close_notify", "fin"])
+@repeated_after_a_stall
 def test_requests_that_come_with_the_handshake_and_the_close_are_answered(secure, piece, ending):
     client = ByHand(secure.address)
     client.shake_hands(piece)
@@ -129,6 +151,7 @@ def test_requests_that_come_with_the_handshake_and_the_close_are_answered(secure
     assert client.read_to_close() == b"+OK\r\n$1\r\n2\r\n"
 
 
+@repeated_after_a_stall
 def test_a_damaged_record_is_not_executed(secure):
     client = ByHand(secure.address)
     client.shake_hands()
@@ -146,9 +169,10 @@ def test_a_damaged_record_is_not_executed(secure):
 
 def test_a_pipeline_that_waits_behind_a_pause_loses_nothing(secure):
     count, value = 300, b"v" * 20_000
-    with secure.connect() as admin, secure.connect() as client:
-        assert admin.ask("CLIENT", "PAUSE", 500, "WRITE") == b"OK"
-        client.send(encode("DEL", "long") + encode("APPEND", "long", value) * count)
+    with secure.connect(timeout=60) as client, ThreadPoolExecutor(1) as pool:
+        with writes_paused(secure, least_bytes=1000):
+            sending = pool.submit(client.send, encode("DEL", "long") + encode("APPEND", "long", value) * count)
+        sending.result()
         assert client.read_many(count + 1)[-1] == b":%d\r\n" % (count * len(value))
 
 
@@ -183,6 +207,7 @@ def test_a_flood_of_one_failure_hides_no_other():
         assert int(info["tls_certificate_expiry_time"]) == expiry
 
 
+@repeated_after_a_stall
 def test_clients_are_served_during_a_handshake_storm(secure):
     count = settings.by_tier(60, 2000)
     raise_file_limit(count + 500)
@@ -205,6 +230,7 @@ def test_clients_are_served_during_a_handshake_storm(secure):
     run(settings.CORONET, "bench", "--port", secure.port, *identity().flags, *load)
 
 
+@repeated_after_a_stall
 def test_no_handshake_is_computed_for_a_client_that_has_left(secure):
     with frozen(secure):
         clients = [ByHand(secure.address) for _ in range(100)]

@@ -196,7 +196,7 @@ def test_a_failover_that_loses_invalidations_is_repaired(shop, start):
 @pytest.mark.parametrize("is_cluster", [False, True])
 def test_it_goes_on_while_sync_replicas_lacks_a_replica(shop, start, cluster, is_cluster):
     if is_cluster:
-        cluster.start(2, {"cluster-node-timeout": 60000})
+        cluster.start(2)
     nodes = cluster.form(primaries=2).nodes if is_cluster else [start(cores=2)]
     cache_ask = cluster.ask if is_cluster else lambda *words: ask(nodes[0], *words)
     with shop.follower(nodes[0]) as follower:
@@ -295,7 +295,7 @@ def test_tls_a_user_and_another_database(shop):
 
 
 def test_a_cluster_with_moving_slots(shop, cluster):
-    source, target, _ = cluster.start(3, {"cluster-node-timeout": 60000})
+    source, target, _ = cluster.start(3)
     cluster.form(primaries=3)
     moving = slot(b"product:1")
     if moving not in source.myself().slots:

@@ -11,6 +11,7 @@ import time
 import pytest
 
 from support import settings
+from support.cluster import FAILURE_DETECTION
 from support.postgres import Follower, Postgres, SQLError
 from support.replication import ask
 from support.resp import Connection, ConnectionClosed, ErrorReply
@@ -149,7 +150,7 @@ def test_with_a_node_that_restarts_from_older_snapshots(start):
 
 @pytest.mark.long
 def test_with_a_cluster_that_fails_over(cluster):
-    cluster.start(6)
+    cluster.start(6, FAILURE_DETECTION)
     cluster.form(primaries=3)
 
     def kill_cache(chance, let_writes_pass):

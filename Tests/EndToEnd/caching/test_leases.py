@@ -12,7 +12,7 @@ import redis as redis_py
 
 from support import memcached, settings
 from support.cluster import eventually
-from support.replication import ask, follow, wait_for_link, with_cores
+from support.replication import advance_clocks, ask, follow, wait_for_link, with_cores
 from support.resharding import outcome
 from support.resp import ErrorReply, encode, parse
 from support.server import raise_file_limit
@@ -113,10 +113,17 @@ def test_a_thousand_misses_from_four_processes_cause_one_load(start):
 
 @pytest.mark.parametrize("key", KEYS)
 def test_a_loader_that_dies_is_replaced(node, key):
-    with node.connect() as loader:
-        dead = take(loader, key, 200)
-    with node.connect() as heir:
-        state, _, token = heir.ask("LEASE.GET", key, LONG, "WAIT", LONG)
+    with node.connect() as first, node.connect() as loader, node.connect() as heir:
+        # The heir already waits when the loader gets its short lease.
+        held = take(first, key)
+        for count, (connection, millis) in enumerate([(loader, 200), (heir, LONG)], 1):
+            connection.send(encode("LEASE.GET", key, millis, "WAIT", LONG))
+            wait_for_waiters(node, count)
+        assert first.ask("LEASE.RELEASE", key, held) == 1
+        state, _, dead = parse(loader.read())
+        assert state == b"load"
+        loader.close()
+        state, _, token = parse(heir.read())
         assert state == b"load" and token > dead
         assert heir.ask("LEASE.SET", key, dead, "late", "PX", LONG) is None
         assert heir.ask("LEASE.SET", key, token, "v", "PX", LONG) == b"OK"
@@ -152,12 +159,14 @@ def test_a_slow_loader_never_overwrites_a_newer_invalidation(node, write):
         assert loader.ask("GET", "b") != b"old row"
 
 
-def test_reads_other_databases_and_expiry_leave_a_lease_alone(node):
+def test_reads_other_databases_and_expiry_leave_a_lease_alone(start, cores):
+    node = start(cores=cores)
     with node.connect() as client:
-        assert client.ask("LEASE.SET", "k", take(client, "k"), "old", "PX", 2000, "SOFT", 1) == b"OK"
+        assert client.ask("LEASE.SET", "k", take(client, "k"), "old", "PX", LONG // 2, "SOFT", 1) == b"OK"
         token = wait_until_stale(client, "k")[2]
         client.pipeline([("GET", "k"), ("SET", "other", 1), ("SELECT", 1), ("DEL", "k"), ("FLUSHDB",), ("SELECT", 0)])
-        wait_for(lambda: client.ask("LEASE.GET", "k", LONG) == BUSY, "the value does not expire")
+        advance_clocks(LONG // 2, node)
+        assert client.ask("LEASE.GET", "k", LONG) == BUSY
         assert client.ask("LEASE.SET", "k", token, "new", "PX", LONG) == b"OK"
 
 
@@ -266,7 +275,7 @@ def test_replicas_have_soft_ttls_and_a_change_of_role_voids_leases(start):
 
 
 def test_a_slot_move_takes_soft_ttls_along_and_voids_leases(cluster):
-    source, target = cluster.start(2, {"cluster-node-timeout": 15000})
+    source, target = cluster.start(2)
     cluster.form(primaries=2)
     with source.connect() as client, source.connect(protocol=3) as tracker:
         fill(client, "{b}stale", "v", "SOFT", 1)

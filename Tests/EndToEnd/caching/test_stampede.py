@@ -12,7 +12,7 @@ from support import memcached, regions, settings
 from support.cluster import eventually
 from support.ports import free_port
 from support.proxy import Proxy
-from support.replication import follow
+from support.replication import advance_clocks, follow
 from support.resharding import outcome
 from support.resp import Connection, ErrorReply, encode, parse
 from support.stampede import LONG, PROTECTED, Entrance, entrance, fresh_keys
@@ -264,43 +264,28 @@ def test_random_pipelines_keep_every_reply_in_its_place(cache):
     wait_for(lambda: cache.waiting() == 0)
 
 
-def load_slowly(client, key, *options):
-    assert client.ask("GET", key) is None
-    time.sleep(0.5)
-    client.ask("SET", key, "old", *options)
-
-
-def read_until_a_miss(client, key):
-    """Ends each batch with a write that does nothing to a value, and ends the wait of reads that came after the expiry."""
-    def has_missed():
-        batch = list(map(parse, client.pipeline([("GET", key)] * 50 + [("EXISTS", key), ("SETNX", key, "late")])))
-        return (None in batch or b"late" in batch) and batch
-    return wait_for(has_missed, "no read misses", seconds=60, every=0.02)
-
-
-def refresh_early(cache, client, key, millis):
-    """Whether the reads met an early miss. A stalled test may reach the expiry first."""
-    early = cache.count("stampede_early_misses")
-    load_slowly(client, key, "PX", millis)
-    batch = read_until_a_miss(client, key)
-    if batch[-2:] != [1, 0] or b"late" in batch:
-        return False
-    assert sorted(batch[:50], key=bool) == [None] + [b"old"] * 49
-    assert cache.count("stampede_early_misses") == early + 1
-    return True
-
-
-def test_one_reader_of_a_busy_key_gets_an_early_miss(cache):
+def reads_near_the_expiry(cache, *options):
+    """Fifty reads, one load time before a value expires. Each has a chance of 1/e of an early miss."""
+    [key], load_millis = fresh_keys(1), 60_000
     with cache.connect() as client:
-        wait_for(lambda: refresh_early(cache, client, fresh_keys(1)[0], 2000), "no early miss", seconds=90)
+        assert client.ask("GET", key) is None
+        advance_clocks(load_millis, *cache.nodes)
+        assert client.ask("SET", key, "old", "PX", 10 * load_millis, *options) == b"OK"
+        advance_clocks(9 * load_millis, *cache.nodes)
+        return list(map(parse, client.pipeline([("GET", key)] * 50)))
+
+
+@pytest.mark.parametrize("kind", ["1core", "2cores", "proxy"])
+def test_one_reader_of_a_busy_key_gets_an_early_miss(kind):
+    with entrance(kind) as cache:
+        assert sorted(reads_near_the_expiry(cache), key=bool) == [None] + [b"old"] * 49
+        assert cache.count("stampede_early_misses") == 1
 
 
 def test_a_key_that_is_filled_with_nx_gets_no_early_miss(start):
     cache = alone(start(PROTECTED))
-    with cache.connect() as client:
-        load_slowly(client, "page:1", "NX", "PX", 600)
-        read_until_a_miss(client, "page:1")
-        assert cache.count("stampede_early_misses") == 0
+    assert reads_near_the_expiry(cache, "NX") == [b"old"] * 50
+    assert cache.count("stampede_early_misses") == 0
 
 
 def copy_reads(cache):
@@ -378,17 +363,24 @@ def test_copies_answer_lease_get_while_the_value_is_fresh(hot, options):
     client.ask("LEASE.SET", key, client.ask(*read)[2], "old", "PX", LONG, "SOFT", LONG)
     assert heat(cache, [client], read)[-1] == [b"hit", b"old", None]
     assert isinstance(client.ask("LEASE.GET", key, 0), ErrorReply)
-    client.ask("DEL", key)
-    state, _, token = client.ask(*read)
-    assert state == b"load"
-    client.ask("LEASE.SET", key, token, "new", "PX", LONG, "SOFT", 1000)
-    states = []
 
-    def is_stale():
-        states.extend(parse(reply)[0] for reply in client.pipeline([read] * 50))
-        return states[-1] == b"stale"
-    wait_for(is_stale, "the copy outlives the soft TTL", every=0.02)
-    assert states.count(b"refresh") == 1
+    def is_copied_until_stale():
+        """A proxy's clock cannot be advanced, so the value may go stale before it is copied."""
+        client.ask("DEL", key)
+        state, _, token = client.ask(*read)
+        assert state == b"load"
+        before, states = copy_reads(cache), []
+        client.ask("LEASE.SET", key, token, "new", "PX", LONG, "SOFT", 1000)
+
+        def is_stale():
+            states.extend(parse(reply)[0] for reply in client.pipeline([read] * 50))
+            return states[-1] == b"stale"
+
+        wait_for(is_stale, "the copy outlives the soft TTL", every=0.02)
+        assert states.count(b"refresh") == 1
+        return b"hit" in states and copy_reads(cache) > before
+
+    wait_for(is_copied_until_stale, "no copy answers while the value is fresh", seconds=60)
 
 
 def test_prefixes_are_set_at_run_time(start):
@@ -457,7 +449,7 @@ def test_a_passive_region_grants_no_lease(start):
 
 
 def test_waiting_reads_follow_a_slot_move(cluster):
-    source, target = cluster.start(2, {**PROTECTED, "cluster-node-timeout": 60000})
+    source, target = cluster.start(2, PROTECTED)
     cluster.form(primaries=2)
     with Proxy("--cluster", source) as proxy:
         cache, key = Entrance(proxy, None, [source, target]), "page:{b}"
@@ -472,7 +464,7 @@ def test_waiting_reads_follow_a_slot_move(cluster):
 
 
 def test_waiting_reads_follow_a_failover_and_the_primary_decides_for_its_replicas(cluster):
-    primary, replica = cluster.start(2, {**PROTECTED, "cluster-node-timeout": 60000}, cores=1)
+    primary, replica = cluster.start(2, PROTECTED, cores=1)
     cluster.form(primaries=1)
     with Proxy("--cluster", primary, "--read-from-replicas") as proxy:
         cache, key = Entrance(proxy, None, [primary, replica]), "page:1"

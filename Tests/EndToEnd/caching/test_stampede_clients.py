@@ -6,13 +6,13 @@ import re
 import shutil
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import pytest
 
 from support import programs
 from support.stampede import Database, entrance, fresh_keys
+from support.swift_checks import calls
 from support.waiting import wait_for
 
 CLIENTS = Path(__file__).parent / "stampede_clients"
@@ -107,11 +107,14 @@ def recipe(request, tmp_path_factory):
 
 
 def test_a_recipe_makes_one_query_even_if_that_outlasts_a_wait(cache, recipe):
-    key, busy = "leased:" + fresh_keys(1)[0], cache.count("lease_busy_replies")
+    def requests():
+        return sum(calls(node, "lease.get") for node in cache.nodes)
+
+    key, busy, before = "leased:" + fresh_keys(1)[0], cache.count("lease_busy_replies"), requests()
     with Database() as database, fleet(recipe(cache.front.port, database.url, key, REQUESTS)) as pages:
         wait_for(lambda: database.queries, seconds=90)
         # A slow query: the others are told `busy` more than once.
-        time.sleep(2.5)
+        wait_for(lambda: requests() >= before + 3 * ALL, seconds=90)
         wait_for(lambda: cache.count("lease_busy_replies") > busy)
         database.finish.set()
         assert pages() == ["row"] * ALL

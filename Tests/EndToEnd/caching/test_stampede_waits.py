@@ -5,11 +5,13 @@ import contextlib
 import itertools
 import random
 import select
+import threading
 import time
 
 import pytest
 
 from support import memcached, settings
+from support.replication import advance_clocks
 from support.resp import Connection, encode, parse
 from support.stampede import LONG, entrance, fresh_keys
 from support.waiting import wait_for
@@ -33,13 +35,15 @@ def cache(shared_cache):
     return shared_cache
 
 
-def measure(cache, client, seconds=0):
-    """Lets the shards of `fresh_keys` see some loads."""
+def measure(cache, millis=0):
+    """Lets the shards of `fresh_keys` see some loads. A node gets them in one pipeline, so that this process cannot lengthen them."""
     cache.configure("stampede-wait-factor", 3)
     keys = fresh_keys(6)
-    assert set(client.pipeline([("GET", key) for key in keys])) == {b"$-1\r\n"}
-    time.sleep(seconds)
-    client.pipeline([("SET", key, "row") for key in keys])
+    for index, node in enumerate(cache.nodes):
+        own = keys[index::len(cache.nodes)]
+        with node.connect() as client:
+            commands = [*(("GET", key) for key in own), ("DEBUG", "ADVANCE-CLOCK", millis), *(("SET", key, "row") for key in own)]
+            assert list(map(parse, client.pipeline(commands))) == [None] * len(own) + [b"OK"] * (len(own) + 1)
 
 
 @contextlib.contextmanager
@@ -53,7 +57,7 @@ def herd(cache, key, count):
 
 def test_a_reader_that_asks_again_does_not_wait_for_the_whole_lease(cache):
     with cache.connect() as client, cache.connect() as pooled, Connection(cache.memcached, timeout=60) as text:
-        measure(cache, client)
+        measure(cache)
         for key in fresh_keys():
             assert [client.ask("GET", key), client.ask("GET", key), pooled.ask("GET", key)] == [None] * 3
             assert memcached.exchange(text, f"get {key}") == ["END"]
@@ -75,7 +79,7 @@ def test_a_reader_that_asks_again_does_not_wait_for_the_whole_lease_before_any_l
 def test_waits_do_not_lengthen_the_next_ones(cache):
     """Each wait would triple the next."""
     with cache.connect() as client:
-        measure(cache, client)
+        measure(cache)
         for key in fresh_keys(200):
             assert [client.ask("GET", key), client.ask("GET", key), client.ask("SET", key, "row")] == [None, None, b"OK"]
 
@@ -94,7 +98,7 @@ def test_a_herd_waits_while_no_load_time_is_known(cache):
 def test_a_suddenly_slow_database_gets_few_of_a_herd(cache):
     [key] = fresh_keys(1)
     with cache.connect() as loader:
-        measure(cache, loader, 0.1)
+        measure(cache, 100)
         overdue, began = cache.count("stampede_overdue_misses"), time.monotonic()
         assert loader.ask("GET", key) is None
         with herd(cache, key, 60) as readers:
@@ -107,15 +111,32 @@ def test_a_suddenly_slow_database_gets_few_of_a_herd(cache):
 def test_a_herd_on_an_uncached_page_is_let_go_together_while_other_loads_end_in_time(cache):
     [key] = fresh_keys(1)
     with cache.connect() as client:
-        measure(cache, client, 0.1)
+        measure(cache, 100)
         assert client.ask("GET", key) is None
         began = time.monotonic()
         with herd(cache, key, 60) as readers:
-            time.sleep(0.01)
-            measure(cache, client, 0.1)
+            advance_clocks(10, *cache.nodes)
+            measure(cache, 100)
             assert [parse(reader.read()) for reader in readers] == [None] * 60
         if settings.TIMED:
             assert time.monotonic() - began < 0.6
+
+
+@pytest.mark.parametrize("is_well, misses", [(False, 3), (True, 60)], ids=["slow database", "other loads end in time"])
+def test_how_many_of_a_herd_get_a_miss_after_two_waits(cache, is_well, misses):
+    [key], load_millis = fresh_keys(1), 60_000
+    with cache.connect() as loader:
+        measure(cache, load_millis)
+        overdue = cache.count("stampede_overdue_misses")
+        assert loader.ask("GET", key) is None
+        advance_clocks(load_millis * (6 if is_well else 7), *cache.nodes)
+        if is_well:
+            measure(cache, load_millis)
+        with herd(cache, key, 60) as readers:
+            wait_for(lambda: cache.count("stampede_overdue_misses") >= overdue + misses)
+            cache.wait_for_waiting(60 - misses)
+            loader.ask("SET", key, "row")
+            assert [parse(reader.read()) for reader in readers].count(None) == misses
 
 
 @pytest.mark.parametrize("invalidation", ["DEL {key}", "UNLINK {key}", "FLUSHALL"])
@@ -336,16 +357,17 @@ def test_mget_does_not_see_later_writes_of_its_pipeline(cache):
 
 
 def test_overlapping_mgets_load_each_key_about_once(cache):
-    keys, loaded = fresh_keys(12), []
+    keys, loaded, all_have_asked = fresh_keys(12), [], threading.Barrier(16, timeout=60)
 
     def render(seed):
         wanted = random.Random(seed).sample(keys, 6)
         with cache.connect() as client:
-            values = dict(zip(wanted, client.ask("MGET", *wanted), strict=True))
+            client.send(encode("MGET", *wanted))
+            all_have_asked.wait()
+            values = dict(zip(wanted, parse(client.read()), strict=True))
             assert all(value in (None, key.encode()) for key, value in values.items())
             missing = [key for key in wanted if values[key] is None]
             loaded.extend(missing)
-            time.sleep(0.05)
             client.pipeline([("SET", key, key) for key in missing] + [("PING",)])
 
     with concurrent.futures.ThreadPoolExecutor(16) as pool:

@@ -12,7 +12,6 @@ from support.resp import ErrorReply, parse
 from support.tags import NO_RECLAIMING, store
 from proxy.test_proxy_caching import heat
 
-PATIENT = {"cluster-node-timeout": 60_000}
 # In the slots 3300, 7365 and 15495: one for each of three primaries.
 KEYS = ["b", "c", "a"]
 
@@ -39,7 +38,7 @@ def invalidate(server, *words):
 
 def test_any_node_covers_the_cluster_or_names_the_shard_that_it_misses(cluster):
     login = {"requirepass": "secret", "masterauth": "secret", "cluster-require-full-coverage": "no"}
-    first, _, third, replica = cluster.start(4, {**PATIENT, **login})
+    first, _, third, replica = cluster.start(4, login)
     cluster.form(primaries=3)
     for node in cluster.nodes:
         fill(cluster, "t")
@@ -72,7 +71,7 @@ def test_any_node_covers_the_cluster_or_names_the_shard_that_it_misses(cluster):
 
 @pytest.mark.long
 def test_a_silent_primary_and_a_missing_login_are_named(cluster):
-    first, second = cluster.start(2, {**PATIENT, "requirepass": "secret"})
+    first, second = cluster.start(2, {"requirepass": "secret"})
     cluster.form(primaries=2)
     assert "masterauth" in first.ask("TAG.INVALIDATE", "t")
     first.run("CONFIG", "SET", "masterauth", "secret")
@@ -84,7 +83,7 @@ def test_a_silent_primary_and_a_missing_login_are_named(cluster):
 
 
 def test_through_the_proxy_and_its_copies(cluster):
-    nodes = cluster.start(3, {**PATIENT, "hotkeys-min-rate": 50})
+    nodes = cluster.start(3, {"hotkeys-min-rate": 50})
     cluster.form(primaries=3)
     with Proxy("--cluster", nodes[0], "--hot-keys") as proxy, proxy.connect(timeout=60) as client:
         nodes[2].run(*NO_RECLAIMING)
@@ -100,7 +99,7 @@ def test_through_the_proxy_and_its_copies(cluster):
 
 @pytest.mark.parametrize("dead", [0, 1])
 def test_the_proxy_asks_another_primary_when_its_choice_has_died(cluster, dead):
-    nodes = cluster.start(2, PATIENT)
+    nodes = cluster.start(2)
     cluster.form(primaries=2)
     with Proxy("--cluster", nodes[0]) as proxy, proxy.connect(timeout=20) as client:
         assert [client.ask("TAG.SET", key, "v", "TAGS", "t") for key in "ba"] == [b"OK", b"OK"]
@@ -112,7 +111,7 @@ def test_the_proxy_asks_another_primary_when_its_choice_has_died(cluster, dead):
 
 
 def test_invalidations_while_a_slot_moves_atomically(cluster):
-    source, target = cluster.start(2, PATIENT)
+    source, target = cluster.start(2)
     cluster.form(primaries=2)
     with source.connect() as client:
         for group in range(20):
@@ -143,7 +142,7 @@ def test_invalidations_while_a_slot_moves_atomically(cluster):
 
 
 def test_a_primary_that_imports_its_first_slot_key_by_key_is_reached(cluster):
-    source, target = cluster.start(2, PATIENT)
+    source, target = cluster.start(2)
     source.run("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
     source.run("CLUSTER", "MEET", *target.address)
     cluster.settle()
@@ -163,7 +162,7 @@ def test_a_cluster_hands_over_to_its_passive_region_without_invalidated_keys(sta
     west = start(regions.directives("west", {"east": ports[0]}, region_mode="passive"), port=ports[2])
     with Cluster() as east:
         for port in ports[:2]:
-            east.add({**PATIENT, **regions.directives("east", {"west": ports[2]})}, port=port)
+            east.add(regions.directives("east", {"west": ports[2]}), port=port)
         east.form(primaries=2)
         for node in east.nodes:
             node.run(*NO_RECLAIMING)

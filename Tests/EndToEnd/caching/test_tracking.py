@@ -9,7 +9,7 @@ import redis as redis_py
 from redis.cache import CacheConfig
 
 from support import settings
-from support.replication import ask, follow, wait_for_link, with_cores
+from support.replication import advance_clocks, ask, follow, wait_for_link, with_cores
 from support.resp import encode, parse
 from support.waiting import wait_for
 
@@ -121,7 +121,8 @@ def test_noloop_covers_the_writes_of_a_script(node, options, calls):
 def test_expiry_eviction_and_a_full_table_invalidate(start, cores):
     server = start({"tracking-table-max-keys": 10}, cores=cores)
     with tracker(server) as reader:
-        reader.pipeline([("MULTI",), ("SET", "a", 1, "PX", 50), ("GET", "a"), ("EXEC",)])
+        reader.pipeline([("MULTI",), ("SET", "a", 1, "EX", 600), ("GET", "a"), ("EXEC",)])
+        advance_clocks(601_000, server)
         assert parse(reader.read()) == [b"invalidate", [b"a"]]
         dropped = invalidated(reader, ",".join(f"GET {number}" for number in range(50)))
         assert len(dropped) == 40 and server.info("stats")["tracking_total_keys"] == "10"
@@ -183,10 +184,13 @@ def test_a_waiting_client_gets_invalidations_of_other_keys(node):
         assert parse(reader.read()) == [b"hit", b"v", None]
 
 
-def test_a_blocked_client_gets_invalidations_and_fields_that_expire_invalidate(node):
+def test_a_blocked_client_gets_invalidations_and_fields_that_expire_invalidate(start, cores):
+    node = start(cores=cores)
     with node.connect() as writer, tracker(node) as reader:
-        reader.pipeline([("MULTI",), ("HSET", "a", "f", 1, "g", 1), ("HPEXPIRE", "a", 50, "FIELDS", 1, "f"), ("HGETALL", "a"), ("EXEC",)])
+        reader.pipeline([("MULTI",), ("HSET", "a", "f", 1, "g", 1), ("HEXPIRE", "a", 600, "FIELDS", 1, "f"), ("HGETALL", "a"), ("EXEC",)])
         reader.send(encode("BLPOP", "b", 0))
+        wait_for(lambda: node.info("clients")["blocked_clients"] == "1")
+        advance_clocks(601_000, node)
         assert parse(reader.read()) == [b"invalidate", [b"a"]]
         writer.ask("RPUSH", "b", 1)
         assert parse(reader.read()) == [b"b", b"1"]

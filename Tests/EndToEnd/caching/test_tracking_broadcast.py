@@ -88,7 +88,7 @@ def test_they_do_so_on_a_replica(start, stack):
 
 def test_they_do_so_through_the_proxy(stack):
     cluster = stack.enter_context(Cluster())
-    cluster.start(2, {"cluster-node-timeout": 60_000})
+    cluster.start(2)
     proxy = stack.enter_context(Proxy("--cluster", cluster.form(primaries=2).nodes[0]))
     check_idle_listeners(stack, proxy, proxy)
 

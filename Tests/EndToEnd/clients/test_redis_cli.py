@@ -21,18 +21,13 @@ def cli(server, *arguments, stdin: bytes = b"", seconds: float = SECONDS) -> str
     return result.stdout.decode(errors="replace")
 
 
-def watched(server, *arguments, seconds: float = 2.0) -> str:
-    """Runs a redis-cli mode that never ends for a while and gives what it printed."""
-    process = subprocess.Popen(
-        # Line by line, or what it printed is lost with it when it is ended.
-        ["stdbuf", "-oL", settings.REDIS_CLI, "-p", str(server.port), *arguments], stdin=subprocess.DEVNULL,
-        stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-    try:
-        output, _ = process.communicate(timeout=seconds)
-    except subprocess.TimeoutExpired:
+def first_line(server, pattern: str, *arguments) -> str:
+    """Runs a redis-cli mode that may never end until it prints a line that matches."""
+    command = ["timeout", str(SECONDS), "stdbuf", "-oL", settings.REDIS_CLI, "-p", str(server.port), *arguments]
+    with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
+        line = next((line for line in process.stdout if re.match(pattern, line)), "")
         process.terminate()
-        output, _ = process.communicate(timeout=SECONDS)
-    return output.decode(errors="replace")
+    return line
 
 
 @pytest.fixture
@@ -78,12 +73,11 @@ def test_bigkeys_and_memkeys(filled):
 
 
 def test_stat(filled):
-    text = watched(filled, "--stat", "-i", "0.2")
-    assert re.search(r"^1000\s+\d", text, re.MULTILINE), text
+    assert first_line(filled, r"1000\s+\d", "--stat", "-i", "0.2")
 
 
 def test_latency(node):
-    samples = watched(node, "--latency", "-i", "1", "--raw", seconds=SECONDS).split()
+    samples = cli(node, "--latency", "-i", "1", "--raw").split()
     assert len(samples) >= 4
     if settings.TIMED:
         assert float(samples[0]) < 50

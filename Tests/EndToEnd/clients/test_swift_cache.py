@@ -18,7 +18,7 @@ BINARIES = pytest.mark.parametrize("binary", [settings.CORONET, settings.REDIS],
 @pytest.fixture(scope="module")
 def three():
     with Cluster() as cluster:
-        cluster.start(3, {"cluster-node-timeout": 60_000, "hotkeys-min-rate": 20})
+        cluster.start(3, {"hotkeys-min-rate": 20})
         yield cluster.form(primaries=3)
 
 
@@ -93,7 +93,7 @@ def test_failed_invalidations_are_retried_and_their_keys_not_served(start):
 
 
 def test_an_invalidation_outlasts_a_failover(cluster):
-    primary, replica = cluster.start(2, {"cluster-node-timeout": 60_000})
+    primary, replica = cluster.start(2)
     cluster.form(primaries=1)
     with Scenario("invalidation-failover", primary, replica) as scenario:
         with scenario.asks("kill the primary"):
@@ -127,7 +127,7 @@ def test_the_patterns_work_through_the_proxy(three):
 
 
 def test_the_patterns_work_on_a_redis_cluster(cluster):
-    cluster.start(2, {"cluster-node-timeout": 60_000}, binary=settings.REDIS)
+    cluster.start(2, binary=settings.REDIS)
     cluster.form(primaries=2)
     for name in ("commands", "slow-loader", "batches", "split", "lock"):
         run(name, cluster.nodes[0])

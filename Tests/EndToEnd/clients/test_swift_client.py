@@ -22,7 +22,7 @@ from support.swift_checks import Scenario, ask, calls, run
 @pytest.fixture(scope="module")
 def three():
     with Cluster() as cluster:
-        cluster.start(3, {"cluster-node-timeout": 60_000})
+        cluster.start(3)
         yield cluster.form(primaries=3)
 
 
@@ -163,7 +163,7 @@ def test_a_pipeline_repeats_a_command_only_if_none_has_passed_it():
 
 def two_nodes(cluster, binary=settings.CORONET):
     """The slot of the hash tag m, its owner, and the other node."""
-    cluster.start(2, {"cluster-node-timeout": 60_000}, binary=binary)
+    cluster.start(2, binary=binary)
     cluster.form(primaries=2)
     number = slot(b"m")
     return number, *sorted(cluster.nodes, key=lambda node: number not in node.myself().slots)
@@ -244,7 +244,7 @@ def test_ask_and_moved_are_followed(cluster):
 
 @pytest.mark.parametrize("binary", [settings.CORONET, settings.REDIS], ids=["coronet", "redis"])
 def test_a_scripts_error_is_not_taken_for_the_nodes(cluster, binary):
-    cluster.start(2, {"cluster-node-timeout": 60_000}, binary=binary)
+    cluster.start(2, binary=binary)
     cluster.form(primaries=2)
     number = slot(b"m")
     source, target = sorted(cluster.nodes, key=lambda node: number not in node.myself().slots)
@@ -268,7 +268,7 @@ def test_a_core_port_as_seed_reaches_every_core(cluster):
 
 
 def test_reads_prefer_replicas_and_zones(cluster):
-    nodes = [cluster.add({"availability-zone": zone, "cluster-node-timeout": 60_000}) for zone in "abc"]
+    nodes = [cluster.add({"availability-zone": zone}) for zone in "abc"]
     cluster.form(primaries=1)
     nodes[0].run("SET", "offset", 1)
     eventually(lambda: all(str(node.run("CLUSTER", "SHARDS")).count("online") == 3 for node in nodes), "a replica is not online")
@@ -287,8 +287,11 @@ def test_cluster_failover_repeats_no_write(cluster):
     cluster.start(4, cores=1)
     cluster.form(primaries=3)
     assert slot(b"kept") in cluster.nodes[0].myself().slots
-    with Scenario("failover", cluster.nodes[0]) as scenario, scenario.asks("kill the primary"):
-        cluster.nodes[0].kill()
+    with Scenario("failover", cluster.nodes[0]) as scenario:
+        with scenario.asks("kill the primary"):
+            cluster.nodes[0].kill()
+        with cluster.detecting_failures():
+            eventually(lambda: cluster.nodes[3].myself().ranges, "the replica was not promoted")
 
 
 class Sentinel(Server):

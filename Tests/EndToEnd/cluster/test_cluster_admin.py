@@ -80,10 +80,11 @@ def test_create_with_host_names_ipv6_and_another_bus_port(cluster, host):
 
 
 def test_status_shows_a_node_that_is_loading(cluster):
+    # Redis has no hold points. This load takes 200 s, which is longer than a test may run.
     slow = {"key-load-delay": 100_000, "loading-process-events-interval-bytes": 1024}
     primary, replica = cluster.add(), cluster.add(slow, binary=settings.REDIS)
     cluster.form(primaries=1)
-    primary.run("MSET", *(word for number in range(1000) for word in (f"{{tag}}{number}", os.urandom(1024))))
+    primary.run("MSET", *(word for number in range(2000) for word in (f"{{tag}}{number}", os.urandom(1024))))
     replica.kill()
     (replica.directory / "dump.rdb").unlink()
     replica.start(wait=False)
@@ -132,11 +133,13 @@ def test_create_changes_nothing_if_one_node_is_unfit(cluster, start):
     (None, "no answer within 5 s"),
 ])
 def test_status_of_something_that_is_no_node(reply, message):
+    def answer():
+        with listener.accept()[0] as connection:
+            connection.recv(4096)
+            connection.sendall(reply)
+
     with socket.create_server(("127.0.0.1", 0)) as listener, ThreadPoolExecutor(1) as pool:
         listener.settimeout(30)
-        output = pool.submit(admin, "status", f"127.0.0.1:{listener.getsockname()[1]}", status=1)
         if reply:
-            with listener.accept()[0] as connection:
-                connection.recv(4096)
-                connection.sendall(reply)
-        assert message in output.result()
+            pool.submit(answer)
+        assert message in admin("status", f"127.0.0.1:{listener.getsockname()[1]}", status=1)

@@ -12,6 +12,7 @@ from support import settings
 from support.awkward import Awkward
 from support.cluster import Cluster, admin, admin_running, eventually
 from support.digest import NOT_IN_REDIS, assert_same, digest
+from support.points import reach
 from support.resharding import check, fill, outcome
 from support.routing import Client, Router
 from support.slots import slot
@@ -39,18 +40,19 @@ def names(backup):
 
 @contextlib.contextmanager
 def held_backup(cluster, source, backup):
-    """A backup whose download from `source` waits behind a slow one until `release()`, which returns the output."""
-    source.run("CONFIG", "SET", "rdb-key-save-delay", 400_000)
-    slow = source.connect()
-    slow.ask("REPLCONF", "capa", "eof", "rdb-only", 1)
-    slow.send(b"SYNC\r\n")
-    eventually(lambda: b"$EOF" in slow.socket.recv(100), "the slow download did not begin")
-    source.run("CONFIG", "SET", "rdb-key-save-delay", 0)
-    with slow, admin_running("backup", cluster.endpoints[0], backup) as process:
+    """A backup whose download from `source` waits behind a held one until `release()`, which returns the output."""
+    source.run("DEBUG", "POINT", "HOLD", "snapshot-slice")
+    ahead = source.connect()
+    ahead.ask("REPLCONF", "capa", "eof", "rdb-only", 1)
+    ahead.send(b"SYNC\r\n")
+    reach(source, "snapshot-slice")
+    with ahead, admin_running("backup", cluster.endpoints[0], backup) as process:
         eventually(lambda: source.info("stats")["sync_full"] == "2", "the backup did not ask for a snapshot")
 
         def release(status=0):
-            slow.socket.close()
+            ahead.socket.close()
+            if source.is_alive():
+                source.run("DEBUG", "POINT", "RELEASE")
             output = process.communicate(timeout=150)[0]
             assert process.returncode == status, output
             return output
@@ -105,9 +107,13 @@ def test_tags_and_expiry_survive_and_slices_end_anywhere(folder):
             for count in range(30, 35):
                 client.run("RPUSH", f"list:{count}", *[b"%09000d" % number for number in range(count)], "end")
             client.run("HSET", "fields", *itertools.chain(*((number, "v" * 1000) for number in range(200))))
-            client.run("HPEXPIRE", "fields", 3000, "FIELDS", 200, *range(200))
-            client.run("SET", "brief", "v", "PX", 3000)
+            # The restore goes by its own clock, so these reach the file although their time has passed.
+            client.run("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+            client.run("HPEXPIRE", "fields", 1, "FIELDS", 200, *range(200))
+            client.run("SET", "brief", "v", "PX", 1)
         admin("backup", old.endpoints[0], folder / "backup")
+        saved = (folder / "backup/shard-1.rdb").read_bytes()
+        assert b"brief" in saved and b"fields" in saved
         eventually(lambda: not old.ask("GET", "brief") and not old.ask("HGETALL", "fields"), "nothing expires")
         restore(new, folder / "backup")
         assert_same(digest(*old.nodes), digest(*new.nodes))

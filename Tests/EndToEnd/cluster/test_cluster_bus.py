@@ -124,8 +124,9 @@ def test_coronet_votes_in_a_failover_between_newer_servers(cluster, peer):
     cluster.form(3)
     primary.run("PUBLISH", "channel", "message")
     eventually(lambda: "cluster_stats_messages_publish_received" in voters[0].cluster_info(), "PUBLISH did not arrive")
-    primary.kill()
-    eventually(lambda: voters[0].view()[replica.id].ranges, "the replica was not elected")
+    with cluster.detecting_failures():
+        primary.kill()
+        eventually(lambda: voters[0].view()[replica.id].ranges, "the replica was not elected")
     primary.start()
     cluster.settle()
     assert b",new " in voters[0].run("CLUSTER", "NODES")

@@ -25,7 +25,7 @@ def run(*command):
 @pytest.fixture(scope="module")
 def created():
     with Cluster() as cluster:
-        cluster.start(6, {"core-ports": "yes", "cluster-node-timeout": 5000})
+        cluster.start(6, {"core-ports": "yes"})
         run("redis-cli", "--cluster", "create", *cluster.endpoints, "--cluster-replicas", 1, "--cluster-yes")
         cluster.settle()
         yield cluster
@@ -111,7 +111,8 @@ def test_redis_py_carries_on_after_a_failover(cluster, offset):
     with RedisCluster("127.0.0.1", primary.port + offset, decode_responses=True, retry=Retry(ConstantBackoff(0.1), 10)) as client:
         client.mset_nonatomic({value: value for value in VALUES})
         eventually(lambda: replica.run("DBSIZE") == primary.run("DBSIZE"), "the replica lacks keys")
-        primary.kill()
-        eventually(lambda: replica.myself().ranges, "the replica was not promoted")
+        with cluster.detecting_failures():
+            primary.kill()
+            eventually(lambda: replica.myself().ranges, "the replica was not promoted")
         cluster.settle()
         assert [client.getset(key, "new") for key in VALUES] == VALUES

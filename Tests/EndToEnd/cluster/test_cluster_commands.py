@@ -9,8 +9,6 @@ from support.cluster import Cluster, Member, eventually, read_all
 from support.resp import Connection
 from support.slots import SLOTS, slot
 
-CALM = {"cluster-node-timeout": 15000}
-
 # A line names node A or B and its commands. {b} is A's slot 3300, {f} is A's slot 3168, and {a} is B's slot 15495.
 ROUTING = """
 A SET b 1; GET b; GET a; SET a 1; MSET {b}1 1 {b}2 2; MGET {b}1 {b}2; MGET b f; MGET {a}1 {a}2; DEL b a; RENAME b f
@@ -58,9 +56,9 @@ def transcript(cluster, script):
 
 
 def test_replies_agree_with_redis(cluster):
-    cluster.start(2, CALM)
+    cluster.start(2)
     with Cluster() as reference:
-        reference.start(2, CALM, binary=settings.REDIS)
+        reference.start(2, binary=settings.REDIS)
         script = "\n".join(part.strip() for part in (ROUTING, REFUSALS, MIGRATION))
         ours, theirs = transcript(cluster.form(2), script), transcript(reference.form(2), script)
     assert [pair for pair in zip(ours, theirs, strict=True) if pair[0] != pair[1]] == []
@@ -68,7 +66,7 @@ def test_replies_agree_with_redis(cluster):
 
 @pytest.mark.parametrize("extra", [[], [["PING"]]], ids=["keys only", "with a connection command"])
 def test_exec_looks_at_a_migrating_slot_when_it_runs(cluster, extra):
-    source, target = cluster.start(2, CALM)
+    source, target = cluster.start(2)
     cluster.form(2)
     source.run("SET", "b", 1)
     with source.connect() as connection:
@@ -108,7 +106,7 @@ def test_a_slot_is_drained_in_batches_and_counts_follow_expiry(cluster):
 
 
 def test_keys_of_a_lost_slot_are_deleted_on_the_primary_and_its_replica(cluster):
-    loser, winner, replica = cluster.start(3, CALM)
+    loser, winner, replica = cluster.start(3)
     cluster.form(2)
     with loser.connect() as connection:
         assert connection.pipeline([("SET", "b", 1), ("SET", "f", 1), ("WAIT", 1, 0)])[-1] == b":1\r\n"
@@ -139,9 +137,9 @@ def test_host_names_travel_between_coronet_and_redis(cluster):
 
 
 def test_on_a_core_port_all_views_and_redirects_name_the_owning_core(cluster):
-    first = cluster.add({**CALM, "core-ports": "yes"}, cores=2)
-    second = cluster.add({**CALM, "core-ports": "yes", "cluster-stripe-width": 64}, cores=2)
-    third = cluster.add(CALM, binary=settings.REDIS)
+    first = cluster.add({"core-ports": "yes"}, cores=2)
+    second = cluster.add({"core-ports": "yes", "cluster-stripe-width": 64}, cores=2)
+    third = cluster.add(binary=settings.REDIS)
     cluster.form(3)
     expected = {number: first.port + 1 + number // 16 % 2 for number in first.myself().slots}
     expected |= {number: second.port + 1 + number // 64 % 2 for number in second.myself().slots}

@@ -5,7 +5,7 @@ import time
 
 import pytest
 from support import settings
-from support.cluster import DIRECTIVES, eventually
+from support.cluster import FAILURE_DETECTION, eventually
 from support.cluster_ledger import ClusterLedger
 from support.waiting import wait_for
 
@@ -26,15 +26,16 @@ def test_a_killed_primary_is_replaced_and_returns_as_a_replica(cluster, group):
     before = primary.myself()
     with ClusterLedger(group, confirm=True) as ledger:
         ledger.wait_for_confirmations()
-        primary.kill()
-        killed = time.monotonic()
-        ledger.wait_for_writes(replica, 1)
-        if settings.TIMED:
-            assert time.monotonic() - killed < 2 * DIRECTIVES["cluster-node-timeout"] / 1000 + 1.5
-        cluster.settle()
-        assert replica.myself().ranges == before.ranges
-        assert replica.myself().epoch > before.epoch
-        eventually(lambda: all("fail" in node.view()[primary.id].flags for node in cluster.live), "a node has not heard of the failure")
+        with cluster.detecting_failures():
+            primary.kill()
+            killed = time.monotonic()
+            ledger.wait_for_writes(replica, 1)
+            if settings.TIMED:
+                assert time.monotonic() - killed < 2 * FAILURE_DETECTION["cluster-node-timeout"] / 1000 + 1.5
+            cluster.settle()
+            assert replica.myself().ranges == before.ranges
+            assert replica.myself().epoch > before.epoch
+            eventually(lambda: all("fail" in node.view()[primary.id].flags for node in cluster.live), "a node has not heard of it")
         acknowledged_before_restart = len(ledger.acknowledged[primary])
         primary.start()
         cluster.settle()
@@ -47,9 +48,10 @@ def test_a_killed_primary_is_replaced_and_returns_as_a_replica(cluster, group):
 def test_a_frozen_primary_is_replaced_and_steps_down_when_it_wakes(cluster, group):
     primary, replica = group
     with ClusterLedger(group, confirm=True) as ledger:
-        ledger.wait_for_confirmations()
-        with primary.frozen():
-            ledger.wait_for_writes(replica)
+        with cluster.detecting_failures():
+            ledger.wait_for_confirmations()
+            with primary.frozen():
+                ledger.wait_for_writes(replica)
         cluster.settle()
         ledger.wait_for_confirmations()
     assert primary.myself().primary == replica.id
@@ -75,13 +77,15 @@ def test_without_a_majority_only_takeover_promotes_a_replica(cluster):
     key = next(first.keys())
     with first.connect() as connection:
         assert connection.pipeline([("SET", key, "kept"), ("WAIT", 1, 0)]) == [b"+OK\r\n", b":1\r\n"]
-    first.kill()
-    second.kill()
-    eventually(lambda: survivor.cluster_info()["cluster_state"] == "fail", "the minority keeps serving")
-    assert survivor.ask("SET", next(survivor.keys()), 1).startswith("CLUSTERDOWN")
-    assert all(replica.myself().primary for replica in replicas)
-    replicas[0].run("CLUSTER", "FAILOVER", "TAKEOVER")
-    # That restores the majority, which then elects the other replica.
+    with cluster.detecting_failures():
+        first.kill()
+        second.kill()
+        eventually(lambda: survivor.cluster_info()["cluster_state"] == "fail", "the minority keeps serving")
+        assert survivor.ask("SET", next(survivor.keys()), 1).startswith("CLUSTERDOWN")
+        assert all(replica.myself().primary for replica in replicas)
+        replicas[0].run("CLUSTER", "FAILOVER", "TAKEOVER")
+        # That restores the majority, which then elects the other replica.
+        eventually(lambda: replicas[1].myself().ranges, "the other replica was not elected")
     cluster.settle()
     assert all(replica.myself().ranges for replica in replicas)
     assert cluster.ask("GET", key) == b"kept"
@@ -91,7 +95,7 @@ def test_without_a_majority_only_takeover_promotes_a_replica(cluster):
 @pytest.mark.parametrize("appendonly", ["no", "yes"])
 def test_confirmed_writes_survive_a_series_of_faults(cluster, appendonly):
     for cores in (2, 1, 1, 2):
-        cluster.add({"appendonly": appendonly}, cores=cores)
+        cluster.add({**FAILURE_DETECTION, "appendonly": appendonly}, cores=cores)
     cluster.form(primaries=3)
     primary, replica = cluster.nodes[0], cluster.nodes[3]
     faults = ["kill", "stop", "freeze", "manual", "force", "kill replica", "cut link"] * 2

@@ -6,18 +6,17 @@ from support.cluster import admin, eventually
 from support.slots import slot
 
 LIBRARY = "#!lua name=one\nredis.register_function('one', function() return 1 end)"
-PATIENT = {"cluster-node-timeout": 15000}
 
 
 @pytest.mark.parametrize("directive, refusal", [("sync-replicas", "REPLTIMEOUT"), ("min-replicas-to-write", "NOREPLICAS")])
 @pytest.mark.parametrize("replica_first", [False, True])
 def test_a_primary_is_added_where_writes_need_a_replica(cluster, directive, refusal, replica_first):
-    primary, replica = cluster.start(2, PATIENT)
+    primary, replica = cluster.start(2)
     cluster.form(primaries=1)
     primary.run("FUNCTION", "LOAD", LIBRARY)
     with primary.connect() as client:
         client.pipeline([["SET", key, key] for key in range(200)])
-    new, follower = cluster.start(2, PATIENT)
+    new, follower = cluster.start(2)
     for node in (primary, replica, new, follower):
         node.run("CONFIG", "SET", directive, 1, "sync-replicas-timeout", 200)
     output = admin("add", new, primary, "--yes", *["--no-slots"] * replica_first)
@@ -33,9 +32,9 @@ def test_a_primary_is_added_where_writes_need_a_replica(cluster, directive, refu
 
 
 def test_a_new_replica_goes_to_the_primary_with_the_fewest_even_if_it_has_no_slots(cluster):
-    [primary] = cluster.start(1, PATIENT)
+    [primary] = cluster.start(1)
     cluster.form(primaries=1)
-    new, first, second = cluster.start(3, PATIENT)
+    new, first, second = cluster.start(3)
     admin("add", new, primary, "--no-slots", "--yes")
     for replica, expected in [(first, primary), (second, new)]:
         admin("add", replica, primary, "--replica", "--yes")
@@ -43,7 +42,7 @@ def test_a_new_replica_goes_to_the_primary_with_the_fewest_even_if_it_has_no_slo
 
 
 def test_a_removed_node_redirects_until_it_is_used_again(cluster):
-    staying, leaving = cluster.start(2, PATIENT)
+    staying, leaving = cluster.start(2)
     cluster.form(primaries=2)
     key = next(leaving.keys())
     leaving.run("SET", key, "kept")

@@ -20,8 +20,9 @@ def test_a_killed_primary_is_replaced_by_the_other_kind(cluster, group):
     primary, replica = group
     with ClusterLedger(group, confirm=True) as ledger:
         ledger.wait_for_confirmations()
-        primary.kill()
-        ledger.wait_for_writes(replica)
+        with cluster.detecting_failures():
+            primary.kill()
+            ledger.wait_for_writes(replica)
         primary.start()
         cluster.settle()
         ledger.wait_for_confirmations()

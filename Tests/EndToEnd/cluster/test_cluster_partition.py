@@ -36,7 +36,7 @@ def test_an_isolated_primary_stops_taking_writes_and_is_replaced(network, cluste
     probe = next(primary.keys("probe"))
     with ClusterLedger(group, confirm=True) as ledger:
         ledger.wait_for_confirmations()
-        with network.partition({primary.host}):
+        with cluster.detecting_failures(), network.partition({primary.host}):
             eventually(lambda: str(primary.ask("SET", probe, 1)).startswith("CLUSTERDOWN"), "the minority takes writes")
             ledger.wait_for_writes(replica)
         cluster.settle()
@@ -52,7 +52,7 @@ def test_with_synchronous_replication_a_partition_loses_no_acknowledged_write(ne
         node.run("CONFIG", "SET", "sync-replicas", 1, "sync-replicas-timeout", 200)
     with ClusterLedger(group, confirm=False) as ledger:
         ledger.wait_for_writes(primary, 200)
-        with network.partition({primary.host}):
+        with cluster.detecting_failures(), network.partition({primary.host}):
             eventually(lambda: replica.myself().ranges, "the replica was not promoted")
         cluster.settle()
         ledger.wait_for_writes(replica)
@@ -63,7 +63,7 @@ def test_with_synchronous_replication_a_partition_loses_no_acknowledged_write(ne
 def test_an_isolated_replica_is_not_promoted_and_catches_up(network, cluster, group):
     primary, replica = group
     with ClusterLedger(group, confirm=False) as ledger:
-        with network.partition({replica.host}):
+        with cluster.detecting_failures(), network.partition({replica.host}):
             eventually(lambda: "fail" in primary.view()[replica.id].flags, "the replica is not marked as failed")
             eventually(lambda: "fail?" in replica.view()[primary.id].flags, "the replica does not suspect its primary")
             ledger.wait_for_writes(primary)

@@ -9,8 +9,7 @@ from support.ports import free_port
 from support.replication import assert_copies, syncs
 
 RDB, AOF = {"save": [3600, 1]}, {"appendonly": "yes"}
-# Nobody misses a node that restarts.
-PATIENT = {"cluster-node-timeout": 30000, "repl-ping-replica-period": 3600}
+QUIET = {"repl-ping-replica-period": 3600}
 
 
 def kill_after_a_confirmed_write(primary):
@@ -22,9 +21,8 @@ def kill_after_a_confirmed_write(primary):
 
 @pytest.mark.parametrize(("primaries", "binary"), [(1, settings.CORONET), (3, settings.REDIS)], ids=["only primary", "among redis"])
 def test_it_yields_to_its_replica(cluster, primaries, binary):
-    directives = {"cluster-node-timeout": 15000}
-    primary = cluster.add(directives, cores=2)
-    replica = cluster.start(primaries, directives, binary=binary)[-1]
+    primary = cluster.add(cores=2)
+    replica = cluster.start(primaries, binary=binary)[-1]
     cluster.form(primaries)
     kill_after_a_confirmed_write(primary)
     primary.start()
@@ -40,13 +38,14 @@ def test_without_its_nodes_conf_it_is_a_stranger_and_is_replaced(cluster):
     kill_after_a_confirmed_write(primary)
     (primary.directory / "nodes.conf").unlink()
     primary.start()
-    eventually(lambda: replica.ask("GET", "b") == b"kept", "the replica did not take over with its data")
+    with cluster.detecting_failures():
+        eventually(lambda: replica.ask("GET", "b") == b"kept", "the replica did not take over with its data")
 
 
 def shard(cluster, directives, replica_binary=None):
     """One primary with all slots, and its replica. Both have the key `first`."""
-    primary = cluster.add({**PATIENT, **directives}, cores=2)
-    replica = cluster.add({**PATIENT, **directives}, binary=replica_binary)
+    primary = cluster.add({**QUIET, **directives}, cores=2)
+    replica = cluster.add({**QUIET, **directives}, binary=replica_binary)
     cluster.form(1)
     write(primary, replica, "first")
     if "appendonly" in directives:
@@ -127,23 +126,26 @@ def test_a_restored_backup_is_not_replaced_by_a_replica_without_keys(cluster):
 @pytest.mark.parametrize("directives", [RDB, AOF], ids=["rdb", "aof"])
 @pytest.mark.parametrize("is_late", [False, True], ids=["together", "replica is late"])
 def test_a_primary_that_lost_its_files_yields_to_a_replica_that_loaded_some(cluster, directives, is_late):
-    primary, replica = shard(cluster, {**directives, "cluster-node-timeout": 2000 if is_late else 30000})
+    primary, replica = shard(cluster, directives)
     primary.kill()
     replica.stop()
     lose_files(primary)
     primary.start()
     if is_late:
         line = "restarted without its AOF" if directives is AOF else "it does not answer"
-        primary.wait_for_log(line)
+        with cluster.detecting_failures():
+            primary.wait_for_log(line)
     replica.start()
     assert_wins(cluster, replica, primary, ["first"])
 
 
 def test_a_primary_that_resumed_empty_yields_to_a_replica_that_was_cut_off(cluster):
-    primary, replica = shard(cluster, {"cluster-node-timeout": 2000})
+    primary, replica = shard(cluster, {})
     with replica.frozen():
         primary.kill()
-        primary.start().wait_for_log("it does not answer")
+        primary.start()
+        with cluster.detecting_failures():
+            primary.wait_for_log("it does not answer")
     assert_wins(cluster, replica, primary, ["first"])
 
 
@@ -172,7 +174,8 @@ def test_a_replica_does_not_copy_another_node_at_its_primarys_address(cluster, b
     replica.wait_for_log(f"answers at the address of node {first.id}")
     # Redis never suspects a node whose address it has dropped, so with it there is no majority for a failover.
     if not second.is_redis:
-        eventually(lambda: replica.ask("GET", "b") == b"1", "the replica did not take over with its data")
+        with cluster.detecting_failures():
+            eventually(lambda: replica.ask("GET", "b") == b"1", "the replica did not take over with its data")
     first.start()
     cluster.settle()
     assert (first.run("KEYS", "*"), replica.run("KEYS", "*"), syncs(second)) == ([b"b"], [b"b"], (0, 0))
@@ -187,7 +190,7 @@ def test_only_the_node_itself_confirms_its_id(cluster, start):
 
 def test_a_primary_that_restarts_empty_deletes_nothing_in_the_passive_region(cluster, start):
     port = free_port(run=2)
-    primary, replica = cluster.start(2, {**PATIENT, **regions.directives("east", {"west": port})})
+    primary, replica = cluster.start(2, {**QUIET, **regions.directives("east", {"west": port})})
     west = start(regions.directives("west", {"east": primary.port}, region_mode="passive"), port=port)
     cluster.form(1)
     eventually(lambda: primary.ask("SET", "first", 1) == b"OK", "the region is not active")
@@ -215,8 +218,9 @@ def test_a_slot_that_moves_key_by_key_survives_a_failover(cluster, failing):
     source.run("CLUSTER", "SETSLOT", number, "MIGRATING", target.id)
     source.run("MIGRATE", *target.address, moved, 0, 30000)
     assert_copies(dying, replica)
-    dying.kill()
-    eventually(lambda: replica.myself().ranges, "the replica did not take over")
+    with cluster.detecting_failures():
+        dying.kill()
+        eventually(lambda: replica.myself().ranges, "the replica did not take over")
     dying.start()
     cluster.settle()
     source, target = (replica, target) if failing == "source" else (source, replica)

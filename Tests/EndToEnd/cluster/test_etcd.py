@@ -66,8 +66,9 @@ def test_failover_goes_on_while_etcd_is_down(cluster, etcd):
     with Publisher(primary, etcd.url), Publisher(other, etcd.url), Proxy("--etcd", etcd.url) as proxy:
         assert proxy.ask("GET", key) is None
         etcd.kill()
-        primary.kill()
-        assert proxy.ask("GET", key) is None
+        with cluster.detecting_failures():
+            primary.kill()
+            assert proxy.ask("GET", key) is None
         assert proxy.ask("INCR", key) == 1
         etcd.start()
         eventually(lambda: any(node["id"] == replica.id and node["slots"] for node in etcd.value()["nodes"]), "etcd is behind")

@@ -16,7 +16,6 @@ from support.routing import Client
 from support.waiting import wait_for
 from commands.test_dump import crc64
 
-PATIENT = {"cluster-node-timeout": 15000}
 LOW_LIMIT = {"proto-max-bulk-len": "1mb"}
 PARTIAL = "__coronet_partial__:1{k}"
 
@@ -174,8 +173,8 @@ FOLLOWED = [
 
 
 def test_a_slot_migration_follows_writes_as_commands(cluster):
-    source, target = cluster.start(2, {**PATIENT, **LOW_LIMIT}, cores=2)
-    replica = cluster.add(PATIENT)
+    source, target = cluster.start(2, LOW_LIMIT, cores=2)
+    replica = cluster.add()
     cluster.form(primaries=2)
     replica.run("CLUSTER", "REPLICATE", target.id)
     cluster.settle()
@@ -196,7 +195,7 @@ def test_a_slot_migration_follows_writes_as_commands(cluster):
 
 
 def test_writes_that_reach_a_migration_target_after_a_deadline(cluster):
-    source, target, replica = cluster.start(3, PATIENT)
+    source, target, replica = cluster.start(3)
     cluster.form(primaries=2)
     replica.run("CLUSTER", "REPLICATE", target.id)
     cluster.settle()
@@ -277,12 +276,10 @@ def test_readers_never_see_half_a_key_and_a_cut_leaves_none(regions):
     network.cut()
     wait_for_state(east, "down")
     run(east, ("RPUSH", "list", *elements(120, 100_000)))
-    network.delay = 1
-    network.heal()
+    network.heal(budget=4_000_000)
     wait_for(lambda: stored(west) == 2, "no piece arrives", seconds=60)
     network.cut()
     assert run(west, "LRANGE list 0 -1", "KEYS *", "DBSIZE") == [(b"old",), (b"list",), 1]
-    network.delay = 0
     network.heal()
     assert_mirrored(east, west)
 

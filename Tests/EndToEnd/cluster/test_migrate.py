@@ -97,8 +97,7 @@ def test_the_deletion_reaches_the_aof(start, redis):
 
 
 def test_redis_cli_reshards_to_and_from_redis(cluster):
-    directives = {"cluster-node-timeout": 15000}
-    first, second, theirs = *cluster.start(2, directives), cluster.add(directives, binary=settings.REDIS)
+    first, second, theirs = *cluster.start(2), cluster.add(binary=settings.REDIS)
     cluster.form()
     data = fill(cluster.nodes, 6000)
     assert first.ask("MIGRATE", *second.address, "", 0, 9000, "KEYS", "a", "b").startswith("CROSSSLOT")

@@ -8,14 +8,12 @@ from support import settings
 from support.cluster import admin, eventually
 from support.resharding import CounterLedger, check, fill, stored_keys
 
-PATIENT = {"cluster-node-timeout": 15000}
-
 
 def test_growing_and_shrinking_loses_no_write(cluster):
-    first, second, third = cluster.start(3, PATIENT)
+    first, second, third = cluster.start(3)
     cluster.form()
     data = fill(cluster.nodes, settings.by_tier(2000, 20_000))
-    fourth, fifth = cluster.start(2, PATIENT)
+    fourth, fifth = cluster.start(2)
     assert "Dry run" in admin("add", fourth.endpoint, first.endpoint, "--dry-run")
     declined = subprocess.run([settings.CORONET, "cluster", "add", fourth.endpoint, first.endpoint], input=b"no\n")
     assert declined.returncode == 1 and len(fourth.view()) == 1
@@ -37,7 +35,7 @@ def test_growing_and_shrinking_loses_no_write(cluster):
 
 
 def test_rebalancing_by_memory_and_by_weight(cluster):
-    first, second = cluster.start(2, PATIENT)
+    first, second = cluster.start(2)
     cluster.form(primaries=2)
     fill(cluster.nodes, 4000)
     second.run("FLUSHALL")
@@ -54,7 +52,7 @@ def test_rebalancing_by_memory_and_by_weight(cluster):
 
 @pytest.mark.long
 def test_rebalancing_by_load(cluster):
-    first, second = cluster.start(2, PATIENT)
+    first, second = cluster.start(2)
     cluster.form(primaries=2)
     data = fill(cluster.nodes, 4000)
     command = [settings.CORONET, "cluster", "rebalance", first.endpoint, "--by", "load", "--yes"]
@@ -65,7 +63,7 @@ def test_rebalancing_by_load(cluster):
 
 
 def test_check_finds_misplaced_keys(cluster):
-    first, second = cluster.start(2, PATIENT, cores=1)
+    first, second = cluster.start(2, cores=1)
     cluster.form(primaries=2)
     second.run("CLUSTER", "SETSLOT", 3300, "IMPORTING", first.id)
     with second.connect() as client:
@@ -74,7 +72,7 @@ def test_check_finds_misplaced_keys(cluster):
 
 
 def test_asking_ends_with_a_request_that_may_wait_for_a_lease(cluster):
-    first, second = cluster.start(2, PATIENT, cores=2)
+    first, second = cluster.start(2, cores=2)
     cluster.form(primaries=2)
     second.run("CLUSTER", "SETSLOT", 3300, "IMPORTING", first.id)
     with second.connect() as client:
@@ -83,10 +81,10 @@ def test_asking_ends_with_a_request_that_may_wait_for_a_lease(cluster):
 
 
 def test_a_redis_node_is_filled_and_drained_key_by_key(cluster):
-    ours = cluster.add({**PATIENT, "cluster-weight": 511})
+    ours = cluster.add({"cluster-weight": 511})
     cluster.form(primaries=1)
     data = fill([ours], 6000)
-    theirs = cluster.add(PATIENT, binary=settings.REDIS)
+    theirs = cluster.add(binary=settings.REDIS)
     assert "only primary" in admin("remove", ours.endpoint, "--yes", status=1)
     assert "has keys" in admin("add", ours.endpoint, theirs.endpoint, "--yes", status=1)
     assert "key by key" in admin("add", theirs.endpoint, ours.endpoint, "--yes")

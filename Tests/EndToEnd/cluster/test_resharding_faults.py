@@ -6,9 +6,9 @@ import pytest
 
 from support import settings
 from support.cluster import admin, eventually
-from support.resharding import CounterLedger, check, fill, stored_keys
+from support.resharding import CounterLedger, add_ballast, check, fill, stored_keys
 
-DURABLE = {"cluster-node-timeout": 15000, "appendonly": "yes", "appendfsync": "always"}
+DURABLE = {"appendonly": "yes", "appendfsync": "always"}
 
 
 @pytest.mark.parametrize("victim", ["source", "target", "tool"])
@@ -17,6 +17,9 @@ def test_a_second_run_finishes_after_a_kill(cluster, victim):
     cluster.form(primaries=1)
     data = fill([source], 2000)
     target = cluster.add(DURABLE)
+    # One in each half of the slots.
+    for key in "ab":
+        add_ballast(source, key, 16_000)
     command = ["add", target.endpoint, source.endpoint, "--yes"]
     with CounterLedger(cluster) as ledger:
         with subprocess.Popen([settings.CORONET, "cluster", *command, "--rate", "0.015"]) as tool:
@@ -27,6 +30,7 @@ def test_a_second_run_finishes_after_a_kill(cluster, victim):
         if killed is not tool:
             killed.start()
             cluster.settle()
+        assert [cluster.ask("DEL", key) for key in "ab"] == [1, 1]
         admin(*command)
     assert len(target.myself().slots) == 8192
     check(cluster.nodes, data | ledger.data)
@@ -45,8 +49,9 @@ def test_dead_nodes_are_replaced(cluster):
     assert spare.myself().primary == second.id and spare.run("DBSIZE") == second.run("DBSIZE")
 
     lost = third.run("KEYS", "*")
-    third.kill()
-    eventually(lambda: "fail" in first.view()[third.id].flags, "the failure was not noticed")
+    with cluster.detecting_failures():
+        third.kill()
+        eventually(lambda: "fail" in first.view()[third.id].flags, "the failure was not noticed")
     assert "owns slots" in admin("remove", third.endpoint, "--via", first.endpoint, status=1)
     assert "keys are lost" in admin("replace", third.id, empty.endpoint, "--via", first.endpoint, "--yes")
     cluster.settle()

@@ -3,9 +3,7 @@
 import pytest
 
 from support.cluster import eventually
-from support.resharding import check, fill, migrations, outcome, stored_keys
-
-PATIENT = {"cluster-node-timeout": 15000}
+from support.resharding import add_ballast, check, fill, migrations, outcome, stored_keys
 
 
 def begin(source, target, rate=0):
@@ -15,12 +13,13 @@ def begin(source, target, rate=0):
 
 
 def test_changes_during_the_copy_reach_the_target_and_its_replica(cluster):
-    source, target, *replicas = cluster.start(4, {**PATIENT, "requirepass": "secret", "masterauth": "secret"})
+    source, target, *replicas = cluster.start(4, {"requirepass": "secret", "masterauth": "secret"})
     cluster.form(primaries=2)
     data = fill(cluster.nodes, 1500)
     source.run("SET", "{b}expiring", 1, "PXAT", 4_000_000_000_000)
     source.run("MSET", *(word for number in range(100) for word in (f"{{b}}{number}", "x")))
     version = source.run("GETS", "{b}expiring")[1]
+    add_ballast(source, "{c}ballast", 20_000)
     begin(source, target, rate=20_000)
     source.run("BGSAVE")
     eventually(lambda: target.run("CLUSTER", "COUNTKEYSINSLOT", 3300) > 20, "the copy has stopped")
@@ -29,6 +28,7 @@ def test_changes_during_the_copy_reach_the_target_and_its_replica(cluster):
             old, new = b"{b}%d" % number, b"{b}new%d" % number
             assert client.pipeline([("MULTI",), ("APPEND", old, "y"), ("RENAME", old, new), ("EXEC",)])[-1].startswith(b"*2")
             data[new] = b"xy"
+    assert source.run("DEL", "{c}ballast") == 1
     assert outcome(source)["state"] == outcome(target)["state"] == "success"
     assert source.ask("GET", "b") == f"MOVED 3300 {target.endpoint}"
     assert target.run("PEXPIRETIME", "{b}expiring") == 4_000_000_000_000
@@ -38,19 +38,21 @@ def test_changes_during_the_copy_reach_the_target_and_its_replica(cluster):
 
 
 def test_a_replica_of_the_target_that_fails_is_not_waited_for(cluster):
-    source, target, replica = cluster.start(3, {"cluster-node-timeout": 5000})
+    source, target, replica = cluster.start(3)
     cluster.form(primaries=2)
     replica.run("CLUSTER", "REPLICATE", target.id)
     cluster.settle()
     data = fill([source, target], 300)
     with replica.frozen():
         begin(source, target)
-        assert outcome(source)["state"] == "success"
+        with cluster.detecting_failures():
+            assert outcome(source)["state"] == "success"
+        cluster.settle()
         check([source, target], data)
 
 
 def test_a_stopped_migration_leaves_nothing_behind(cluster):
-    source, target = cluster.start(2, PATIENT)
+    source, target = cluster.start(2)
     cluster.form(primaries=2)
     cancel = ("CLUSTER", "CANCELSLOTMIGRATIONS")
     for node, command, message in [
@@ -71,7 +73,7 @@ def test_a_stopped_migration_leaves_nothing_behind(cluster):
 
 @pytest.mark.parametrize("setting, value, message", [("maxmemory", 1, "OOM"), ("requirepass", "secret", "masterauth")])
 def test_a_target_that_refuses(cluster, setting, value, message):
-    source, target = cluster.start(2, PATIENT)
+    source, target = cluster.start(2)
     cluster.form(primaries=2)
     source.run("SET", "b", 1)
     target.run("CONFIG", "SET", setting, value)
@@ -81,7 +83,7 @@ def test_a_target_that_refuses(cluster, setting, value, message):
 
 
 def test_bad_requests_start_nothing(cluster):
-    source, target = cluster.start(2, PATIENT)
+    source, target = cluster.start(2)
     cluster.form(primaries=2)
     good = f"MIGRATESLOTS SLOTSRANGE 1 2 NODE {target.id}"
     for request in [

@@ -112,8 +112,9 @@ def test_a_cluster_shared_with_redis(cluster):
     key = next(theirs.keys())
     with theirs.connect() as connection:
         assert connection.ask("SET", key, "kept") == b"OK" and connection.ask("WAIT", 1, 25_000) == 1
-    theirs.kill()
-    eventually(lambda: our_replica.ask("GET", key) == b"kept", "no failover")
+    with cluster.detecting_failures():
+        theirs.kill()
+        eventually(lambda: our_replica.ask("GET", key) == b"kept", "no failover")
 
 
 def test_the_admin_commands_create_and_grow_a_cluster(cluster):

@@ -20,7 +20,7 @@ from support.server import Server
 @pytest.fixture(scope="module")
 def nodes():
     with Cluster() as cluster:
-        cluster.start(3, {"core-ports": "yes", "cluster-node-timeout": 15000, "notify-keyspace-events": "E$", "proto-max-bulk-len": "2mb"})
+        cluster.start(3, {"core-ports": "yes", "notify-keyspace-events": "E$", "proto-max-bulk-len": "2mb"})
         yield cluster.form(primaries=3).nodes
 
 

@@ -64,7 +64,7 @@ CASES = [pytest.param(each, id=name, marks=[pytest.mark.long] if each.is_long el
 @pytest.fixture(scope="module")
 def nodes():
     with Cluster() as cluster:
-        cluster.start(3, {"core-ports": "yes", "cluster-node-timeout": 60_000})
+        cluster.start(3, {"core-ports": "yes"})
         yield cluster.form(primaries=3).nodes
 
 

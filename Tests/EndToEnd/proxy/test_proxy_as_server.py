@@ -16,7 +16,7 @@ from support.server import Server
 @pytest.fixture(scope="module")
 def nodes():
     with Cluster() as cluster:
-        cluster.start(3, {"cluster-node-timeout": 60_000, "maxmemory": "100mb", "maxmemory-policy": "allkeys-lru"})
+        cluster.start(3, {"maxmemory": "100mb", "maxmemory-policy": "allkeys-lru"})
         for node in cluster.form(primaries=3).nodes:
             node.run("ACL", "SETUSER", "app", "on", ">pw", "~app:*", "&*", "+@read", "+@write", "+@transaction")
         yield cluster.nodes
@@ -195,7 +195,7 @@ def test_a_script_with_keys_searches_only_its_own_hash_tag(proxy, call):
 
 
 def test_wait_counts_replicas_and_confirms_nothing_across_a_failover(cluster):
-    primary, *replicas = cluster.start(3, {"cluster-node-timeout": 60_000}, cores=1)
+    primary, *replicas = cluster.start(3, cores=1)
     cluster.form(primaries=1)
     with Proxy("--cluster", primary) as proxy, proxy.connect(timeout=60) as client:
         assert client.pipeline([["SET", "a", 1], ["WAIT", 2, 0]]) == [b"+OK\r\n", b":2\r\n"]

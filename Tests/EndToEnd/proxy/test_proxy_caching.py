@@ -15,7 +15,7 @@ LONG = 600_000
 @pytest.fixture(scope="module")
 def nodes():
     with Cluster() as cluster:
-        cluster.start(2, {"core-ports": "yes", "cluster-node-timeout": 15000, "hotkeys-min-rate": 50})
+        cluster.start(2, {"core-ports": "yes", "hotkeys-min-rate": 50})
         yield cluster.form(primaries=2).nodes
 
 

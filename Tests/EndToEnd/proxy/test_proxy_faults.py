@@ -21,12 +21,15 @@ def test_a_failover_is_hidden(cluster):
         eventually(lambda: read_all(replica, [key]) == [b"0"], "the replica is behind")
         primary.kill()
         assert subscriber.read_to_close() == b""
-        assert list(map(parse, client.pipeline([["GET", key]] + [["INCR", key]] * 50 + [["DBSIZE"]]))) == [b"0", *range(1, 51), 1]
+        client.send(encode("GET", key) + encode("INCR", key) * 50 + encode("DBSIZE"))
+        with cluster.detecting_failures():
+            replies = client.read_many(52)
+        assert list(map(parse, replies)) == [b"0", *range(1, 51), 1]
         assert client.pipeline([["MULTI"], ["SET", key, 100], ["EXEC"]])[2] == b"*-1\r\n"
 
 
 def test_manual_failovers_under_load_lose_and_repeat_nothing(cluster):
-    primary, _, _, replica = cluster.start(4, {"core-ports": "yes", "cluster-node-timeout": 15000})
+    primary, _, _, replica = cluster.start(4, {"core-ports": "yes"})
     cluster.form(primaries=3)
     counts = itertools.count(1)
     with Proxy("--cluster", primary) as proxy, proxy.connect(timeout=60) as client:
@@ -43,7 +46,7 @@ def test_manual_failovers_under_load_lose_and_repeat_nothing(cluster):
 
 
 def test_growing_and_shrinking_under_load_is_hidden(cluster):
-    seed, _ = cluster.start(2, directives := {"core-ports": "yes", "cluster-node-timeout": 15000})
+    seed, _ = cluster.start(2, directives := {"core-ports": "yes"})
     cluster.form(primaries=2)
     new = cluster.add(directives, cores=2)
     counts = itertools.count(1)

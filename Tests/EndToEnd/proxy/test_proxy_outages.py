@@ -60,7 +60,7 @@ def test_reads_of_a_shard_that_is_down_are_misses(cluster):
 @pytest.mark.long
 @pytest.mark.parametrize("traffic", ["keys", "publish"])
 def test_a_primary_hands_over_and_restarts_without_an_error(cluster, traffic):
-    primary, other, _, replica = cluster.start(4, {"core-ports": "yes", "cluster-node-timeout": 15000})
+    primary, other, _, replica = cluster.start(4, {"core-ports": "yes"})
     cluster.form(primaries=3)
     key = next(primary.keys())
 

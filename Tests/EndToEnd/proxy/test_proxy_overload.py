@@ -14,6 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from support.cluster import Cluster, eventually
+from support.freezing import frozen
 from support.proxy import Proxy
 from support.resp import Connection, ErrorReply, encode
 from support.slots import slot
@@ -163,10 +164,12 @@ def test_a_departed_client_waits_for_one_time_out_only(nodes):
     with Proxy("--cluster", nodes[1], "--timeout", 1) as proxy, nodes[0].frozen():
         client = proxy.connect()
         assert client.ask("PING") == b"PONG"
-        client.send(encode("INCR", key) * 500)
-        # A reset may discard what is still on its way.
-        eventually(lambda: fcntl.ioctl(client.socket, termios.TIOCOUTQ, bytes(4)) == bytes(4), "the requests do not arrive")
-        leave(client, True)
+        # So that no request times out before the client has left.
+        with frozen(proxy):
+            client.send(encode("INCR", key) * 500)
+            # A reset may discard what is still on its way.
+            eventually(lambda: unsent_bytes(client) == 0, "the requests do not arrive")
+            leave(client, True)
         proxy.wait_for_log("which has left")
         eventually(lambda: "connected_clients:1\r" in proxy.ask("INFO", "clients").decode(), "the client is kept")
 
@@ -239,13 +242,18 @@ def test_more_held_requests_than_a_connection_takes_are_all_answered(nodes):
     keys = list({slot(key.encode()): key for key in itertools.islice(stalled.keys(), 5000)}.values())[:1000]
     with Proxy("--cluster", healthy, "--timeout", 600) as proxy, contextlib.ExitStack() as stack:
         assert proxy.ask("MSET", *(word for key in keys for word in (key, key))) == b"OK"
-        clients = [stack.enter_context(proxy.connect(timeout=120)) for _ in range(220)]
+        observer, *clients = [stack.enter_context(proxy.connect(timeout=120)) for _ in range(221)]
+
+        def held_requests():
+            """The answer waits while the proxy splits all the requests, which takes seconds of CPU time."""
+            return int(re.search(rb"proxy_held_requests:(\d+)", observer.ask("INFO", "proxy"))[1])
+
         with stalled.frozen():
             for client in clients:
                 client.send(encode("MGET", *keys))
-            eventually(lambda: int(proxy.info("proxy")["proxy_held_requests"]) > 2 * 65536, "too few requests are held")
+            eventually(lambda: held_requests() > 2 * 65536, "too few requests are held")
         assert {client.read() for client in clients} == {encode(*keys)}
-        eventually(lambda: proxy.info("proxy")["proxy_held_requests"] == "0", "requests are still held")
+        eventually(lambda: held_requests() == 0, "requests are still held")
 
 
 def test_a_command_with_more_keys_than_fit_is_refused(nodes):

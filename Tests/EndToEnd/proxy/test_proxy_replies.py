@@ -11,6 +11,7 @@ import pytest
 from support import settings
 from support.cluster import Cluster, admin, eventually
 from support.proxy import Proxy
+from support.replication import writes_paused
 from support.resp import encode, parse
 from support.slots import slot
 from support.waiting import wait_for
@@ -25,7 +26,7 @@ KEY_NUMBERS = itertools.count()
 @pytest.fixture(scope="module", params=[settings.CORONET, settings.REDIS], ids=["coronet", "redis"])
 def nodes(request):
     with Cluster() as cluster:
-        cluster.start(2, {"requirepass": "secret", "masterauth": "secret", "cluster-node-timeout": 60_000}, binary=request.param)
+        cluster.start(2, {"requirepass": "secret", "masterauth": "secret"}, binary=request.param)
         for node in cluster.form(primaries=2).nodes:
             node.run("ACL", "SETUSER", "app", "on", ">app", "~*", "+@read", "+@write", "+@scripting", "+asking")
             node.run("FUNCTION", "LOAD", LIBRARY)
@@ -158,7 +159,7 @@ def test_a_merged_reply_above_the_limit_is_never_built(nodes, proxy, slots):
 
 
 def test_scripts_run_once_through_failover_and_resharding(cluster):
-    primary, _, replica = cluster.start(3, directives := {"core-ports": "yes", "cluster-node-timeout": 15000})
+    primary, _, replica = cluster.start(3, directives := {"core-ports": "yes"})
     cluster.form(primaries=2)
     new, counts = cluster.add(directives, cores=2), itertools.count(1)
     with Proxy("--cluster", primary) as proxy, proxy.connect(timeout=60) as client, ThreadPoolExecutor() as pool:
@@ -177,7 +178,7 @@ def test_scripts_run_once_through_failover_and_resharding(cluster):
 
 
 def test_ask_to_a_core_port_without_slots_is_followed(cluster):
-    source, target = cluster.start(2, {"core-ports": "yes", "cluster-node-timeout": 60_000}, cores=2)
+    source, target = cluster.start(2, {"core-ports": "yes"}, cores=2)
     source.run("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
     source.run("CLUSTER", "MEET", *target.address)
     eventually(lambda: target.id in source.view(), "the nodes did not meet")
@@ -222,8 +223,9 @@ def test_requests_that_wait_on_a_node_do_not_close_the_shared_connection(cluster
             return set(client.pipeline([("SET", f"{number}:{index}", bytes(100_000)) for index in range(35)]))
 
     with Proxy("--cluster", node) as proxy, ThreadPoolExecutor(4) as pool:
-        node.run("CLIENT", "PAUSE", 1000, "WRITE")
-        assert list(pool.map(write, range(4))) == [{b"+OK\r\n"}] * 4
+        with writes_paused(node, least_bytes=100_000):
+            replies = pool.map(write, range(4))
+        assert list(replies) == [{b"+OK\r\n"}] * 4
 
 
 def test_slow_readers_together_stay_within_the_total_limit(cluster):

@@ -12,8 +12,6 @@ from support.resharding import fill, outcome
 from support.slots import slot
 from support.waiting import wait_for
 
-DIRECTIVES = {"cluster-node-timeout": 15000}
-
 
 class Scene:
     """Two primaries in the order in which they are scanned, and two proxies that take turns as the user `scanner`."""
@@ -67,9 +65,9 @@ def add_scanner(node):
 def make_scene(kind):
     with Cluster() as cluster:
         if kind == "redis":
-            cluster.start(2, DIRECTIVES, binary=settings.REDIS)
+            cluster.start(2, binary=settings.REDIS)
         else:
-            cluster.start(2, {**DIRECTIVES, "core-ports": "yes" if kind == "core-ports" else "no"}, cores=2)
+            cluster.start(2, {"core-ports": "yes" if kind == "core-ports" else "no"}, cores=2)
         for node in cluster.nodes:
             add_scanner(node)
         seed = cluster.form(primaries=2).nodes[0]
@@ -138,7 +136,7 @@ def test_a_slot_moves_at_once(comes_back):
 def test_keys_move_to_a_node_that_has_just_joined():
     with make_scene("main-ports") as scene:
         number = scene.add_slot(scene.last)
-        new = scene.cluster.add(DIRECTIVES)
+        new = scene.cluster.add()
         add_scanner(new)
         for node in (scene.first, scene.last):
             new.run("CLUSTER", "MEET", *node.address)

@@ -5,7 +5,7 @@ import contextlib
 import pytest
 
 from support import settings
-from support.cluster import Cluster, admin, eventually
+from support.cluster import FAILURE_DETECTION, Cluster, admin, eventually
 from support.proxy import Proxy
 from support.resp import encode, parse
 from support.server import Server
@@ -16,7 +16,7 @@ EVERYTHING = None
 @pytest.fixture(scope="module", params=[settings.CORONET, settings.REDIS], ids=["coronet", "redis"])
 def nodes(request):
     with Cluster() as cluster:
-        cluster.start(2, {"core-ports": "yes", "cluster-node-timeout": 60_000}, binary=request.param)
+        cluster.start(2, {"core-ports": "yes"}, binary=request.param)
         yield cluster.form(primaries=2).nodes
 
 
@@ -184,7 +184,7 @@ def test_a_silent_node_drops_everything(proxy, nodes, stack):
 @pytest.mark.long
 @pytest.mark.parametrize("event", ["crash", "failover", "slot-move"])
 def test_no_cache_outlives_a_change_of_owner(cluster, stack, event):
-    primary, other, _, replica = cluster.start(4, cores=1)
+    primary, other, _, replica = cluster.start(4, FAILURE_DETECTION if event == "crash" else {}, cores=1)
     cluster.form(primaries=3)
     key = next(primary.keys())
     proxy = stack.enter_context(Proxy("--cluster", other))

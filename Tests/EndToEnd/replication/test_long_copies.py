@@ -164,7 +164,7 @@ def test_a_slow_backup_without_a_disk_is_dropped_and_writes_go_on(start, folder)
 
 
 def test_cluster_status_shows_the_progress(cluster):
-    primary, replica = cluster.start(2, {**LIMITED, "cluster-node-timeout": 60_000})
+    primary, replica = cluster.start(2, LIMITED)
     cluster.form(primaries=1)
     overwrite(primary, 1)
     assert "Full sync" not in admin("status", primary.endpoint)

@@ -8,6 +8,7 @@ import pytest
 from support import tls
 from support.ports import free_port
 from support.regions import WideArea, ask, directives, drain, link, tool, wait_for_state
+from support.replication import advance_clocks
 from support.resp import ErrorReply
 from support.server import Server
 from support.waiting import wait_for
@@ -195,17 +196,18 @@ def test_eviction_stays_local_and_spares_the_stamps(pair):
 
 
 def test_a_deletion_outlives_its_tombstone(pair):
-    east, west, network = pair(region_prefix="m:", region_tombstone_ttl=1)
+    east, west, network = pair(region_prefix="m:", region_tombstone_ttl=600)
     ask(east, "SET", "m:{0}", "v")
     drain(east, west)
     network.cut()
     ask(east, "DEL", "m:{0}")
     assert ask(east, "HLEN", "__region__:{0}") > 0
-    wait_for(lambda: ask(east, "HEXISTS", "__region__:{0}", "m:{0}") == 0, "the tombstone stayed", seconds=60)
     # The restart has each region send all its keys.
     ask(west, "SAVE")
     west.stop()
     west.start()
+    advance_clocks(601_000, east, west)
+    wait_for(lambda: ask(east, "HEXISTS", "__region__:{0}", "m:{0}") == 0, "the tombstone stayed", seconds=60)
     network.heal()
     drain(east, west)
     assert ask(east, "GET", "m:{0}") is None and ask(west, "GET", "m:{0}") is None

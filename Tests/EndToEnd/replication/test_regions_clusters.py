@@ -15,7 +15,6 @@ KEYS = [f"m:{number}" for number in range(40)]
 def regions(common, west_only):
     """East has three primaries and a replica of the first; west has two primaries."""
     ports = [free_port(run=3) for _ in range(6)]
-    common = {**common, "cluster_node_timeout": 4000}
     with WideArea(ports, round_trip=0.2) as network, Cluster() as east, Cluster() as west:
         for port in ports[:4]:
             east.add(directives("east", {"west": network.ports[ports[4]]}, **common), port=port)
@@ -36,8 +35,9 @@ def fail_over(cluster):
     primary, replica = cluster.nodes[0], cluster.nodes[3]
     offset = int(primary.info("replication")["master_repl_offset"])
     eventually(lambda: int(replica.info("replication")["slave_repl_offset"]) >= offset, "the replica lags")
-    primary.kill()
-    eventually(lambda: replica.info("replication")["role"] == "master", "no failover")
+    with cluster.detecting_failures():
+        primary.kill()
+        eventually(lambda: replica.info("replication")["role"] == "master", "no failover")
     cluster.settle()
 
 

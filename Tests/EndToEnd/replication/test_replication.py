@@ -4,7 +4,19 @@ import random
 
 import pytest
 
-from support.replication import CuttingRelay, ask, assert_copies, fill, follow, syncs, under_load, wait_for_link, with_cores, write_mix
+from support.replication import (
+    CuttingRelay,
+    advance_clocks,
+    ask,
+    assert_copies,
+    fill,
+    follow,
+    syncs,
+    under_load,
+    wait_for_link,
+    with_cores,
+    write_mix,
+)
 from support.waiting import wait_for
 
 
@@ -107,9 +119,10 @@ def test_a_replica_hides_expired_keys_and_leaves_their_removal_to_the_primary(st
     replica = follow(start(cores=cores), primary)
     ask(primary, "DEBUG", "SET-ACTIVE-EXPIRE", 0)
     for key in "abcd":
-        ask(primary, "SET", key, 1, "PX", 30)
+        ask(primary, "SET", key, 1, "EX", 600)
     assert_copies(primary, replica)
-    wait_for(lambda: ask(replica, "MGET", *"abcd") == [None] * 4)
+    advance_clocks(601_000, primary, replica)
+    assert ask(replica, "MGET", *"abcd") == [None] * 4
     assert ask(replica, "KEYS", "*") == []
     assert ask(replica, "DBSIZE") == 4
     assert ask(primary, "INCR", "a") == 1

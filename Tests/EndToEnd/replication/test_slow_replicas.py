@@ -147,8 +147,9 @@ def test_a_cluster_neither_uses_nor_promotes_a_replica_that_is_catching_up(clust
         assert replica.endpoint not in admin("backup", primary.endpoint, folder / "backup")
         assert "ERR" in primary.ask("SHUTDOWN", "SAFE", "FAILOVER")
         primary.stop()
-        eventually(lambda: has_failed(primary, replica), "the primary has not failed")
-        assert replica.myself().primary == primary.id
+        with cluster.detecting_failures():
+            eventually(lambda: has_failed(primary, replica), "the primary has not failed")
+            assert replica.myself().primary == primary.id
     primary.start()
     cluster.settle()
     # Either may be the primary now: a replica applies what its closed link has brought.
@@ -185,22 +186,25 @@ def test_saved_writes_that_no_replica_has_win_unless_the_operator_chooses_otherw
     primary.run("SET", key, "new")
     primary.stop()
     replica.run("CONFIG", "SET", "masterauth", "")
-    if choice == "redis":
-        replica.wait_for_log("Failover attempt expired")
-    elif choice in ("restart", "force"):
-        wait_for_condition(replica, "failover_withheld", "level=2")
-    if choice == "force":
-        replica.run("CLUSTER", "FAILOVER", "FORCE")
-    is_kept = choice in ("restart", "redis")
-    if not is_kept:
-        eventually(lambda: replica.myself().primary is None, "the replica does not take over")
-    primary.start()
+    with cluster.detecting_failures():
+        if choice == "redis":
+            replica.wait_for_log("Failover attempt expired")
+        elif choice in ("restart", "force"):
+            wait_for_condition(replica, "failover_withheld", "level=2")
+        if choice == "force":
+            replica.run("CLUSTER", "FAILOVER", "FORCE")
+        is_kept = choice in ("restart", "redis")
+        if not is_kept:
+            eventually(lambda: replica.myself().primary is None, "the replica does not take over")
+        primary.start()
     cluster.settle()
     assert cluster.ask("GET", key) == (b"new" if is_kept else b"old")
     if choice == "restart":
         # The next failure is an ordinary one.
-        primary.kill()
-        eventually(lambda: replica.myself().primary is None, "the replica does not take over")
+        with cluster.detecting_failures():
+            primary.kill()
+            eventually(lambda: replica.myself().primary is None, "the replica does not take over")
+        cluster.settle()
         assert replica.run("GET", key) == b"new"
 
 

@@ -24,7 +24,7 @@ class Program:
 
 def check(case: str, program: Callable[[list[int]], contextlib.AbstractContextManager[Program]], directives: dict | None = None) -> None:
     """`program` starts it with the ports of its seeds."""
-    directives = {"cluster-node-timeout": 60_000, **(directives or {})}
+    directives = directives or {}
     is_healthy = "seed" in case
     with Cluster() as ours, Cluster() as theirs:
         ours.start(2 if is_healthy else 1, directives, cores=1)

@@ -208,7 +208,9 @@ class Cluster:
 
         [(name, millis)] = FAILURE_DETECTION.items()
         for node in self.live:
-            node.run("CONFIG", "SET", name, millis)
+            # A replica stays electable for as long as under the long time-out.
+            factor = dict(node.directives).get("cluster-replica-validity-factor", 10 * DIRECTIVES[name] // millis)
+            node.run("CONFIG", "SET", name, millis, "cluster-replica-validity-factor", factor)
         yield
         # Redis takes two node time-outs to forgive a primary that has kept its slots.
         eventually(lambda: not is_a_live_node_failed(), "a live node still counts as failed")

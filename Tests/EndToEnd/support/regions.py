@@ -1,6 +1,7 @@
 """Regions on loopback, joined by a relay that delays and cuts their links."""
 
 import asyncio
+import math
 import re
 import subprocess
 import threading
@@ -18,6 +19,7 @@ class WideArea:
         self.ports = {port: free_port() for port in ports}
         self.delay = round_trip / 2
         self._is_cut = False
+        self._budget = math.inf
         self._writers = set()
         self._loop = asyncio.new_event_loop()
         self._thread = threading.Thread(target=self._loop.run_forever, daemon=True)
@@ -39,8 +41,9 @@ class WideArea:
     def cut(self):
         self._call(self._cut())
 
-    def heal(self):
-        self._is_cut = False
+    def heal(self, budget=math.inf):
+        """After about `budget` bytes, nothing more arrives."""
+        self._budget, self._is_cut = budget, False
 
     def _call(self, coroutine):
         return asyncio.run_coroutine_threadsafe(coroutine, self._loop).result()
@@ -75,6 +78,9 @@ class WideArea:
     async def _copy(self, reader, writer, rewrites):
         held = b""
         while data := await reader.read(1 << 16):
+            if self._budget <= 0:
+                continue
+            self._budget -= len(data)
             if rewrites:
                 lines, newline, held = (held + data).rpartition(b"\n")
                 data = re.sub(rb"(?m)^:(\d{5})\r$", self._own_port, lines) + newline

@@ -19,6 +19,28 @@ def ask(server, *command):
         return connection.ask(*command)
 
 
+def advance_clocks(millis, *servers):
+    for server in servers:
+        assert ask(server, "DEBUG", "ADVANCE-CLOCK", millis) == b"OK"
+
+
+@contextlib.contextmanager
+def writes_paused(server, least_bytes):
+    """After the block, writes stay paused until the server has read at least so many bytes of them, and reads no more."""
+    def has_stopped_reading():
+        totals.append(int(server.info("stats")["total_net_input_bytes"]))
+        # INFO itself adds a few.
+        return totals[-1] - totals[0] >= least_bytes and totals[-1] - totals[-2] < 1000
+
+    totals = [int(server.info("stats")["total_net_input_bytes"])]
+    assert ask(server, "CLIENT", "PAUSE", 600_000, "WRITE") == b"OK"
+    try:
+        yield
+        wait_for(has_stopped_reading, "the writes do not arrive", seconds=60, every=0.2)
+    finally:
+        ask(server, "CLIENT", "UNPAUSE")
+
+
 def with_cores(count, **directives):
     """Directives for a node of more cores than the machine may have."""
     return {"cpus": f"0-{count - 1}", "cpu-pinning": "no", **directives}
@@ -142,7 +164,9 @@ class CuttingRelay:
         while not self.done.is_set():
             if select.select([self.listener], [], [], 0.05)[0]:
                 with self.listener.accept()[0] as down, socket.create_connection(self.primary.address) as up:
-                    self._copy(down, up, self.budgets.pop(0) if self.budgets else 1 << 40)
+                    # Either node may reset its connection.
+                    with contextlib.suppress(ConnectionError):
+                        self._copy(down, up, self.budgets.pop(0) if self.budgets else 1 << 40)
                 self.cuts += 1
 
     def _copy(self, down, up, budget):

@@ -35,6 +35,11 @@ def check(nodes, data):
         eventually(lambda node=node, keys=keys: stored_keys(node) == len(keys), f"{node} has keys of other slots")
 
 
+def add_ballast(node, key, bytes_per_second):
+    """A migration of its slot at that rate outlasts any test, unless the key is deleted."""
+    node.run("SETRANGE", key, 200 * bytes_per_second, "x")
+
+
 def stored_keys(node):
     """Unlike DBSIZE, this counts the keys that a migration hides."""
     return int(node.run("INFO", "keyspace").decode().partition("db0:keys=")[2].partition(",")[0] or 0)

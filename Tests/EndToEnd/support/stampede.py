@@ -64,7 +64,7 @@ def entrance(kind, directives=None, proxy_options=()):
     directives = {**PROTECTED, **(directives or {})}
     if kind == "proxy":
         with Cluster() as cluster:
-            cluster.start(2, {"cluster-node-timeout": 60000, **directives})
+            cluster.start(2, directives)
             nodes = cluster.form(primaries=2).nodes
             with Proxy("--cluster", nodes[0], "--cpus", "0,1", *proxy_options) as proxy:
                 yield Entrance(proxy, proxy.memcached_address, nodes)

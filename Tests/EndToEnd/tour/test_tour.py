@@ -112,7 +112,7 @@ def test_invalidation_from_postgres(start):
 
 
 def test_cluster(cluster):
-    first, second, replica, third = cluster.start(4, {"cluster-node-timeout": 60_000})
+    first, second, replica, third = cluster.start(4)
     admin("create", first, second, "--replicas", 0)
     keys = {f"key:{number}": str(number) for number in range(100)}
     redis.RedisCluster(port=first.port, host=first.host).mset_nonatomic(keys)
@@ -185,7 +185,7 @@ def test_operations_tls_users_and_metrics(start):
 
 
 def test_operations_backup(cluster, tmp_path):
-    cluster.start(2, {"cluster-node-timeout": 60_000})
+    cluster.start(2)
     first = cluster.form(primaries=2).nodes[0]
     cluster.ask("SET", "key", "value")
     admin("backup", first, tmp_path / "backup")

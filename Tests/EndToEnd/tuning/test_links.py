@@ -2,12 +2,12 @@
 
 import json
 import re
-import time
 from pathlib import Path
 
 import pytest
 
 from support.fake_machine import JOURNAL, FakeMachine
+from support.waiting import wait_for
 
 
 def runs(process: str) -> bool:
@@ -19,10 +19,7 @@ def runs(process: str) -> bool:
 
 
 def until(condition, seconds=60):
-    end = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < end, "it did not happen"
-        time.sleep(0.05)
+    wait_for(condition, seconds=seconds)
 
 
 def test_a_link_reset_on_the_default_route_is_refused(remote):

@@ -197,9 +197,11 @@ def views(each, alias):
     def overtaken(request):
         """Another request ends between this one's view and its rendering."""
         response = cached(template)(request)
-        other = threading.Thread(target=django.core.signals.request_finished.send, args=[None])
+        sent = []
+        other = threading.Thread(target=lambda: sent.append(django.core.signals.request_finished.send(None)))
         other.start()
         other.join()
+        assert sent, "a receiver of request_finished has failed"
         return response
 
     synchronous = {

@@ -3,12 +3,13 @@
 import contextlib
 import itertools
 import random
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 from ..cluster import admin, admin_running
 from ..server import directories
 from .applications import Applications
+from .machine import Machine
 from .run import Run
 from .sites import Shard
 
@@ -20,8 +21,6 @@ PLACES = {
     "full sync": ("replica", "applications"),
     "backup": ("replica", "applications"),
 }
-# So that a snapshot is still under way when the link fails.
-KEY_SAVE_MICROS = 10_000
 
 
 @dataclass(frozen=True)
@@ -55,13 +54,15 @@ class LinkSchedule:
         return "\n  ".join([f"seed {self.seed}" + ", with TLS" * self.has_tls, *map(str, self.faults)])
 
 
-@contextlib.contextmanager
-def slow_snapshots(run: Run) -> Iterator[None]:
-    for node in run.machines:
-        node.run("CONFIG", "SET", "rdb-key-save-delay", KEY_SAVE_MICROS)
-    yield
-    for node in run.machines:
-        node.run("CONFIG", "SET", "rdb-key-save-delay", 0)
+def hold_snapshots(*nodes: Machine) -> Callable[[], None]:
+    """So that a snapshot is still under way when the link fails. Returns the function that lets it go on."""
+    def release() -> None:
+        for node in nodes:
+            node.run("DEBUG", "POINT", "RELEASE", "full-sync")
+
+    for node in nodes:
+        node.run("DEBUG", "POINT", "HOLD", "full-sync")
+    return release
 
 
 def wait_for_snapshot(run: Run, shard: Shard, syncs_before: int) -> None:
@@ -72,29 +73,28 @@ def full_syncs(shard: Shard) -> int:
     return sum(int(node.info("stats")["sync_full"]) for node in shard.nodes)
 
 
-@contextlib.contextmanager
-def full_sync(run: Run, shard: Shard) -> Iterator[None]:
+def begin_full_sync(run: Run, shard: Shard) -> Callable[[], None]:
     [replica] = shard.replicas
-    with slow_snapshots(run):
-        before = int(shard.primary.info("stats")["sync_full"])
-        replica.crash()
-        replica.lose_data_files()
-        run.boot(replica)
-        wait_for_snapshot(run, shard, before)
-        yield
+    release = hold_snapshots(shard.primary)
+    before = int(shard.primary.info("stats")["sync_full"])
+    replica.crash()
+    replica.lose_data_files()
+    run.boot(replica)
+    wait_for_snapshot(run, shard, before)
+    return release
 
 
 @contextlib.contextmanager
-def backup(run: Run, shard: Shard, host: str) -> Iterator[None]:
+def backup(run: Run, shard: Shard, host: str) -> Iterator[Callable[[], None]]:
     """It ends by itself, and leaves a manifest only beside files that pass the checks of a restore."""
     folder, seed = directories.make() / "backup", f"{shard.primary.host}:{run.client_port}"
     with contextlib.ExitStack() as stack:
-        with slow_snapshots(run):
-            before = full_syncs(shard)
-            with run.network.on(host):
-                process = stack.enter_context(admin_running("backup", seed, folder, *run.tls_flags))
-            wait_for_snapshot(run, shard, before)
-            yield
+        release = hold_snapshots(*shard.nodes)
+        before = full_syncs(shard)
+        with run.network.on(host):
+            process = stack.enter_context(admin_running("backup", seed, folder, *run.tls_flags))
+        wait_for_snapshot(run, shard, before)
+        yield release
         output = process.communicate(timeout=150)[0]
     run.note(f"the backup ended with status {process.returncode}")
     assert process.returncode in (0, 1) and (folder / "manifest").exists() == (process.returncode == 0), output
@@ -110,16 +110,21 @@ def strike_link(run: Run, applications: Applications, fault: LinkFault) -> None:
     applications.cache_rows()
     run.note(f"{fault}: {host}, with the shard of {shard.primary}")
     with contextlib.ExitStack() as stack:
-        if fault.during != "nothing":
-            stack.enter_context(full_sync(run, shard) if fault.during == "full sync" else backup(run, shard, applications.host))
+        release = None
+        if fault.during == "full sync":
+            release = begin_full_sync(run, shard)
+        elif fault.during == "backup":
+            release = stack.enter_context(backup(run, shard, applications.host))
         if fault.weather == "cut":
-            # So the first write after the cut goes into an open connection. A snapshot would not wait for the pause.
+            # So the first write after the cut goes into an open connection.
             with run.ledger.paused() if fault.during == "nothing" else contextlib.nullcontext():
                 stack.enter_context(run.network.partition({host}, {shard.primary.host} if fault.place == "route" else None))
                 if fault.place in ("route", "applications", "primary"):
                     stack.enter_context(applications.cut_off())
         else:
             stack.enter_context(run.network.degraded(host, **{"delay_ms": 60} if fault.weather == "delay" else {"loss_percent": 10}))
+        if release:
+            release()
         applications.change_rows()
         # The one under way, and one for each shard.
         applications.wait_for_attempts(4 if fault.weather == "cut" and fault.place != "database" else 16)
