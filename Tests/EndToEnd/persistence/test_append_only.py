@@ -37,6 +37,7 @@ def test_killed_at_any_moment_nothing_acknowledged_is_lost(policy, cores, folder
         ledger.sent = {key: value for key, value in base.items()}
         ledger.acknowledged = dict(base)
         ledger.start()
+        wait_for(lambda ledger=ledger, base=base: ledger.count > sum(base.values()), "nothing is acknowledged", every=0.005)
         time.sleep(chance.uniform(0.05, 0.3))  # some writes, up to any moment
         control = client(server)
         for command in chance.sample(["BGREWRITEAOF", "BGSAVE", "FLUSHDB 5", "SWAPDB 6 7", ""], 2):
@@ -176,7 +177,7 @@ def test_waitaof(folder):
     connection = client(server)
     connection.set("a", 1)
     assert connection.execute_command("WAITAOF", 0, 0, 0) == [0, 0]
-    assert connection.execute_command("WAITAOF", 1, 0, 5000) == [1, 0]
+    assert connection.execute_command("WAITAOF", 1, 0, 0) == [1, 0]
     # Who asks for nothing is told how it is.
     assert connection.execute_command("WAITAOF", 0, 0, 0) == [1, 0]
     assert connection.execute_command("WAITAOF", 0, 1, 200) == [1, 0]

@@ -3,7 +3,7 @@
 import shutil
 import threading
 import time
-from contextlib import ExitStack, contextmanager, nullcontext
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import pytest
@@ -11,6 +11,8 @@ import redis
 
 from support.append_log import (
     accepts_connections, client, kill, refuses_to_start, start_in, wait_for_rewrite, write_snapshot)
+from support.points import held, reach
+from support.replication import ask
 from support.resp import encode
 from support.snapshots import held_snapshot
 from support.waiting import wait_for
@@ -25,9 +27,8 @@ def make_snapshot(folder, count=1, database=0):
     server.stop()
 
 
-def start_slow(folder, cores, delay=800):
-    """A node without a log. With the usual delay, a snapshot of what it holds takes about half a second."""
-    server = start_in(folder, cores, appendonly="no", save="", rdb_key_save_delay=delay * cores)
+def start_without_log(folder, cores):
+    server = start_in(folder, cores, appendonly="no", save="")
     client(server).mset({f"k{number}": "old" for number in range(MANY)})
     return server
 
@@ -62,18 +63,14 @@ def elsewhere(tmp_path):
 def test_clients_wait_for_a_log_that_needs_a_base_of_its_own(folder, elsewhere):
     make_snapshot(folder, MANY)
     (folder / "appendonlydir").symlink_to(elsewhere)
-    server = start_in(folder, wait=False, appendfsync="always", rdb_key_save_delay=10_000)
-    waited = False
-    while True:
-        try:
-            redis.Redis(port=server.port, retry=None).set("new", 1)
-            break
-        except redis.BusyLoadingError:
-            waited = True
-        except redis.ConnectionError:
-            assert server.process.poll() is None
-        time.sleep(0.01)
-    assert waited
+    server = start_in(folder, wait=False, appendfsync="always", debug_hold_load="yes")
+    server.wait_for_log("Loading ")
+    reach(server, "load")
+    with held(server, "snapshot-slice"):
+        assert ask(server, "DEBUG", "POINT", "RELEASE", "load") == b"OK"
+        reach(server, "snapshot-slice")
+        assert ask(server, "SET", "new", 1).startswith("LOADING")
+    wait_for(lambda: ask(server, "SET", "new", 1) == b"OK", "clients go on waiting")
     kill(server)
     server = start_in(folder)
     assert client(server).get("new") == b"1"
@@ -86,7 +83,7 @@ def waiting_for_log(server):
     """A client whose WAITAOF has not been answered."""
     with server.connect(timeout=30) as connection:
         connection.send(encode("WAITAOF", 1, 0, 0))
-        wait_for(lambda: any(each["cmd"] == "waitaof" for each in client(server).client_list()), "nobody waits")
+        wait_for(lambda: server.info("clients")["blocked_clients"] == "1", "nobody waits")
         yield connection
 
 
@@ -94,9 +91,9 @@ def waiting_for_log(server):
 @pytest.mark.parametrize("cores", [1, 2])
 def test_waitaof_waits_for_the_first_base_too(cores, has_begun, folder):
     """Without it the log is nothing, whatever is on the disk. While another snapshot is written the log has no file yet."""
-    server = start_slow(folder, cores)
+    server = start_without_log(folder, cores)
     with ExitStack() as connections:
-        with nullcontext() if has_begun else held_snapshot(server):
+        with held(server, "snapshot-slice") if has_begun else held_snapshot(server):
             client(server).config_set("appendonly", "yes")
             client(server).set("new", 1)
             assert (folder / "appendonlydir").exists() == has_begun
@@ -112,9 +109,9 @@ def test_waitaof_waits_for_the_first_base_too(cores, has_begun, folder):
 @pytest.mark.parametrize("cores", [1, 2])
 def test_info_says_when_the_log_has_begun(cores, has_begun, folder):
     """Not before what is written from then on survives. Another snapshot that is under way puts the log off."""
-    server = start_slow(folder, cores)
+    server = start_without_log(folder, cores)
     connection = client(server)
-    with nullcontext() if has_begun else held_snapshot(server):
+    with held(server, "snapshot-slice") if has_begun else held_snapshot(server):
         _, info = connection.pipeline(transaction=False).config_set("appendonly", "yes").info("persistence").execute()
     assert (info["aof_enabled"], info["aof_rewrite_in_progress"], info["aof_rewrite_scheduled"]) == (1, has_begun, not has_begun)
     wait_for_rewrite(connection)
@@ -147,7 +144,7 @@ def test_the_log_is_switched_only_when_all_is_loaded(folder):
 
 @pytest.mark.parametrize("cores", [1, 2])
 def test_waitaof_ends_when_there_is_to_be_no_log_after_all(cores, folder):
-    server = start_slow(folder, cores)
+    server = start_without_log(folder, cores)
     with held_snapshot(server):
         client(server).config_set("appendonly", "yes")
         with waiting_for_log(server) as connection:
@@ -159,12 +156,15 @@ def test_waitaof_ends_when_there_is_to_be_no_log_after_all(cores, folder):
 @pytest.mark.parametrize("cores", [1, 2])
 def test_waitaof_fails_when_the_first_base_does(cores, folder):
     """What is on the disk is nothing then."""
-    server = start_slow(folder, cores, delay=8000)
-    client(server).config_set("appendonly", "yes")
-    client(server).set("new", 1)
-    with waiting_for_log(server) as connection:
-        base, = (folder / "appendonlydir").glob("temp-*.base")
-        base.unlink()
+    server = start_without_log(folder, cores)
+    with ExitStack() as connections:
+        with held(server, "snapshot-slice"):
+            client(server).config_set("appendonly", "yes")
+            client(server).set("new", 1)
+            connection = connections.enter_context(waiting_for_log(server))
+            reach(server, "snapshot-slice")
+            base, = (folder / "appendonlydir").glob("temp-*.base")
+            base.unlink()
         assert b"appendonly is disabled" in connection.read()
     kill(server)
 
@@ -172,16 +172,17 @@ def test_waitaof_fails_when_the_first_base_does(cores, folder):
 @pytest.mark.parametrize("cores", [1, 2])
 def test_killed_while_a_log_begins_the_snapshot_counts(cores, folder):
     make_snapshot(folder, MANY)
-    server = start_in(folder, cores, appendonly="no", save="", rdb_key_save_delay=1_000_000)
-    client(server).config_set("appendonly", "yes")
+    server = start_in(folder, cores, appendonly="no", save="")
 
     def is_logged():
         """A core that has not begun its log yet has a write in the snapshot, so that one is not enough."""
         client(server).set("new", 1)
         return any(path.stat().st_size for path in (folder / "appendonlydir").glob("*.incr.aof"))
 
-    wait_for(is_logged, "nothing is logged")
-    kill(server)
+    with held(server, "snapshot-slice"):
+        client(server).config_set("appendonly", "yes")
+        wait_for(is_logged, "nothing is logged")
+        kill(server)
     assert not (folder / "appendonlydir" / "appendonly.aof.manifest").exists()
     server = start_in(folder, cores)
     assert client(server).dbsize() == MANY
@@ -284,7 +285,8 @@ def test_nobody_stops_a_node_whose_log_waits_to_begin(folder):
     connection.set("k", "old")
     pipeline = connection.pipeline(transaction=False)
     pipeline.config_set("appendonly", "no").config_set("appendonly", "yes").set("k", "new").execute_command("SHUTDOWN")
-    replies = pipeline.execute(raise_on_error=False)
+    with held(server, "snapshot-slice"):
+        replies = pipeline.execute(raise_on_error=False)
     assert replies[2] and isinstance(replies[3], redis.ResponseError)
     server.stop()  # a signal waits for it
     server = start_in(folder, cores=1)

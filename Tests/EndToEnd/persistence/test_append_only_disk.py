@@ -10,6 +10,7 @@ import redis
 
 from support import faulty_disk, programs
 from support.append_log import accepts, client, kill, last_increment, start_in, wait_for_rewrite
+from support.points import held, reach
 from support.resp import Connection, encode
 from support.slots import keys_on_each_core
 from support.snapshots import held_snapshot
@@ -152,17 +153,17 @@ def test_new_files_on_a_slow_disk_keep_nobody_waiting(disk, cores, words):
     server.stop()
 
 
-def _started_slowly(disk, seconds=1.5):
-    """A node whose look through the log takes a while, since the disk reads slowly."""
-    disk.slow_reads(seconds)
+def _started_slowly(disk):
+    """A node that looks through its log until the disk is healed."""
+    disk.hold("read")
     server = start_in(disk.path, wait=False, cores=2)
-    wait_for(lambda: _reply(server, "PING") is not None, "the port does not open")
+    wait_for(lambda: disk.is_holding() and _reply(server, "PING") is not None, "the port does not open")
     return server
 
 
 def _reply(server, *words):
     try:
-        with Connection(("127.0.0.1", server.port), timeout=1) as connection:
+        with Connection(("127.0.0.1", server.port)) as connection:
             return connection.command(*words)
     except OSError:
         return None
@@ -171,17 +172,20 @@ def _reply(server, *words):
 def test_a_transaction_is_acknowledged_when_its_own_sync_is_over(disk):
     """Not with the one that is under way when it begins. SELECT makes it one that the connection executes itself."""
     server = start_in(disk.path, cores=2, appendfsync="always", aof_commit_method="fdatasync")
-    disk.slow_syncs(0.3)
     for key in keys_on_each_core(2, 1) * 3:  # the connection's core, and the other one
         with server.connect() as other, server.connect() as connection:
             connection.pipeline([("MULTI",), ("SELECT", 0), ("SET", key, "v")])
+            disk.hold("sync")
             other.send(encode("SET", b"{%s}" % key, "v"))
-            time.sleep(0.1)  # until the sync of that is under way
-            began = time.monotonic()
-            assert connection.command("EXEC") == b"*2\r\n+OK\r\n+OK\r\n"
-            assert time.monotonic() - began > 0.29, "the rest of that one is 0.2"
+            wait_for(disk.is_holding, "the other write is not synced")
+            connection.send(encode("EXEC"))
+            assert connection.read_for(0.1) == b""
+            disk.hold("sync")
+            wait_for(disk.is_holding, "the transaction has no sync of its own")
+            assert connection.read_for(0.1) == b""
+            disk.heal()
+            assert connection.read() == b"*2\r\n+OK\r\n+OK\r\n"
             other.read()
-    disk.heal()
     server.stop()
 
 
@@ -190,9 +194,9 @@ def test_nobody_waits_for_a_log_that_has_ended(disk):
     keys = keys_on_each_core(2, 1)
     server = start_in(disk.path, cores=2, appendfsync="always")
     with server.connect() as writer:
-        disk.slow_syncs(1)
+        disk.hold("sync")
         writer.send(encode("SET", keys[1], "v"))
-        time.sleep(0.2)  # until its sync is under way: nothing shows that from outside
+        wait_for(disk.is_holding, "the write is not synced")
         client(server).config_set("appendonly", "no")
         waiting = [server.connect() for _ in range(12)]  # some on each core
         for connection in waiting:
@@ -214,11 +218,12 @@ def test_a_log_that_begins_anew_holds_replies_from_its_beginning(disk):
         wait_for_rewrite(client(server))
         for number in range(20):
             client(server).set("other", number)
-        disk.slow_syncs(0.5)
-        began = time.monotonic()
-        assert connection.command("SET", "k", 2) == b"+OK\r\n"
-        assert time.monotonic() - began > 0.4
+        disk.hold("sync")
+        connection.send(encode("SET", "k", 2))
+        wait_for(disk.is_holding, "the write is not synced")
+        assert connection.read_for(0.1) == b""
         disk.heal()
+        assert connection.read() == b"+OK\r\n"
     server.stop()
 
 
@@ -241,8 +246,10 @@ def test_a_node_that_looks_through_its_log_can_be_stopped(disk):
     client(server).set("k", "v")
     kill(server)
     server = _started_slowly(disk)
-    assert server.stop() == 0
+    server.process.terminate()
+    server.wait_for_log("shutdown requested")
     disk.heal()
+    assert server.process.wait(20) == 0
     server = start_in(disk.path, cores=2)
     assert client(server).get("k") == b"v"
     server.stop()
@@ -283,18 +290,20 @@ def test_a_log_on_the_disk_leaves_the_page_cache(folder):
 @pytest.mark.long
 def test_a_rewrite_does_not_mend_what_came_after_its_instant(disk):
     """The sync of the file that began with it fails: its base holds nothing of that file, so the next one has to help."""
-    server = start_in(disk.path, cores=1, save="", rdb_key_save_delay=50_000)
+    server = start_in(disk.path, cores=1, save="")
     connection = client(server)
     write = lambda: connection.set("late", "v")
     for number in range(80):
         connection.set(f"k{number}", "v")
     assert connection.execute_command("WAITAOF", 1, 0, 10_000) == [1, 0]
     before = last_increment(disk.path)
-    connection.bgrewriteaof()
-    wait_for(lambda: write() and last_increment(disk.path) != before, "the new file must begin")
-    disk.fail_syncs()
-    wait_for(lambda: not accepts(write), "writes must be refused")
-    assert connection.info("persistence")["aof_rewrite_in_progress"] == 1
+    with held(server, "snapshot-slice"):
+        connection.bgrewriteaof()
+        reach(server, "snapshot-slice")
+        wait_for(lambda: write() and last_increment(disk.path) != before, "the new file must begin")
+        disk.fail_syncs()
+        wait_for(lambda: not accepts(write), "writes must be refused")
+        assert connection.info("persistence")["aof_rewrite_in_progress"] == 1
     wait_for(lambda: connection.info("persistence")["aof_rewrites"] == 1, "the rewrite must end")
     assert not accepts(write)
     assert connection.execute_command("WAITAOF", 1, 0, 100) == [0, 0]

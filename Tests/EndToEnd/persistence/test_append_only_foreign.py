@@ -9,6 +9,7 @@ from support import settings
 from support.append_log import client, contents, kill, last_increment, refuses_to_start, run_check, start_in, start_redis_in
 from support.resp import encode
 from support.server import Server
+from support.waiting import wait_for
 from commands.test_dump import with_footer
 
 
@@ -100,10 +101,15 @@ def test_what_was_restored_with_an_expiry_may_have_been_prolonged(folder):
     connection = client(theirs)
     connection.set("value", "v")
     payload = connection.dump("value")
-    commands = connection.pipeline(transaction=False)
-    for name in ("persisted", "prolonged", "gone"):
-        commands.restore(name, 500, payload)
-    commands.persist("persisted").expire("prolonged", 1000).execute()
+    connection.execute_command("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+
+    def is_prolonged_in_time():
+        commands = connection.pipeline(transaction=False)
+        for name in ("persisted", "prolonged", "gone"):
+            commands.restore(name, 500, payload, replace=True)
+        return all(commands.persist("persisted").expire("prolonged", 1000).execute())
+
+    wait_for(is_prolonged_in_time)
     time.sleep(0.6)  # until the first expiry is over
     theirs.stop()
     ours = start_in(folder)

@@ -9,6 +9,7 @@ import pytest
 import redis
 
 from support.append_log import accepts, client, kill, start_in
+from support.points import held, reach
 from support.waiting import wait_for
 
 
@@ -143,17 +144,19 @@ def test_a_stop_says_that_the_log_could_not_begin(mount):
 
 def test_whoever_gives_up_a_log_that_is_beginning_writes_on(mount):
     """Writes are refused since the first base did not fit; then there is room, and while the next is written the log is given up."""
-    server = start_in(mount, appendonly="no", save="", rdb_key_save_delay=10_000)
+    server = start_in(mount, appendonly="no", save="")
     client(server).mset({f"k{number}": "v" for number in range(4000)})
     filler = mount / "filler"
     _fill(filler)
     client(server).config_set("appendonly", "yes")
     wait_for(lambda: not accepts(lambda: client(server).set("a", 1)), "writes go on without a log")
-    filler.unlink()
-    wait_for(lambda: client(server).info("persistence")["aof_rewrite_in_progress"], "the log does not begin")
-    _refusal(server)
-    client(server).config_set("appendonly", "no")
-    wait_for(lambda: accepts(lambda: client(server).set("a", 1)), "writes stay refused without a log")
+    with held(server, "snapshot-slice"):
+        filler.unlink()
+        reach(server, "snapshot-slice")
+        wait_for(lambda: client(server).info("persistence")["aof_rewrite_in_progress"], "the log does not begin")
+        _refusal(server)
+        client(server).config_set("appendonly", "no")
+        wait_for(lambda: accepts(lambda: client(server).set("a", 1)), "writes stay refused without a log")
     server.stop()
 
 

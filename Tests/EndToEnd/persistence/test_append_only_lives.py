@@ -37,6 +37,7 @@ def test_keys_that_were_prolonged_are_there_after_their_first_time(cores, folder
 
 def test_keys_that_ran_out_while_the_node_was_down_begin_anew(folder):
     server = start_in(folder)
+    client(server).execute_command("DEBUG", "SET-ACTIVE-EXPIRE", 0)
     keys = [f"k{number}" for number in range(2000)]
     commands = client(server).pipeline(transaction=False)
     for key in keys:
@@ -90,14 +91,19 @@ def test_checksums_switched_at_run_time(folder):
 
 
 def test_shutdown_waits_for_the_first_base(folder):
-    server = start_in(folder, appendonly="no", rdb_key_save_delay=2000)
+    server = start_in(folder, appendonly="no")
     commands = client(server).pipeline(transaction=False)
     for number in range(300):
         commands.set(number, number)
     commands.execute()
-    with pytest.raises(redis.ResponseError, match="Errors trying to SHUTDOWN"):
-        commands.config_set("appendonly", "yes").execute_command("SHUTDOWN", "NOSAVE").execute()
-    assert server.stop() == 0
+    with server.connect() as operator:
+        assert operator.ask("DEBUG", "POINT", "HOLD", "snapshot-slice") == b"OK"
+        with pytest.raises(redis.ResponseError, match="Errors trying to SHUTDOWN"):
+            commands.config_set("appendonly", "yes").execute_command("SHUTDOWN", "NOSAVE").execute()
+        server.process.terminate()
+        server.wait_for_log("shutdown requested: saving data first")
+        operator.send(encode("DEBUG", "POINT", "RELEASE"))
+        assert server.process.wait(20) == 0
     server = start_in(folder)
     assert client(server).dbsize() == 300
     server.stop()

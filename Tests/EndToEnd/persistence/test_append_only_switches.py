@@ -8,6 +8,7 @@ import redis
 
 from support import settings
 from support.append_log import client, kill, start_in
+from support.points import held, reach
 from support.slots import keys_on_each_core
 from support.waiting import wait_for
 
@@ -74,13 +75,15 @@ def test_waitaof_waits_for_the_log_that_follows(folder):
 
 def test_a_base_that_no_manifest_names_is_removed(folder):
     """It has its name when the manifest fails: left there, it would take as much room as the data."""
-    server = start_in(folder, rdb_key_save_delay=60_000)
+    server = start_in(folder)
     connection = client(server)
     connection.mset({f"k{number}": "v" for number in range(500)})
-    connection.execute_command("BGREWRITEAOF")
     log = folder / "appendonlydir"
     obstacle = log / "temp-appendonly.aof.manifest"
-    obstacle.mkdir()
+    with held(server, "snapshot-slice"):
+        connection.execute_command("BGREWRITEAOF")
+        reach(server, "snapshot-slice")
+        obstacle.mkdir()
     wait_for(lambda: connection.info("persistence")["aof_last_bgrewrite_status"] == "err")
     server.wait_for_log("the manifest cannot be replaced")
     wait_for(lambda: not list(log.glob("*base*")), "the base is still there")

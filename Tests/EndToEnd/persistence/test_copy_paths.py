@@ -19,6 +19,7 @@ import pytest
 from support import peers, settings
 from support.awkward import LOW_LIMITS, SLOTS_USED, TYPES, Awkward, Writer, key_of
 from support.digest import NOT_IN_REDIS, assert_same, digest, without_functions
+from support.points import held, reach
 from support.ports import free_port
 from support.regions import WideArea, directives, drain, link, wait_for_state
 from support.replication import position, with_cores
@@ -157,10 +158,14 @@ def snapshot(trial):
     if trial.is_written:
         # The delay follows each slice of a large key, and a huge one is slow enough without it.
         run(source, "CONFIG", "SET", "rdb-key-save-delay", 0 if trial.data_bytes > 100 * MB else 300_000 // len(expected))
-    with trial.sending(source):
-        run(source, "BGSAVE")
-        with trial.written(source):
-            until(lambda: not number(source, "rdb_bgsave_in_progress"), "the snapshot does not end")
+    with trial.sending(source), contextlib.ExitStack() as writing:
+        # Redis has no hold points, and has forked when it replies.
+        with contextlib.nullcontext() if source.is_redis else held(source, "snapshot-slice"):
+            run(source, "BGSAVE")
+            if not source.is_redis:
+                reach(source, "snapshot-slice")
+            writing.enter_context(trial.written(source))
+        until(lambda: not number(source, "rdb_bgsave_in_progress"), "the snapshot does not end")
     trial.compare(expected, trial.load(source, "dump.rdb"))
 
 

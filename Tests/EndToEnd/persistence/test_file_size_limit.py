@@ -7,6 +7,7 @@ import pytest
 import redis
 
 from support.append_log import accepts, client, kill, last_increment, run_check, start_in, wait_for_rewrite
+from support.resp import encode
 from support.server import Server
 from support.waiting import wait_for
 
@@ -15,18 +16,24 @@ def limit(server, size):
     subprocess.run(["prlimit", f"--pid={server.process.pid}", f"--fsize={size}:unlimited"], check=True)
 
 
+def write_in_vain(server, key, value):
+    """The log cannot take the write, so it is refused or gets no reply. Its client then leaves."""
+    with server.connect(timeout=60) as writer:
+        writer.send(encode("SET", key, value))
+        wait_for(lambda: server.info("persistence")["aof_last_write_status"] == "err", "the write does not fail")
+        assert writer.read_for(0.1)[:1] in (b"", b"-")
+
+
 @pytest.mark.parametrize("policy, method", [("everysec", "fdatasync"), ("always", "fdatasync"), ("always", "o_dsync")])
 def test_a_log_is_cut_back_to_its_last_whole_batch(folder, policy, method):
     server = start_in(folder, cores=1, appendfsync=policy, aof_commit_method=method)
     connection = client(server)
     connection.set("first", "1")
     limit(server, 4096)
-    acknowledged = []
-    with pytest.raises((redis.ResponseError, redis.TimeoutError)):
-        quick = redis.Redis(port=server.port, socket_timeout=2)
-        for index in range(20):
-            quick.set(f"k{index}", "v" * 1000)
-            acknowledged.append(f"k{index}")
+    acknowledged = ["k0", "k1", "k2"]
+    for key in acknowledged:
+        assert connection.set(key, "v" * 1000)
+    write_in_vain(server, "k3", "v" * 1000)
     assert connection.get("first") == b"1"
     assert 0 < last_increment(folder).stat().st_size <= 4096
     # Each new attempt is written in part before it fails and is cut back, so a look in between may see a torn end.
@@ -37,7 +44,7 @@ def test_a_log_is_cut_back_to_its_last_whole_batch(folder, policy, method):
     kill(server)
     server = start_in(folder, cores=1)
     assert client(server).mget("first", "again") == [b"1", b"1"]
-    assert len(acknowledged) == 3 and client(server).mget(acknowledged) == [b"v" * 1000] * 3
+    assert client(server).mget(acknowledged) == [b"v" * 1000] * 3
     server.stop()
 
 
@@ -46,16 +53,15 @@ def test_a_log_that_is_given_up_with_much_unwritten_lets_writes_go_on(folder, co
     server = start_in(folder, cores=cores)
     connection = client(server)
     limit(server, 4096)
-    with pytest.raises((redis.ResponseError, redis.TimeoutError)):
-        redis.Redis(port=server.port, socket_timeout=1).set("large", b"x" * (70 << 20))
-    wait_for(lambda: not accepts(lambda: redis.Redis(port=server.port, socket_timeout=5).set("k", 1)), "writes are not refused")
+    write_in_vain(server, "large", b"x" * (70 << 20))
+    wait_for(lambda: not accepts(lambda: client(server).set("k", 1)), "writes are not refused")
     # Refused, in a transaction too, not kept waiting.
-    pipeline = redis.Redis(port=server.port, socket_timeout=5).pipeline()
+    pipeline = client(server).pipeline()
     with pytest.raises(redis.ResponseError, match="MISCONF|EXECABORT"):
         pipeline.set("k", 1).execute()
     connection.config_set("appendonly", "no")
     for number in range(8):
-        assert redis.Redis(port=server.port, socket_timeout=5).set(f"k{number}", 1)
+        assert client(server).set(f"k{number}", 1)
     server.stop()
 
 

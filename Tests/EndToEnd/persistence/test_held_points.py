@@ -332,6 +332,7 @@ def test_the_replica_with_the_good_disk_takes_over(cluster, bad, how):
         else:
             primary.run("CONFIG", "SET", "shutdown-on-sigterm", "failover")
             primary.stop()
-        eventually(lambda: any(replica.myself().primary is None for replica in replicas), "no replica takes over")
+        with cluster.detecting_failures() if how == "crash" else contextlib.nullcontext():
+            eventually(lambda: any(replica.myself().primary is None for replica in replicas), "no replica takes over")
         assert replicas[bad].myself().primary is not None
         eventually(lambda: replicas[1 - bad].ask("INCR", key) == 2, "the new primary takes no write")

@@ -8,6 +8,7 @@ import pytest
 
 from support import peers, settings
 from support.append_log import client, kill, start_in, start_redis_in, wait_for_rewrite
+from support.points import held, reach
 from support.replication import ScriptedPrimary, ask, assert_copies, fill, follow, syncs, under_load, wait_for_link, with_cores
 from support.resp import encode
 from support.snapshots import check_rdb, wait_for_save
@@ -179,12 +180,14 @@ def test_a_snapshot_file_holds_large_keys_as_they_were(start, folder, direct):
     ("SETRANGE", "large", 30_000_000, "x" * 10_000), ("PEXPIREAT", "large", FAR), ("SET", "large", "short"), ("DEL", "large"),
 ], ids=lambda write: write[0])
 def test_a_write_does_not_copy_a_string_that_is_being_saved(start, write):
-    node = start({"rdb-key-save-delay": 500})
+    node = start()
     ask(node, "SETRANGE", "large", 40_000_000, "end")
     before = node.rss()
     node.forget_peak()
-    with node.connect(timeout=60) as c:
-        assert not any(reply.startswith(b"-") for reply in c.pipeline([("BGSAVE",), write]))
+    with node.connect(timeout=60) as c, held(node, "snapshot-slice"):
+        assert c.ask("BGSAVE") == b"Background saving started"
+        reach(node, "snapshot-slice")
+        assert not c.command(*write).startswith(b"-")
     wait_for_save(node)
     assert node.peak_rss() - before < 25_000_000
     assert ask(node, "DEBUG", "RELOAD", "NOSAVE") == b"OK"

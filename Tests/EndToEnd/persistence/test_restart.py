@@ -26,17 +26,18 @@ def saving(request, folder):
     """A node frozen in its shutdown save, with an older snapshot on disk. SIGCONT lets it finish."""
     node = Server(directives={"dir": folder, "save": "3600 1"}, cores=2).start()
     try:
-        with node.connect() as client:
+        with node.connect() as client, node.connect() as operator:
             assert client.ask("SAVE") == b"OK"
             for key in range(KEYS):
                 client.ask("SET", key, key)
-            assert client.ask("CONFIG", "SET", "rdb-key-save-delay", 200_000) == b"OK"
+            assert operator.ask("DEBUG", "POINT", "HOLD", "snapshot-slice") == b"OK"
             if request.param == "SIGTERM":
                 node.process.terminate()
             else:
                 client.send(b"SHUTDOWN\r\n")
-            wait_for(lambda: not accepts(node))
+            wait_for(lambda: not accepts(node) and operator.ask("DEBUG", "POINT", "REACHED", "snapshot-slice") == 1)
             freeze(node)
+            operator.send(b"DEBUG POINT RELEASE\r\n")
             yield node
     finally:
         node.kill()

@@ -10,6 +10,7 @@ import time
 import pytest
 
 from support import sandbox, settings
+from support.points import held, reach
 from support.resp import encode
 from support.server import Server
 from support.snapshots import CORES, call, check_rdb, contents, fill, held_snapshot, info, refused, wait_for_save
@@ -108,13 +109,11 @@ def test_a_rewrite_that_had_to_wait_comes_without_a_log_too(cores):
 def test_a_snapshot_that_waits_for_a_rewrite(cores):
     with Server(cores=cores) as node:
         fill(node, keys=1000)
-        call(node, "CONFIG", "SET", "rdb-key-save-delay", 1000)
-        with node.connect() as client:
+        with held(node, "snapshot-slice"), node.connect() as client:
             _, refusal, scheduled, state = client.pipeline([("BGREWRITEAOF",), ("BGSAVE",), ("BGSAVE", "SCHEDULE"), ("INFO", "persistence")])
         assert b"Use BGSAVE SCHEDULE" in refusal
         assert scheduled == b"+Background saving scheduled\r\n"
         assert {b"rdb_bgsave_in_progress:0", b"rdb_saves:0"} <= set(state.splitlines())
-        call(node, "CONFIG", "SET", "rdb-key-save-delay", 0)
         wait_for(lambda: info(node)["rdb_saves"] == "1")
         assert info(node)["aof_rewrites"] == "1" and (node.directory / "dump.rdb").exists()
 
@@ -137,13 +136,13 @@ def test_info_persistence_has_redis_fields_in_redis_order(redis, node):
 
 @CORES
 def test_bgsave_comes_after_the_save_of_somebody_else(cores):
-    with Server(cores=cores, directives={"rdb-key-save-delay": 50_000}) as node, node.connect() as saving, node.connect() as other:
+    with Server(cores=cores) as node, node.connect() as saving, node.connect() as other:
         fill(node, keys=200)
-        saving.send(encode("SAVE"))
-        wait_for(lambda: (node.directory / f"temp-{node.process.pid}.rdb").exists())
-        other.send(encode("BGSAVE"))
-        wait_for(lambda: "cmd=bgsave" in call(node, "CLIENT", "LIST").decode())
-        call(node, "CONFIG", "SET", "rdb-key-save-delay", "0")
+        with held(node, "snapshot-slice"):
+            saving.send(encode("SAVE"))
+            reach(node, "snapshot-slice")
+            other.send(encode("BGSAVE"))
+            wait_for(lambda: "cmd=bgsave" in call(node, "CLIENT", "LIST").decode())
         assert saving.read() == b"+OK\r\n" and other.read() == b"+Background saving started\r\n"
         wait_for_save(node)
         assert info(node)["rdb_saves"] == "2"
@@ -151,7 +150,7 @@ def test_bgsave_comes_after_the_save_of_somebody_else(cores):
 
 @CORES
 def test_a_second_bgsave_is_refused(cores):
-    with Server(cores=cores, directives={"rdb-key-save-delay": 1_000_000}) as node:
+    with Server(cores=cores) as node, held(node, "snapshot-sync"):
         fill(node, keys=200)
         assert call(node, "BGSAVE") == b"Background saving started"
         assert info(node)["rdb_bgsave_in_progress"] == "1"
@@ -160,7 +159,6 @@ def test_a_second_bgsave_is_refused(cores):
         assert refused(node, "BGSAVE", "nonsense") == "ERR syntax error"
         wait_for(lambda: int(info(node)["current_save_keys_processed"]) > 0)
         assert int(info(node)["current_save_keys_total"]) > 0
-        call(node, "CONFIG", "SET", "rdb-key-save-delay", "0")
 
 
 @CORES
@@ -173,21 +171,30 @@ def test_the_file_shows_one_instant(cores, direct):
             for number in range(pairs):
                 client.ask("MSET", f"a:{number}", "0", f"b:{number}", "0")
         stop = threading.Event()
+        writes = [0] * 3
 
         def write(seed):
             dice = random.Random(seed)
             with node.connect() as client:
                 while not stop.is_set():
                     number, value = dice.randrange(pairs), dice.randrange(10**9)
-                    client.ask("MSET", f"a:{number}", value, f"b:{number}", value)
+                    assert client.ask("MSET", f"a:{number}", value, f"b:{number}", value) == b"OK"
+                    writes[seed] += 1
+
+        def wait_for_writes():
+            goal = sum(writes) + 100
+            wait_for(lambda: sum(writes) >= goal, "the writers do not get on", every=0.01)
 
         writers = [threading.Thread(target=write, args=(seed,)) for seed in range(3)]
         for writer in writers:
             writer.start()
         try:
             for round in range(3):
-                time.sleep(0.1)  # the writers change something between two of them
-                call(node, "BGSAVE")
+                wait_for_writes()
+                with held(node, "snapshot-slice"):
+                    call(node, "BGSAVE")
+                    reach(node, "snapshot-slice")
+                    wait_for_writes()
                 wait_for_save(node)
                 copy = node.directory / f"copy{round}"
                 copy.mkdir()
@@ -202,19 +209,18 @@ def test_the_file_shows_one_instant(cores, direct):
             with Server(binary=settings.REDIS, directives={"dir": path}) as redis:
                 assert call(redis, "DBSIZE") == 2 * pairs
                 with redis.connect() as client:
-                    for number in range(5000):
+                    for number in range(pairs):
                         left, right = client.ask("MGET", f"a:{number}", f"b:{number}")
                         assert left == right, f"round {round}: {number}: {left} and {right}"
 
 
 @CORES
 def test_flushes_and_swaps_during_a_snapshot(cores):
-    with Server(cores=cores, directives={"rdb-key-save-delay": 10_000 * cores}) as node:
+    with Server(cores=cores) as node:
         known = fill(node)
-        call(node, "BGSAVE")
-        # The instant comes after the reply, as soon as the file is open.
-        wait_for(lambda: int(info(node)["current_save_keys_total"]) > 0)
-        with node.connect() as client:
+        with held(node, "snapshot-slice"), node.connect() as client:
+            call(node, "BGSAVE")
+            reach(node, "snapshot-slice")
             *_, state = client.pipeline([
                 ("SWAPDB", 0, 3), ("SET", "new", "value"), ("FLUSHDB",), ("SET", "newer", "value"), ("FLUSHALL",),
                 ("SET", "newest", "value"), ("INFO", "persistence")])
@@ -231,12 +237,12 @@ def test_kill_during_bgsave_leaves_the_old_file(cores, direct):
     node = Server(cores=cores, directives={"rdb-direct-min-size": direct}).start()
     known = fill(node)
     call(node, "SAVE")
-    call(node, "CONFIG", "SET", "rdb-key-save-delay", "20000")
     call(node, "FLUSHALL")
     fill(node, seed=2)
-    call(node, "BGSAVE")
-    time.sleep(0.2)  # into the midst of it: 20 ms a key make it last for seconds
-    node.kill()
+    with held(node, "snapshot-sync"):
+        call(node, "BGSAVE")
+        reach(node, "snapshot-sync")
+        node.kill()
     with Server(cores=cores, directives={"dir": node.directory}) as again:
         assert contents(again) == known
 
@@ -388,11 +394,12 @@ def open_flags(server, part):
 @CORES
 @pytest.mark.parametrize("least, expected", [("20000", True), ("100mb", False)])
 def test_only_a_large_snapshot_goes_past_the_page_cache(cores, least, expected):
-    with Server(cores=cores, directives={"rdb-direct-min-size": least, "rdb-key-save-delay": 6000 * cores}) as node:
+    with Server(cores=cores, directives={"rdb-direct-min-size": least}) as node:
         known = fill(node)
-        call(node, "BGSAVE")
-        wait_for(lambda: len(open_flags(node, "/temp-")) == cores)
-        assert [bool(flags & os.O_DIRECT) for flags in open_flags(node, "/temp-")] == [expected] * cores
+        with held(node, "snapshot-slice"):
+            call(node, "BGSAVE")
+            wait_for(lambda: len(open_flags(node, "/temp-")) == cores)
+            assert [bool(flags & os.O_DIRECT) for flags in open_flags(node, "/temp-")] == [expected] * cores
         wait_for_save(node)
         assert os.path.getsize(node.directory / "dump.rdb") < 1_000_000, "what was made ahead is cut off"
         with Server(binary=settings.REDIS, directives={"dir": node.directory}) as redis:

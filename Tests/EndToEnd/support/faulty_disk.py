@@ -26,11 +26,12 @@ class FaultyDisk:
         self.back = Path(folder) / "back"
         self.path = Path(folder) / "faulty"
         self.process = None
+        self.holds = 0
 
     def __enter__(self):
         self.back.mkdir()
         self.path.mkdir()
-        (self.back / ".fault").write_text("")
+        self._set("")
         self.process = subprocess.Popen([PYTHON, __file__, str(self.back), str(self.path)])
         for _ in range(200):
             if os.path.ismount(self.path):
@@ -39,6 +40,7 @@ class FaultyDisk:
         raise AssertionError("the faulty disk does not come up")
 
     def __exit__(self, *_):
+        self.heal()
         subprocess.run(["umount", "-l", self.path], capture_output=True)
         try:
             self.process.wait(10)
@@ -47,25 +49,42 @@ class FaultyDisk:
             self.process.wait(10)
 
     def fail_syncs(self):
-        (self.back / ".fault").write_text("eio 0")
+        self._set("eio 0")
 
     def slow_syncs(self, seconds: float):
-        (self.back / ".fault").write_text(f"slow {seconds}")
+        self._set(f"slow {seconds}")
 
-    def slow_reads(self, seconds: float):
-        """Of whatever is not in the page cache."""
-        (self.back / ".fault").write_text(f"slow-reads {seconds}")
+    def hold(self, operation: str):
+        """Each "sync" or "read" of an increment that begins from now on waits for the next setting. Earlier ones go on."""
+        self.holds += 1
+        self._set(f"hold-{operation} {self.holds}")
+
+    def is_holding(self) -> bool:
+        """Whether the latest `hold` has stopped an operation."""
+        return (self.back / f".held-{self.holds}").exists()
 
     def fail_opens(self, ending: str):
         """Of files that are there and whose names end so; new ones are made all the same."""
-        (self.back / ".fault").write_text(f"no-opens {ending}")
+        self._set(f"no-opens {ending}")
 
     def heal(self):
-        (self.back / ".fault").write_text("")
+        self._set("")
+
+    def _set(self, fault: str):
+        """In one step, so that no operation slips through between two faults."""
+        (self.back / ".next-fault").write_text(fault)
+        (self.back / ".next-fault").replace(self.back / ".fault")
 
 
 def serve(back: str, path: str):
     from fusepy import FUSE, FuseOSError, Operations
+
+    def wait_if_held(operation, name):
+        fault = Path(back, ".fault").read_text()
+        if fault.startswith(f"hold-{operation} ") and name.endswith(".incr.aof"):
+            Path(back, f".held-{fault.split()[1]}").touch()
+            while Path(back, ".fault").read_text() == fault:
+                time.sleep(0.01)
 
     class Through(Operations):
         """Each call on the folder behind, and the fault of the moment at each sync."""
@@ -94,9 +113,7 @@ def serve(back: str, path: str):
             return os.open(self.there(name), flags)
 
         def read(self, name, count, offset, handle):
-            words = Path(back, ".fault").read_text().split()
-            if words and words[0] == "slow-reads":
-                time.sleep(float(words[1]))
+            wait_if_held("read", name)
             return os.pread(handle, count, offset)
 
         def write(self, name, data, offset, handle):
@@ -106,6 +123,7 @@ def serve(back: str, path: str):
             os.truncate(self.there(name), length)
 
         def fsync(self, name, data_only, handle):
+            wait_if_held("sync", name)
             words = Path(back, ".fault").read_text().split()
             if words and words[0] == "slow":
                 time.sleep(float(words[1]))

@@ -43,7 +43,7 @@ class Ledger:
             with Connection(("127.0.0.1", self.port), timeout=30) as connection:
                 while True:
                     self._pipeline(connection, chance, keys)
-        except (OSError, ConnectionClosed):
+        except (ConnectionError, ConnectionClosed):
             return
 
     def _pipeline(self, connection, chance, keys):

@@ -7,6 +7,7 @@ import time
 
 import pytest
 
+from .points import held, reach
 from .resp import ErrorReply, parse
 from .waiting import wait_for
 
@@ -46,16 +47,12 @@ def wait_for_save(server):
 
 @contextlib.contextmanager
 def held_snapshot(server):
-    """A BGSAVE that goes on until the block ends, and is then cancelled. Snapshots that follow it have the usual pace."""
-    with server.connect() as client:
-        _, delay = client.ask("CONFIG", "GET", "rdb-key-save-delay")
-        # Each core pauses after its first step, which is its last if it has hardly any keys.
-        assert client.ask("DBSIZE") >= 100
-        assert client.ask("CONFIG", "SET", "rdb-key-save-delay", 600_000_000) == b"OK"
-        assert client.ask("BGSAVE") == b"Background saving started"
-        assert client.ask("CONFIG", "SET", "rdb-key-save-delay", delay) == b"OK"
+    """A BGSAVE that goes on until the block ends, and is then cancelled."""
+    with held(server, "snapshot-slice"):
+        assert call(server, "BGSAVE") == b"Background saving started"
+        reach(server, "snapshot-slice")
         yield
-        assert client.ask("BGSAVE", "CANCEL") == b"Background saving cancelled"
+        assert call(server, "BGSAVE", "CANCEL") == b"Background saving cancelled"
 
 
 def fill(server, keys=2000, seed=1):
