@@ -9,6 +9,7 @@ from support import settings
 from support.bench import bench, good
 from support.resp import ErrorReply
 from support.server import free_port
+from support.waiting import wait_for
 
 pytestmark = pytest.mark.skipif(settings.is_redis(settings.CORONET), reason="Redis has a load generator of its own")
 
@@ -47,10 +48,7 @@ class Cluster:
         self.ask(0, "CLUSTER", "SET-CONFIG-EPOCH", 1)
         self.ask(1, "CLUSTER", "SET-CONFIG-EPOCH", 2)
         self.ask(0, "CLUSTER", "MEET", "127.0.0.1", self.servers[1].port, self.servers[1].port + 1)
-        deadline = time.monotonic() + 30
-        while not all(self.knows_all(index) for index in (0, 1)):
-            assert time.monotonic() < deadline, "the two do not find each other"
-            time.sleep(0.1)
+        wait_for(lambda: all(self.knows_all(index) for index in (0, 1)), "the two do not find each other", seconds=30)
 
     def ask(self, index, *words):
         with self.servers[index].connect() as connection:
@@ -83,7 +81,7 @@ def test_a_slot_moves_under_verification(start):
 
     def move():
         try:
-            time.sleep(1)
+            wait_for(lambda: "cmdstat_get" in cluster.servers[0].info("commandstats"), "the load does not begin")
             cluster.move(slot, pause=0.05)
         except Exception as error:  # told by the test
             failures.append(error)

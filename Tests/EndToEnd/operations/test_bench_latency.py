@@ -172,7 +172,10 @@ def test_a_wide_bound_holds_up_to_the_peak(target):
 def test_no_rate_keeps_an_impossible_bound(node1):
     result = bench(node1.port, *TRIALS, "--p99-under", "1us", "--rate", 4000)
     assert result.code == 2 and result.json["all"]["operationsPerSecond"] is None
-    assert [step["offeredPerSecond"] for step in result.json["steps"]] == [125, 250, 500, 1000, 2000, 4000]
+    # After a trial in which the server fell behind, the search begins again from the measured peak, if that is lower.
+    ceiling = min(4000, result.json["peakPerSecond"] or 4000)
+    halves = [ceiling / 2**times for times in range(5, -1, -1)]
+    assert [step["offeredPerSecond"] for step in result.json["steps"]] == (halves if ceiling == 4000 else pytest.approx(halves, rel=0.02))
 
 
 def test_a_rate_that_the_server_cannot_deliver_fails_under_any_bound():

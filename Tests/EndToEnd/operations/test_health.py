@@ -92,7 +92,8 @@ def test_a_shard_that_dies_and_whose_replica_returns_empty(cluster):
     lost.run("SAVE")
     replica.kill()
     lost.kill()
-    eventually(lambda: all("fail" in node.view()[dead.id].flags for node in cluster.live for dead in (lost, replica)), "not failed")
+    with cluster.detecting_failures():
+        eventually(lambda: all("fail" in node.view()[dead.id].flags for node in cluster.live for dead in (lost, replica)), "not failed")
     for node in cluster.live:
         reports(node, "cluster_down", 2, "keeps only what that replica has")
     message = conditions(seed.info("health"))["cluster_down"].split("message=")[1]

@@ -5,6 +5,7 @@ import re
 import pytest
 
 from support import peers, settings
+from support.points import held, reach
 from support.resp import ErrorReply, encode, words
 from support.server import Server
 from support.waiting import wait_for
@@ -186,10 +187,11 @@ def test_a_hotkeys_session_ends_by_itself_and_hides_keys(start):
 
 
 def test_bgsave_cancel(start):
-    server = start({"rdb-key-save-delay": 100_000})
-    with server.connect() as client:
+    server = start()
+    with server.connect() as client, held(server, "snapshot-slice"):
         client.pipeline([("SET", number, "x") for number in range(2000)])
         assert client.ask("BGSAVE") == b"Background saving started"
+        reach(server, "snapshot-slice")
         assert client.ask("BGSAVE", "CANCEL") == b"Background saving cancelled"
         wait_for(lambda: server.info("persistence")["rdb_bgsave_in_progress"] == "0")
         assert server.info("persistence")["rdb_last_bgsave_status"] == "ok"

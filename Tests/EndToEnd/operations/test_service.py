@@ -64,14 +64,17 @@ def test_a_life(manager, cores):
 
 
 def test_the_manager_waits_for_the_last_snapshot(manager, folder):
-    directives = {"dir": folder, "save": "3600 1", "rdb-key-save-delay": 10_000}
+    directives = {"dir": folder, "save": "3600 1"}
     server = Server(cores=1, directives=directives, environment={"NOTIFY_SOCKET": manager.address}).start()
     try:
         with server.connect() as connection:
             connection.send(b"".join(encode("SET", f"k{key}", "v") for key in range(100)))
             connection.read_many(100)
-        server.process.send_signal(signal.SIGTERM)
-        lines = manager.wait_for("STOPPING=1")
+            assert connection.ask("DEBUG", "POINT", "HOLD", "snapshot-slice") == b"OK"
+            server.process.send_signal(signal.SIGTERM)
+            lines = manager.wait_for("STATUS=saving data before shutdown")
+            connection.send(encode("DEBUG", "POINT", "RELEASE"))
+            lines += manager.wait_for("STOPPING=1")
         assert any(line.startswith("EXTEND_TIMEOUT_USEC=") for line in lines[lines.index("STATUS=saving data before shutdown"):])
         assert server.process.wait(WAIT_SECONDS) == 0
     finally:

@@ -7,6 +7,7 @@ import time
 import pytest
 
 from support import settings
+from support.freezing import frozen
 from support.hostile import Flood
 from support.resp import Connection, ConnectionClosed, Incomplete, encode, parse, reply_end
 from support.server import free_port
@@ -61,7 +62,7 @@ def test_signal_under_load(start, cores, number):
     workers = [Worker(server) for _ in range(8)]
     for worker in workers:
         worker.start()
-    time.sleep(0.5)
+    wait_for(lambda: all(worker.whole for worker in workers), "the load does not begin")
     server.process.send_signal(number)
     assert _end(server) == 0
     for worker in workers:
@@ -76,7 +77,7 @@ def test_signal_under_load_with_a_last_snapshot(start, cores, folder):
     workers = [Worker(server) for _ in range(8)]
     for worker in workers:
         worker.start()
-    time.sleep(0.5)
+    wait_for(lambda: all(worker.whole for worker in workers), "the load does not begin")
     server.process.send_signal(signal.SIGTERM)
     assert _end(server, 5) == 0
     for worker in workers:
@@ -100,19 +101,41 @@ def _wait_until_refused(server):
     wait_for(lambda: _is_refused(server), "clients still come in", every=0.01)
 
 
+def _hold_snapshots(server) -> Connection:
+    """Returns the connection that can release them: a node that stops accepts no other."""
+    operator = server.connect()
+    assert operator.ask("DEBUG", "POINT", "HOLD", "snapshot-slice") == b"OK"
+    return operator
+
+
+def _wait_until_held(operator):
+    wait_for(lambda: operator.ask("DEBUG", "POINT", "REACHED", "snapshot-slice") == 1, "no snapshot begins")
+
+
+def _release(operator):
+    """The node may end before it replies."""
+    operator.send(encode("DEBUG", "POINT", "RELEASE"))
+
+
+def _wait_for_clients(operator, command: str, count: int = 1):
+    wait_for(lambda: operator.ask("CLIENT", "LIST").decode().count(f" cmd={command} ") == count, f"{command} does not arrive")
+
+
 @pytest.mark.parametrize("ask", ["signal", "command"])
 def test_nobody_comes_in_while_the_last_snapshot_is_written(start, cores, ask):
-    server = start({"save": "3600 1", "rdb-key-save-delay": 5000 * cores}, cores=cores)
-    with server.connect() as connection:
+    server = start({"save": "3600 1"}, cores=cores)
+    with server.connect() as connection, _hold_snapshots(server) as operator:
         connection.send(b"".join(encode("SET", f"k{key}", "v") for key in range(3000)))
         connection.read_many(3000)
         if ask == "signal":
             server.process.send_signal(signal.SIGTERM)
         else:
             connection.send(encode("SHUTDOWN"))
+        _wait_until_held(operator)
         _wait_until_refused(server)
         assert server.process.poll() is None, "it was refused by the node's end"
-    assert _end(server) == 0
+        _release(operator)
+        assert _end(server) == 0
 
 
 @pytest.mark.parametrize("ask", ["signal", "command"])
@@ -131,68 +154,76 @@ def test_clients_come_in_again_if_the_last_snapshot_fails(start, cores, folder, 
         (folder / "dump.rdb").rmdir()
 
 
-def _begin_slow_snapshot(start, cores, *, is_last: bool):
-    """A node whose snapshot would take a minute: the one before its end, or one that anybody asked for."""
-    server = start({"save": "3600 1", "rdb-key-save-delay": 100_000}, cores=cores)
+def _start_filled(start, cores):
+    server = start({"save": "3600 1"}, cores=cores)
     with server.connect() as connection:
-        connection.send(b"".join(encode("SET", f"k{key}", "v") for key in range(600 * cores)))
-        connection.read_many(600 * cores)
-        if is_last:
-            server.process.send_signal(signal.SIGINT)
-            _wait_until_refused(server)
-        else:
-            connection.ask("BGSAVE")
-            connection.ask("CONFIG", "SET", "rdb-key-save-delay", 0)
+        connection.pipeline([("SET", f"k{key}", "v") for key in range(600 * cores)])
     return server
 
 
 def test_the_last_snapshot_waits_for_no_other(start, cores):
-    server = _begin_slow_snapshot(start, cores, is_last=False)
-    server.process.send_signal(signal.SIGTERM)
-    assert _end(server) == 0
+    server = _start_filled(start, cores)
+    with _hold_snapshots(server) as operator:
+        assert operator.ask("BGSAVE") == b"Background saving started"
+        _wait_until_held(operator)
+        server.process.send_signal(signal.SIGTERM)
+        wait_for(lambda: b"rdb_bgsave_in_progress:0" in operator.ask("INFO", "persistence"), "the other snapshot is not given up")
+        _release(operator)
+        assert _end(server) == 0
 
 
 def test_an_interrupt_does_not_wait_for_what_the_first_began(start, cores):
-    server = _begin_slow_snapshot(start, cores, is_last=True)
-    server.process.send_signal(signal.SIGINT)
-    assert _end(server) == 1
+    server = _start_filled(start, cores)
+    with _hold_snapshots(server) as operator:
+        server.process.send_signal(signal.SIGINT)
+        _wait_until_held(operator)
+        server.process.send_signal(signal.SIGINT)
+        assert _end(server) == 1
 
 
 def test_two_who_want_a_stop_whose_snapshot_fails(start, cores, folder):
     """Both are told, and the node goes on for everybody."""
-    server = start({"save": "3600 1", "dir": folder, "rdb-key-save-delay": 4000 * cores}, cores=cores)
-    with server.connect() as one, server.connect() as two, server.connect() as writer:
+    server = start({"save": "3600 1", "dir": folder}, cores=cores)
+    with server.connect() as one, server.connect() as two, server.connect() as writer, _hold_snapshots(server) as operator:
         writer.send(b"".join(encode("SET", f"k{key}", "v") for key in range(3000)))
         writer.read_many(3000)
         (folder / "dump.rdb").mkdir()
         one.send(encode("SHUTDOWN"))
-        _wait_until_refused(server)  # its snapshot is under way
+        _wait_until_held(operator)
+        _wait_until_refused(server)
         two.send(encode("SHUTDOWN"))
+        _wait_for_clients(operator, "shutdown", 2)
+        _release(operator)
         assert one.read().startswith(b"-ERR Errors trying to SHUTDOWN") and two.read().startswith(b"-ERR Errors trying to SHUTDOWN")
         assert writer.command("SET", "k", "v") == b"+OK\r\n" and not _is_refused(server)
-        assert writer.ask("CONFIG", "SET", "rdb-key-save-delay", 0) == b"OK"
         (folder / "dump.rdb").rmdir()
 
 
+def _wait_until_stuck(server, flood):
+    """Until replies wait for that client: before that the node would end at once."""
+    flood.run(60)
+    with server.connect() as operator:
+        _wait_for_clients(operator, "get")
+
+
 def test_nobody_comes_in_while_replies_are_waited_for(start, cores):
-    server = start({"shutdown-timeout": "3"}, cores=cores)
+    server = start({"shutdown-timeout": 3600}, cores=cores)
     with server.connect() as connection:
         connection.command("SET", "k", "v" * 1_000_000)
     with Flood(server.address, encode("GET", "k") * 50, receive_buffer=4096) as flood:
-        flood.run(0.5)
-        time.sleep(0.3)  # until replies wait for its client: before that the node would end at once
+        _wait_until_stuck(server, flood)
         server.process.send_signal(signal.SIGTERM)
         _wait_until_refused(server)
         assert server.process.poll() is None, "it was refused by the node's end"
-        assert _end(server, 8) == 0
+    assert _end(server, 8) == 0
 
 
 def test_signal_while_writers_are_paused(start, cores):
     server = start(cores=cores)
     with server.connect() as connection, server.connect() as writer:
-        connection.command("CLIENT", "PAUSE", "60000", "WRITE")
+        connection.command("CLIENT", "PAUSE", "600000", "WRITE")
         writer.send(encode("SET", "k", "v"))
-        time.sleep(0.1)
+        _wait_for_clients(connection, "set")
         server.process.send_signal(signal.SIGTERM)
         assert _end(server, 3) == 0
         assert writer.read_to_close() == b""
@@ -205,9 +236,10 @@ def test_a_core_without_clients_stays_for_those_of_others(start, core):
     base = free_port(run=3)
     server = start({"core-ports": "yes", "core-port-base": base + 1}, cores=2, port=base)
     with Connection(("127.0.0.1", base + 1 + core)) as connection:
-        connection.send(encode("DEBUG", "SLEEP", "1") + b"".join(encode("SET", f"k{key}", "v") for key in range(50)))
-        time.sleep(0.3)
-        server.process.send_signal(signal.SIGTERM)
+        connection.command("PING")
+        with frozen(server):
+            connection.send(encode("DEBUG", "SLEEP", "1") + b"".join(encode("SET", f"k{key}", "v") for key in range(50)))
+            server.process.send_signal(signal.SIGTERM)
         assert connection.read_to_close() == b"+OK\r\n" * 51
     assert _end(server, 3) == 0
 
@@ -218,11 +250,12 @@ def test_requests_already_sent_are_answered(start, cores):
     if server.is_redis:
         pytest.skip("redis-server may drop replies that were not yet written")
     connections = [server.connect() for _ in range(20)]
-    for number, connection in enumerate(connections):
+    for connection in connections:
         connection.command("PING")
-        connection.send(encode("SET", f"k{number}", "v") * 200)
-    time.sleep(0.05)
-    server.process.send_signal(signal.SIGTERM)
+    with frozen(server):
+        for number, connection in enumerate(connections):
+            connection.send(encode("SET", f"k{number}", "v") * 200)
+        server.process.send_signal(signal.SIGTERM)
     for connection in connections:
         assert connection.read_to_close() == b"+OK\r\n" * 200
     assert _end(server) == 0
@@ -234,7 +267,7 @@ def test_signal_with_a_reader_that_never_reads(start, cores):
     with server.connect() as connection:
         connection.command("SET", "k", "v" * 1_000_000)
     with Flood(server.address, encode("GET", "k") * 50, receive_buffer=4096) as flood:
-        flood.run(1)
+        _wait_until_stuck(server, flood)
         server.process.send_signal(signal.SIGTERM)
         assert _end(server, 8) == 0
 
@@ -292,7 +325,7 @@ def test_a_signal_saves_as_it_is_told_to(start, saving, save_points, is_saved):
 
 def test_clients_that_always_wait_for_something_hold_nothing_up(start):
     """Several commands on both cores in flight at any time, and one for copies that there will never be."""
-    server = start({"shutdown-timeout": 10}, cores=2)
+    server = start({"shutdown-timeout": 3600}, cores=2)
     waiting = server.connect()
     waiting.send(encode("WAITAOF", 0, 1, 0))
     request = encode("MSET", "a", 1, "b", 2, "c", 3) * 16
@@ -303,13 +336,15 @@ def test_clients_that_always_wait_for_something_hold_nothing_up(start):
             while True:
                 connection.send(request)
                 connection.read_many(16)
-        except (ConnectionClosed, OSError):
+        except (ConnectionClosed, ConnectionError):
             pass
 
     threads = [threading.Thread(target=ask) for _ in range(5)]
     for thread in threads:
         thread.start()
-    time.sleep(0.2)  # under load
+    with server.connect() as operator:
+        _wait_for_clients(operator, "waitaof")
+        _wait_for_clients(operator, "mset", len(threads))
     began = time.monotonic()
     server.process.send_signal(signal.SIGTERM)
     assert _end(server) == 0

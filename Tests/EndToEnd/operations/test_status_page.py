@@ -62,10 +62,11 @@ def test_a_cluster_with_a_migration_and_a_failover(cluster, browser):
     assert browser.errors() == []
 
     first.kill()
-    shows(browser, "#ring .owned", f"{replica.endpoint}: 5,461 slots")
-    shows(browser, "#state", "1 of 4 nodes failing")
-    third.kill()
-    shows(browser, "#state.bad", "^Cluster down: 5,462 slots uncovered$")
+    with cluster.detecting_failures():
+        shows(browser, "#ring .owned", f"{replica.endpoint}: 5,461 slots")
+        shows(browser, "#state", "1 of 4 nodes failing")
+        third.kill()
+        shows(browser, "#state.bad", "^Cluster down: 5,462 slots uncovered$")
     shows(browser, "#ring text", "^0\nof 16,384 slots served\nby 0 of 3 primaries$")
     shows(browser, "#nodes .bad", "cluster down")
     shows(browser, "#health .bad", r"^\S+ and 1 more: it sees the cluster as down; [^\n]*$")

@@ -70,10 +70,11 @@ def test_it_follows_a_cluster_through_the_loss_of_the_node_it_was_given(cluster,
     terminal.shows("lines 3-9 of")
     terminal.tmux("resize-window", "-x", 120, "-y", 30)
 
-    with first.frozen():
-        terminal.shows(rf"^{replica.endpoint} +primary +ok .* 5461$")
-        terminal.shows(rf"^{first.endpoint} +primary +failed")
-    terminal.shows(rf"^ {first.endpoint} +replica +ok")
+    with cluster.detecting_failures():
+        with first.frozen():
+            terminal.shows(rf"^{replica.endpoint} +primary +ok .* 5461$")
+            terminal.shows(rf"^{first.endpoint} +primary +failed")
+        terminal.shows(rf"^ {first.endpoint} +replica +ok")
     terminal.tmux("send-keys", "q")
     assert terminal.is_restored()
 
