@@ -6,6 +6,7 @@ import pytest
 
 from support import settings
 from support.resp import encode
+from support.slots import keys_on_each_core
 from support.waiting import wait_for
 
 KEYS = 1_000_000
@@ -44,6 +45,10 @@ def _load_ahead(connection, spread_seconds: float):
 
 def _now() -> int:
     return int(time.time() * 1000)
+
+
+def _advance_clock(connection, millis: int):
+    assert connection.ask("DEBUG", "ADVANCE-CLOCK", millis) == b"OK"
 
 
 @pytest.fixture
@@ -98,10 +103,10 @@ def test_never_seen_after_its_time(server):
     """Read at once after its time, a key is gone, before anybody swept it up."""
     with server.connect() as connection:
         connection.command("DEBUG", "SET-ACTIVE-EXPIRE", "0")
-        until = _now() + 1500
+        until = _now() + 600_000
         keys = [f"k{number}" for number in range(100)]
         assert connection.pipeline([*(("SET", key, "v", "PXAT", until) for key in keys), ("EXISTS", *keys)])[-1] == b":100\r\n"
-        time.sleep(max(0.0, (until - _now()) / 1000) + 0.002)
+        _advance_clock(connection, until - _now() + 2)
         replies = connection.pipeline([("GET", "k0"), ("EXISTS", "k1"), ("TTL", "k2"), ("TYPE", "k3"), ("RENAME", "k4", "z"), ("STRLEN", "k5"),
                                        ("INCR", "k6"), ("SETNX", "k7", "n"), ("APPEND", "k8", "n"), ("DEL", "k9"), ("MGET", "k10", "k11"),
                                        ("GETRANGE", "k12", 0, -1), ("PERSIST", "k13"), ("EXPIRE", "k14", 100), ("COPY", "k15", "z"), ("OBJECT", "ENCODING", "k16"),
@@ -116,19 +121,18 @@ def test_short_times_of_a_few_keys(server):
     with server.connect() as connection:
         for milliseconds in (1, 2, 5, 10, 50, 100):
             connection.pipeline([("SET", f"s{number}", "v", "PX", milliseconds) for number in range(500)])
-        deadline = time.monotonic() + (RECLAIM_SECONDS + 0.1 + SLACK_SECONDS if settings.TIMED else 20)
-        while connection.ask("DBSIZE") and time.monotonic() < deadline:
-            time.sleep(0.02)
-        assert connection.ask("DBSIZE") == 0
+        seconds = RECLAIM_SECONDS + 0.1 + SLACK_SECONDS if settings.TIMED else 20
+        wait_for(lambda: connection.ask("DBSIZE") == 0, "expired keys stay", seconds=seconds, every=0.02)
 
 
 def test_expiry_in_every_database_and_after_swapdb(server):
     with server.connect() as connection:
         for database in range(16):
             connection.command("SELECT", database)
-            connection.pipeline([("SET", f"k{number}", "v", "PX", 300) for number in range(50)])
+            connection.pipeline([("SET", f"k{number}", "v", "PX", 600_000) for number in range(50)])
         connection.command("SWAPDB", 0, 9)
-        seconds = 0.3 + RECLAIM_SECONDS + SLACK_SECONDS if settings.TIMED else 20
+        _advance_clock(connection, 600_001)
+        seconds = RECLAIM_SECONDS + SLACK_SECONDS if settings.TIMED else 20
         wait_for(lambda: not server.info("keyspace"), "expired keys stay", seconds=seconds)
         for database in range(16):
             connection.command("SELECT", database)
@@ -138,19 +142,16 @@ def test_expiry_in_every_database_and_after_swapdb(server):
 def test_changed_and_removed_times(server):
     """A time moved, removed or inherited leaves no ghost behind that would kill the key."""
     with server.connect() as connection:
-        # On a busy machine a key may expire before the command that changes its time: then once more, with longer times.
-        for life in (200, 2000, 10_000):
-            connection.command("FLUSHALL")
-            began = _now()
-            connection.pipeline([
-                ("SET", "persisted", "v", "PX", life), ("PERSIST", "persisted"), ("SET", "later", "v", "PX", life), ("EXPIRE", "later", 100),
-                ("SET", "overwritten", "v", "PX", life), ("SET", "overwritten", "w"), ("SET", "recreated", "v", "PX", life), ("DEL", "recreated"),
-                ("SET", "recreated", "w"), ("SET", "renamed", "v", "PX", life), ("RENAME", "renamed", "gone"), ("SET", "from", "v", "PX", life),
-                ("COPY", "from", "copied"), ("PERSIST", "copied"), ("SET", "target", "v", "PX", life), ("SET", "plain", "v"), ("RENAME", "plain", "target")])
-            if _now() - began < life / 2:
-                break
-        # There is no condition to wait for: the test is that nothing happens when the old deadlines pass.
-        time.sleep(life / 1000 + RECLAIM_SECONDS + SLACK_SECONDS)
+        life = 600_000
+        connection.pipeline([
+            ("SET", "persisted", "v", "PX", life), ("PERSIST", "persisted"), ("SET", "later", "v", "PX", life), ("EXPIRE", "later", 9999),
+            ("SET", "overwritten", "v", "PX", life), ("SET", "overwritten", "w"), ("SET", "recreated", "v", "PX", life), ("DEL", "recreated"),
+            ("SET", "recreated", "w"), ("SET", "renamed", "v", "PX", life), ("RENAME", "renamed", "gone"), ("SET", "from", "v", "PX", life),
+            ("COPY", "from", "copied"), ("PERSIST", "copied"), ("SET", "target", "v", "PX", life), ("SET", "plain", "v"), ("RENAME", "plain", "target")])
+        # When these have been reclaimed, each core has passed the old deadlines.
+        connection.pipeline([("SET", key, "v", "PX", life + 10_000) for key in keys_on_each_core(2, 1)])
+        _advance_clock(connection, life + 10_001)
+        wait_for(lambda: int(server.info("stats")["expired_keys"]) >= 4, "expired keys stay")
         alive = connection.ask("KEYS", "*")
         assert sorted(alive) == [b"copied", b"later", b"overwritten", b"persisted", b"recreated", b"target"]
 

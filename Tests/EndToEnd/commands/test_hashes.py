@@ -97,9 +97,11 @@ def test_a_replica_hides_expired_fields_until_its_primary_removes_them(start):
     replica = follow(start(), primary)
     ask(primary, "DEBUG", "SET-ACTIVE-EXPIRE", 0)
     ask(primary, "HSET", "h", "a", 1, "b", 2)
-    ask(primary, "HPEXPIRE", "h", 20, "FIELDS", 1, "a")
+    ask(primary, "HPEXPIRE", "h", 600_000, "FIELDS", 1, "a")
     assert_copies(primary, replica)
-    wait_for(lambda: ask(replica, "HGET", "h", "a") is None)
+    for node in (primary, replica):
+        assert ask(node, "DEBUG", "ADVANCE-CLOCK", 600_001) == b"OK"
+    assert ask(replica, "HGET", "h", "a") is None
     with replica.connect() as c:
         assert c.ask("HGETALL", "h") == c.ask("HSCAN", "h", 0)[1] == [b"b", b"2"]
         assert c.ask("HLEN", "h") == 1 and c.ask("HRANDFIELD", "h", -9) == [b"b"] * 9

@@ -97,7 +97,7 @@ def test_options(node1):
         for version in ("abc", "", "1.5", "99999999999999999999999"):
             assert isinstance(connection.ask("CAS", "k", version, "v"), ErrorReply), version
         for version in ("0", "-1", "9223372036854775807"):
-            assert connection.ask("CAS", "k", version, "v") is None or version == "-1"
+            assert connection.ask("CAS", "k", version, "v") is None
 
 
 def test_set_ifeq(node):

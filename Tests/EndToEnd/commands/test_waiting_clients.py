@@ -15,6 +15,10 @@ from support.server import free_port
 from support.waiting import wait_for
 
 
+def _wait_for_clients(control, command: str, count: int):
+    wait_for(lambda: control.ask("CLIENT", "LIST").decode().count(f" cmd={command} ") == count, f"not {count} clients in {command}")
+
+
 def test_what_was_given_up_during_a_pause_is_not_done(start):
     for cores in (1, 2):
         server = start(cores=cores)
@@ -22,12 +26,12 @@ def test_what_was_given_up_during_a_pause_is_not_done(start):
             control.ask("CLIENT", "PAUSE", "60000", "WRITE")
             gone = server.connect()
             gone.send(encode("SET", "k", "old"))
-            time.sleep(0.05)  # nothing answers while it is paused: so long it takes to arrive at the most
+            _wait_for_clients(control, "set", 1)
             gone.close()
-            time.sleep(0.05)  # the same for the end of the connection
+            _wait_for_clients(control, "set", 0)
             retry = server.connect()
             retry.send(encode("SET", "k", "new"))
-            time.sleep(0.05)  # and for this
+            _wait_for_clients(control, "set", 1)
             control.ask("CLIENT", "UNPAUSE")
             assert retry.read() == b"+OK\r\n"
             assert control.ask("GET", "k") == b"new"
@@ -101,7 +105,7 @@ def test_limits_without_end_are_limits(start):
         control.ask("CONFIG", "SET", "latency-monitor-threshold", "1")
         control.ask("DEBUG", "SLEEP", "0.01")
         control.ask("CONFIG", "SET", "latency-monitor-threshold", str(2**63 - 1))
-        assert control.ask("LATENCY", "DOCTOR")
+        assert isinstance(control.ask("LATENCY", "DOCTOR"), bytes)
 
 
 def test_each_endpoint_of_a_cluster_has_its_own_keys(start):
@@ -121,7 +125,7 @@ def test_clients_that_are_killed_while_they_wait(start):
     pipeline = encode("GET", "k") * 60_000
     with server.connect() as control:
         for _ in range(settings.by_tier(1, 15)):
-            control.ask("CLIENT", "PAUSE", "5000")
+            control.ask("CLIENT", "PAUSE", "600000")
             waiting = [server.connect() for _ in range(10)]
             for client in waiting:
                 client.socket.setblocking(False)
@@ -129,7 +133,7 @@ def test_clients_that_are_killed_while_they_wait(start):
                     client.socket.send(pipeline)
                 except BlockingIOError:
                     pass
-            time.sleep(0.02)  # until some of it has arrived
+            _wait_for_clients(control, "get", len(waiting))
             control.send(encode("CLIENT", "KILL", "TYPE", "normal") + encode("CLIENT", "UNPAUSE"))
             assert control.read().startswith(b":") and control.read() == b"+OK\r\n"
             for client in waiting:

@@ -202,11 +202,13 @@ def test_reply_off_skip_on(node, redis):
     assert received[0] == received[1]
 
 
-def test_pause_holds_writes_only(node):
+def test_pause_holds_writes_only(start, cores):
+    node = start(cores=cores)
     with node.connect() as pauser, node.connect() as writer, node.connect() as reader:
         pauser.command("SET", "k", "old")
-        assert pauser.command("CLIENT", "PAUSE", 5000, "WRITE") == b"+OK\r\n"
+        assert pauser.command("CLIENT", "PAUSE", 600_000, "WRITE") == b"+OK\r\n"
         writer.send(encode("SET", "k", "new"))
+        wait_for(lambda: "cmd=set" in pauser.ask("CLIENT", "LIST").decode(), "nobody has asked for it")
         assert reader.ask("GET", "k") == b"old"
         assert writer.read_for(0.1) == b""
         assert pauser.command("CLIENT", "UNPAUSE") == b"+OK\r\n"
@@ -214,9 +216,10 @@ def test_pause_holds_writes_only(node):
         assert reader.ask("GET", "k") == b"new"
 
 
-def test_pause_holds_a_write_that_is_to_be_queued(node):
+def test_pause_holds_a_write_that_is_to_be_queued(start, cores):
+    node = start(cores=cores)
     with node.connect() as pauser, node.connect() as writer:
-        assert pauser.command("CLIENT", "PAUSE", 5000, "WRITE") == b"+OK\r\n"
+        assert pauser.command("CLIENT", "PAUSE", 600_000, "WRITE") == b"+OK\r\n"
         assert writer.command("MULTI") == b"+OK\r\n"
         assert writer.command("GET", "k") == b"+QUEUED\r\n"
         writer.send(encode("SET", "k", "1"))
@@ -226,11 +229,13 @@ def test_pause_holds_a_write_that_is_to_be_queued(node):
         assert writer.read() == b"+QUEUED\r\n"
 
 
-def test_pause_holds_what_a_subcommand_would_change(node):
+def test_pause_holds_what_a_subcommand_would_change(start, cores):
+    node = start(cores=cores)
     with node.connect() as pauser, node.connect() as writer, node.connect() as other:
-        assert pauser.command("CLIENT", "PAUSE", 5000, "WRITE") == b"+OK\r\n"
+        assert pauser.command("CLIENT", "PAUSE", 600_000, "WRITE") == b"+OK\r\n"
         writer.send(encode("FUNCTION", "FLUSH"))
-        assert other.ask("FUNCTION", "HELP")
+        wait_for(lambda: "cmd=function" in pauser.ask("CLIENT", "LIST").decode(), "nobody has asked for it")
+        assert isinstance(other.ask("FUNCTION", "HELP"), list)
         assert other.command("FUNCTION", "FOO").startswith(b"-ERR unknown subcommand")
         assert writer.read_for(0.1) == b""
         assert pauser.command("CLIENT", "UNPAUSE") == b"+OK\r\n"
@@ -241,7 +246,7 @@ def test_pause_of_all_ends_by_itself(node):
     with node.connect() as pauser, node.connect() as other:
         began = time.monotonic()
         pauser.command("CLIENT", "PAUSE", 200)
-        assert other.command("GET", "k")
+        assert other.command("GET", "k") == b"$-1\r\n"
         assert time.monotonic() - began > 0.15
         if settings.TIMED:
             assert time.monotonic() - began < 2

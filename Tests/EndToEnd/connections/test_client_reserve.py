@@ -6,10 +6,11 @@ import pytest
 
 from support import settings
 from support.cluster import admin
+from support.freezing import frozen
 from support.memcached import with_port
 from support.proxy import Proxy
 from support.replication import with_cores
-from support.resp import Connection, ConnectionClosed, encode
+from support.resp import Connection, ConnectionClosed, encode, parse
 from support.slots import slot
 from support.swift_checks import Scenario
 from support.waiting import wait_for
@@ -37,6 +38,18 @@ def log_in(server, user):
     return connection
 
 
+def auth(user):
+    return [("AUTH", user, "secret")] if user else []
+
+
+def arrive(server, *commands):
+    """A newcomer to a full node, which closes those that are silent for 0.5 s. Its commands are there before the node sees it."""
+    with frozen(server):
+        connection = server.connect()
+        connection.send(b"".join(encode(*command) for command in commands))
+    return connection
+
+
 def fill(server, held, user=None):
     """Takes every place. The first connection is the test's own."""
     own = held(log_in(server, user))
@@ -55,14 +68,13 @@ def test_an_application_is_refused_until_a_place_is_free(start, cores, held):
     own, other, *_ = fill(server, held)
     for request in [("SET", "k", 1), ("MULTI",), ("SUBSCRIBE", "news"), ("EVAL", "return redis.call('set', 'k', 1)", 0), ("NONSENSE",)]:
         for opening in [(), [("PING",), ("CLIENT", "SETNAME", "a")], [("DBSIZE",)]]:
-            with server.connect() as late:
-                assert not any(reply.startswith(b"-") for reply in late.pipeline(opening))
-                late.send(encode(*request) + encode("SET", "k", 2))
+            with arrive(server, *opening, request, ("SET", "k", 2)) as late:
+                assert not any(reply.startswith(b"-") for reply in late.read_many(len(opening)))
                 assert late.read_to_close() == FULL
     assert own.ask("EXISTS", "k") == 0
     assert b"rejected_connections:15\r\n" in own.ask("INFO", "stats")
-    with server.connect() as operator:
-        assert operator.ask("CONFIG", "SET", "maxclients", LIMIT + 1) == b"OK"
+    with arrive(server, ("CONFIG", "SET", "maxclients", LIMIT + 1)) as operator:
+        assert operator.read() == b"+OK\r\n"
         wait_for(lambda: b"connected_clients:%d\r\n" % (LIMIT + 1) in other.ask("INFO", "clients"))
         assert operator.ask("SET", "k", 1) == b"OK"
 
@@ -71,9 +83,10 @@ def test_only_administrators_get_a_place_by_logging_in(start, cores, held):
     server = start([("maxclients", LIMIT), *RESTRICTED], cores=cores)
     fill(server, held, "app")
     for user in (None, "app"):
-        with log_in(server, user) as late:
-            assert late.command("INFO") == FULL
-    with log_in(server, "admin") as pausing, log_in(server, "app") as idle:
+        with arrive(server, *auth(user), ("INFO",)) as late:
+            assert late.read_to_close() == b"+OK\r\n" * len(auth(user)) + FULL
+    with arrive(server, *auth("admin")) as pausing, arrive(server, *auth("app")) as idle:
+        assert pausing.read() == idle.read() == b"+OK\r\n"
         assert idle.read_to_close() == FULL
         assert len(pausing.ask("CLIENT", "LIST").splitlines()) == LIMIT + 1
 
@@ -83,13 +96,14 @@ def test_nobody_can_sit_on_the_reserve(start, cores, held, words):
     server = start({"maxclients": LIMIT, "repl-diskless-sync-delay": 0}, cores=cores)
     own, *_ = fill(server, held)
     for _ in range(100):
-        stranger = held(server.connect())
         if words:
-            stranger.command(*words)
+            held(arrive(server, words)).read()
+        else:
+            held(server.connect())
     # Each kind has eight places.
     assert len(own.ask("CLIENT", "LIST").splitlines()) <= LIMIT + 8
-    with server.connect() as operator:
-        assert operator.ask("CONFIG", "GET", "maxclients") == [b"maxclients", b"%d" % LIMIT]
+    with arrive(server, ("CONFIG", "GET", "maxclients")) as operator:
+        assert parse(operator.read()) == [b"maxclients", b"%d" % LIMIT]
     replica = start({"replicaof": ["127.0.0.1", server.port]})
     wait_for(lambda: replica.info("replication")["master_link_status"] == "up")
 
@@ -97,8 +111,7 @@ def test_nobody_can_sit_on_the_reserve(start, cores, held, words):
 def test_greetings_do_not_keep_a_connection(start, held):
     server = start({"maxclients": LIMIT})
     fill(server, held)
-    with server.connect() as late:
-        late.send(encode("PING") * 20)
+    with arrive(server, *[("PING",)] * 20) as late:
         assert late.read_to_close() == b"+PONG\r\n" * 16 + FULL
 
 
@@ -115,10 +128,13 @@ def test_no_place_is_kept_without_the_right_to_it(start, held, tmp_path):
     path = str(tmp_path / "socket")
     server = start([("maxclients", LIMIT), ("unixsocket", path), *RESTRICTED])
     fill(server, held, "admin")
-    demoted = held(log_in(server, "admin"))
-    assert demoted.pipeline([("CONFIG", "GET", "port"), ("AUTH", "app", "secret")])[1] == b"+OK\r\n"
-    strangers = [held(Connection(path)) for _ in range(8)]
-    assert held(Connection(path)).pipeline([("AUTH", "app", "secret"), ("SET", "k", 1)]) == [b"+OK\r\n"] * 2
+    demoted = held(arrive(server, *auth("admin"), ("CONFIG", "GET", "port"), *auth("app")))
+    assert demoted.read_many(3)[::2] == [b"+OK\r\n"] * 2
+    with frozen(server):
+        strangers = [held(Connection(path)) for _ in range(8)]
+        local = held(Connection(path))
+        local.send(encode("AUTH", "app", "secret") + encode("SET", "k", 1))
+    assert local.read_many(2) == [b"+OK\r\n"] * 2
     assert {connection.read_to_close() for connection in [demoted, *strangers]} == {FULL}
 
 
@@ -130,9 +146,11 @@ def test_a_replica_logs_in_and_is_not_displaced(start, held, binary):
     replica = start(login, binary=binary, cores=2)
     wait_for(lambda: replica.info("replication")["master_link_status"] == "up")
     for _ in range(40):
+        stranger = held(arrive(server, *auth("copy"), ("PSYNC", "?", "x")))
+        assert stranger.read() == b"+OK\r\n"
         with contextlib.suppress(ConnectionClosed):
-            held(log_in(server, "copy")).command("PSYNC", "?", "x")
-    assert own.ask("SET", "k", 1) == b"OK" and own.ask("WAIT", 1, 9000) == 1
+            stranger.read()
+    assert own.ask("SET", "k", 1) == b"OK" and own.ask("WAIT", 1, 0) == 1
     assert b"sync_full:1\r\nsync_partial_ok:0\r\n" in own.ask("INFO", "stats")
 
 

@@ -9,6 +9,7 @@ import pytest
 from support import settings
 from support.hostile import Bystander, Flood
 from support.resp import Connection, encode
+from support.waiting import wait_for
 
 
 @pytest.fixture
@@ -30,12 +31,9 @@ def _descriptors(server) -> int:
 
 
 def _settles(question, wanted, seconds: float = 20.0):
-    """Waits until `question()` gives at most `wanted`. What it gave last counts: asking may itself open a connection,
+    """Waits until `question()` gives at most `wanted`. Asking may itself open a connection,
     and connections reset in the accept queue still come and go."""
-    deadline = time.monotonic() + seconds
-    while (answer := question()) > wanted:
-        assert time.monotonic() < deadline, f"still {answer} after {seconds} s, at most {wanted} wanted"
-        time.sleep(0.05)
+    wait_for(lambda: question() <= wanted, f"still more than {wanted} after {seconds} s", seconds)
 
 
 def test_half_closed_after_requests(server):
@@ -110,24 +108,9 @@ def test_killed_while_it_floods(server):
 
 
 def test_idle_timeout(start, cores):
-    """`timeout 1` closes the idle and spares the busy."""
-    server = start({"timeout": "1"}, cores=cores)
-    with server.connect() as idle, server.connect() as busy:
-        idle.command("PING")
-        deadline = time.monotonic() + 5
-        while time.monotonic() < deadline:
-            busy.command("PING")
-            if idle.read_for(0.1) == b"" and _is_closed(idle):
-                break
-        assert _is_closed(idle)
-        assert busy.command("PING") == b"+PONG\r\n"
-
-
-def _is_closed(connection) -> bool:
-    connection.socket.settimeout(0.01)
-    try:
-        return connection.socket.recv(1) == b""
-    except TimeoutError:
-        return False
-    except OSError:
-        return True
+    """`timeout 1` closes the idle. That it spares the busy takes a clock that no stall moves: see `theIdleAreClosed` in Tests/NodeTests."""
+    with start(cores=cores).connect() as idle:
+        began = time.monotonic()
+        assert idle.ask("CONFIG", "SET", "timeout", 1) == b"OK"
+        assert idle.read_to_close(60) == b""
+        assert time.monotonic() - began > 0.9

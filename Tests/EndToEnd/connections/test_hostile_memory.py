@@ -9,6 +9,7 @@ from support import settings
 from support.hostile import Bystander, Flood
 from support.resp import Connection, encode
 from support.server import Server, raise_file_limit
+from support.waiting import wait_for
 
 pytestmark = pytest.mark.memory_limited
 
@@ -166,9 +167,12 @@ def test_soft_output_limit(start, cores):
         connection.command("SET", "k", "v" * 100_000)
         with Flood(server.address, encode("GET", "k") * 1000, receive_buffer=4096) as flood:
             flood.run(4)
-            for _ in range(25):
+
+            def has_been_cut():
                 assert connection.ask("STRLEN", "k") == 100_000
-                time.sleep(0.1)
+                return server.info("stats")["client_output_buffer_limit_disconnections"] == "1"
+
+            wait_for(has_been_cut, "it stays above the soft limit", seconds=60, every=0.1)
             assert _is_cut(flood, 100_000_000, 20)
 
 

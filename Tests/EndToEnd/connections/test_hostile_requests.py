@@ -1,10 +1,12 @@
 """Malformed requests get redis-server's bytes: the error text, the connection closed or left open."""
 
+import itertools
 import time
 
 import pytest
 
 from support.resp import Connection, ConnectionClosed, encode, shown
+from support.waiting import wait_for
 
 QUIET = 0.1  # how long a connection must stay silent to count as left open
 PATIENCE = 5.0  # how long a busy machine may take to answer
@@ -190,21 +192,33 @@ REQUESTS = encode("SET", "key", "va\r\nlue") + b"PING\r\n" + encode("GET", "key"
 REPLIES = b"+OK\r\n+PONG\r\n$7\r\nva\r\nlue\r\n$3\r\na b\r\n:1\r\n"
 
 
+def _send_alone(connection, observer, piece: bytes):
+    """Returns when the server has received the piece, so that it has seen it without what follows."""
+    question, asked = encode("INFO", "stats"), itertools.count(1)
+
+    def received():
+        """Without the observer's own requests."""
+        observer.send(question)
+        return int(observer.read().split(b"total_net_input_bytes:")[1].split()[0]) - next(asked) * len(question)
+
+    goal = received() + len(piece)
+    connection.send(piece)
+    wait_for(lambda: received() >= goal, "the piece does not arrive", every=0.001)
+
+
 def test_cut_at_every_byte(node):
-    """Two pieces, cut at each place, with time between them for the server to see the first alone."""
+    """Two pieces, cut at each place."""
     for cut in range(1, len(REQUESTS)):
-        with node.connect() as connection:
-            connection.send(REQUESTS[:cut])
-            time.sleep(0.001)
+        with node.connect() as connection, node.connect() as observer:
+            _send_alone(connection, observer, REQUESTS[:cut])
             connection.send(REQUESTS[cut:])
             assert connection.read_until(b":1\r\n") == REPLIES, f"cut at {cut}"
 
 
 def test_byte_by_byte(node):
-    with node.connect() as connection:
+    with node.connect() as connection, node.connect() as observer:
         for byte in REQUESTS:
-            connection.send(bytes([byte]))
-            time.sleep(0.0003)
+            _send_alone(connection, observer, bytes([byte]))
         assert connection.read_until(b":1\r\n") == REPLIES
 
 

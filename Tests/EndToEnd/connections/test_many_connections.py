@@ -2,12 +2,12 @@
 
 import os
 import time
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 
 import pytest
 
 from support import settings
-from support.resp import Connection
+from support.resp import Connection, ConnectionClosed
 from support.server import raise_file_limit
 from support.waiting import wait_for
 
@@ -46,35 +46,28 @@ def _start(start, maxclients: int, **options):
 
 def test_refused_at_maxclients(start, cores):
     server = _start(start, 20, cores=cores)
-    # The connection that found the server up has been closed by us; its core may not have noticed yet.
-    assert _eventually(lambda: server.info("clients")["connected_clients"] == "1")
-    time.sleep(0.2)
-    with _opened(server, 20) as connections:
+    with ExitStack() as stack:
+        first = stack.enter_context(server.connect())
+        # The connection that found the server up has been closed by us; its core may not have noticed yet.
+        wait_for(lambda: b"connected_clients:1\r\n" in first.ask("INFO", "clients"))
+        connections = [first, *stack.enter_context(_opened(server, 19))]
         for connection in connections:
-            assert connection.command("PING") == b"+PONG\r\n"
+            assert connection.command("GET", "k") == b"$-1\r\n"
         with Connection(server.address) as refused:
             assert refused.read_to_close() == b"-ERR max number of clients reached\r\n"
         connections.pop().close()
-        assert _eventually(lambda: _pings(server))
+        wait_for(lambda: _is_served(server))
         text = connections[0].ask("INFO", "stats").decode()
         assert int(text.split("rejected_connections:")[1].split("\r\n")[0]) >= 1
 
 
-def _pings(server) -> bool:
+def _is_served(server) -> bool:
+    """PING would not tell: a full node answers it from its reserve."""
     with Connection(server.address) as connection:
         try:
-            return connection.command("PING") == b"+PONG\r\n"
-        except Exception:
+            return connection.command("GET", "k") == b"$-1\r\n"
+        except (ConnectionError, ConnectionClosed):
             return False
-
-
-def _eventually(question, seconds: float = 5.0) -> bool:
-    deadline = time.monotonic() + seconds
-    while time.monotonic() < deadline:
-        if question():
-            return True
-        time.sleep(0.05)
-    return False
 
 
 def test_maxclients_at_run_time(start, cores):
@@ -84,7 +77,7 @@ def test_maxclients_at_run_time(start, cores):
         with Connection(server.address) as refused:
             assert refused.read_to_close() == b"-ERR max number of clients reached\r\n"
         assert connection.command("CONFIG", "SET", "maxclients", "100") == b"+OK\r\n"
-        assert _pings(server)
+        assert _is_served(server)
 
 
 @pytest.mark.long
@@ -101,7 +94,7 @@ def test_twenty_thousand(start, cores, files):
         for connection in connections:
             assert connection.read() == b"+PONG\r\n"
         assert int(server.info("clients")["connected_clients"]) >= many
-    assert _eventually(lambda: int(server.info("clients")["connected_clients"]) < 10)
+    wait_for(lambda: int(server.info("clients")["connected_clients"]) < 10)
     print(f"{many} connections")
 
 
@@ -157,7 +150,7 @@ def test_file_descriptors_run_out(start, cores):
         if settings.TIMED and not server.is_redis:  # redis-server spins here
             assert server.cpu_seconds() - before < 0.2
         assert connections[0].command("PING") == b"+PONG\r\n"
-    assert _eventually(lambda: _pings(server))
+    wait_for(lambda: _is_served(server))
 
 
 def _limit_files(server, count: int):

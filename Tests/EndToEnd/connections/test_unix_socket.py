@@ -6,6 +6,7 @@ import stat
 import pytest
 
 from support.resp import Connection, encode
+from support.waiting import wait_for
 
 
 @pytest.fixture
@@ -40,22 +41,13 @@ def test_without_a_tcp_port(start, path):
     server = Server(directives=[("unixsocket", path), ("port", "0")], port=free_port())
     server.start(wait=False)
     try:
-        _wait_for(path)
+        wait_for(lambda: os.path.exists(path), "no socket is made")
         with Connection(path) as connection:
             assert connection.command("PING") == b"+PONG\r\n"
         with pytest.raises(OSError):
             server.connect()
     finally:
         server.stop()
-
-
-def _wait_for(path: str):
-    import time
-
-    for _ in range(1000):
-        if os.path.exists(path):
-            return
-        time.sleep(0.02)
 
 
 def test_a_stale_socket_file_is_replaced_and_removed(start, path):

@@ -126,7 +126,9 @@ def test_a_planned_switchover_confirms_no_paused_write(launch, order):
     with contextlib.ExitStack() as stack:
         operator, *writers = (stack.enter_context(old.connect(timeout=60)) for _ in range(13))
         # These keys are overdue when the pause ends. Deleting them would move the offset, and cost a full sync.
-        operator.pipeline([*(("SET", f"brief{n}", 1, "PX", 50) for n in range(50)), ("CLIENT", "PAUSE", 600_000, "WRITE")])
+        operator.pipeline([*(("SET", f"brief{n}", 1, "EX", 300) for n in range(50)), ("CLIENT", "PAUSE", 900_000, "WRITE")])
+        for node in (old, new):
+            assert ask(node, "DEBUG", "ADVANCE-CLOCK", 301_000) == b"OK"
         for number, writer in enumerate(writers):
             writer.send(encode("SET", number, "paid"))
         wait_for(lambda: operator.ask("CLIENT", "LIST").count(b"cmd=set") == len(writers))

@@ -161,9 +161,10 @@ def test_copies_end_by_directive_by_expiry_and_when_the_key_cools(start):
         heat(client)
         wait_for(lambda: figure(client, "hot_key_copies") == figure(client, "mem_caching") == "0", "the copy stays")
         heat(client)
-        client.ask("PEXPIRE", KEY, 300)
-        wait_for(lambda: client.pipeline([("GET", KEY)] * 200) and client.ask("EXISTS", KEY) == 0, every=0)
-        assert client.ask("GET", KEY) is None
+        client.ask("PEXPIRE", KEY, 600_000)
+        heat(client)
+        assert client.pipeline([("DEBUG", "ADVANCE-CLOCK", 600_001), ("GET", KEY)]) == [b"+OK\r\n", b"$-1\r\n"]
+        assert client.ask("EXISTS", KEY) == 0
 
 
 def test_eviction_and_memcached_writes_revoke_copies(start):

@@ -304,8 +304,8 @@ def test_what_is_watched_has_expired_for_all_of_it_or_not_at_all(start, first):
     with server.connect() as client, server.connect() as busy:
         for key, other in [KEYS[:2], KEYS[1::-1]] * settings.by_tier(2, 10):
             busy.ask("SETBIT", other, "400000000", "1")
-            if client.pipeline([("SET", key, "v", "PX", 20), ("WATCH", key), ("PTTL", key)])[-1] == b":-2\r\n":
-                continue  # a slow machine
+            watch = [("UNWATCH",), ("SET", key, "v", "PX", 20), ("WATCH", key), ("PTTL", key)]
+            wait_for(lambda watch=watch: client.pipeline(watch)[-1] != b":-2\r\n", "it is never watched in time")
             busy.send(encode("MULTI") + encode("BITCOUNT", other) * 20 + encode("EXEC"))
             reply = client.pipeline([("MULTI",), first.split(), ("GET", key), ("STRLEN", other), ("EXEC",)])[-1]
             assert reply == b"*-1\r\n" or b"\r\nv\r\n" in reply, reply

@@ -44,13 +44,12 @@ def test_waste_is_won_back(start, cores):
         assert before["active_defrag_running"] == "0"
         assert b"activedefrag yes" in connection.ask("MEMORY", "DOCTOR")
         assert connection.command("CONFIG", "SET", "activedefrag", "yes") == b"+OK\r\n"
-        deadline = time.monotonic() + 60
-        while time.monotonic() < deadline:
+
+        def is_compact():
             info = server.info("everything")
-            if float(info["allocator_frag_ratio"]) < 1.15 and info["active_defrag_running"] == "0":
-                break
-            time.sleep(0.1)
-        assert float(info["allocator_frag_ratio"]) < 1.15
+            return float(info["allocator_frag_ratio"]) < 1.15 and info["active_defrag_running"] == "0" and info
+
+        info = wait_for(is_compact, "the waste stays", seconds=60, every=0.1)
         assert int(info["active_defrag_key_hits"]) > 10_000
         assert int(info["active_defrag_hits"]) >= int(info["active_defrag_key_hits"])
         assert int(info["total_active_defrag_time"]) > 0

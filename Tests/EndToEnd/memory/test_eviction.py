@@ -9,6 +9,7 @@ import time
 import pytest
 
 from support import settings
+from support.points import held, reach
 from support.resp import Connection, encode
 from support.server import free_port
 from support.slots import keys_on_each_core
@@ -79,12 +80,12 @@ def test_only_keys_that_expire_go(start, cores, policy):
 
 
 def test_the_least_recently_used_go(start):
-    """What was read a second ago stays, what was not goes: with nine tenths idle hardly a mistake is made."""
+    """What was read just now stays, what was not goes: with nine tenths idle hardly a mistake is made."""
     server = start()
     with server.connect(timeout=30) as connection:
         assert not _write(connection, range(12_000))
         _limit(server, connection, "allkeys-lru", mib=2)
-        time.sleep(2.1)
+        assert connection.ask("DEBUG", "ADVANCE-CLOCK", 600_000) == b"OK"
         for first in range(0, 1_200, 200):
             connection.pipeline([("GET", f"key:{number}") for number in range(first, first + 200)])
         assert not _write(connection, range(20_000, 26_000))
@@ -152,7 +153,7 @@ def test_frequency_and_idle_time_are_those_of_redis(start, redis):
     server = start()
     with server.connect() as ours, redis.connect() as theirs:
         for policy in ("allkeys-lfu", "volatile-lfu", "allkeys-lru", "noeviction", "allkeys-random"):
-            seen, idle = [], set()
+            seen, idle, began = [], set(), time.monotonic()
             for connection in (ours, theirs):
                 connection.pipeline([("FLUSHALL",), ("CONFIG", "SET", "maxmemory-policy", policy),
                                      ("CONFIG", "SET", "lfu-log-factor", "0", "lfu-decay-time", "0")])
@@ -167,7 +168,8 @@ def test_frequency_and_idle_time_are_those_of_redis(start, redis):
                 connection.pipeline([("CONFIG", "SET", "maxmemory-policy", "noeviction"),
                                      ("CONFIG", "SET", "lfu-log-factor", "10", "lfu-decay-time", "1")])
             assert seen[0] == seen[1], policy
-            assert len(idle) == 1 or idle == {b":0\r\n", b":1\r\n"}, "a second may end between write and question"
+            # A second may end between write and question.
+            assert len(idle) == 1 or all(0 <= int(reply[1:]) <= 1 + time.monotonic() - began for reply in idle)
 
 
 def test_no_touch_leaves_the_clock_alone(start, cores):
@@ -228,10 +230,11 @@ def test_nobody_waits_for_keys_that_may_go_no_more(start):
 @pytest.mark.parametrize("policy", ["noeviction", "allkeys-lru"])
 def test_what_is_flushed_makes_room_during_a_snapshot(start, policy):
     """The snapshot still needs the old data; new data may take its place all the same."""
-    server = start({"maxmemory": "12mb", "maxmemory-policy": policy, "rdb-key-save-delay": "1000000"})
-    with server.connect(timeout=30) as connection:
+    server = start({"maxmemory": "12mb", "maxmemory-policy": policy})
+    with server.connect(timeout=30) as connection, held(server, "snapshot-slice"):
         _write(connection, range(1_000), 10_000)
         connection.command("BGSAVE")
+        reach(server, "snapshot-slice")
         connection.command("FLUSHALL")
         assert not _write(connection, range(500), 10_000)
         assert connection.ask("DBSIZE") == 500
@@ -254,8 +257,7 @@ def test_the_limit_is_lowered_under_load(start, cores):
             number += 200
         assert not refused
         assert used <= limit
-        time.sleep(1.2)
-        assert server.info("stats")["current_eviction_exceeded_time"] == "0"
+        wait_for(lambda: server.info("stats")["current_eviction_exceeded_time"] == "0", "it still counts as above the limit")
 
 
 def test_many_keys_in_one_write(start, cores):

@@ -1,6 +1,5 @@
 """maxmemory under noeviction: writes that need memory are refused in Redis's words, everything else goes on."""
 
-import time
 from pathlib import Path
 
 import pytest
@@ -95,8 +94,6 @@ def _fill(connection) -> int:
         if good < 100:
             assert replies[good] == OOM
             connection.pipeline([("DEL", f"fill:{number}") for number in range(stored, stored + 100)])
-            # The buffers that the pipelines needed count too, until the node's next round of housekeeping, once a second.
-            time.sleep(2.2)
             return _top_up(connection, stored)
     return stored
 

@@ -144,14 +144,14 @@ def test_small_databases_share_their_pages(start):
 
 # How a client of a writable replica leaves a key, or a field, that expires.
 LOCAL_WRITES = {
-    "SET": lambda key: [("SET", key, "v", "PX", 100)],
-    "a shorter TTL": lambda key: [("SET", key, "v", "EX", 9999), ("PEXPIRE", key, 100)],
-    "a collection": lambda key: [("SADD", key, 1, 2), ("PEXPIRE", key, 100)],
-    "RENAME": lambda key: [("SET", f"old{key}", "v", "EX", 3), ("RENAME", f"old{key}", key)],
-    "MSETEX": lambda key: [("MSETEX", 2, key, "v", f"other{key}", "v", "PX", 100)],
-    "another database": lambda key: [("SET", key, "v", "EX", 3), ("MOVE", key, 5)],
-    "a script": lambda key: [("EVAL", "return redis.call('SET', KEYS[1], 1, 'PX', 100)", 1, key)],
-    "a field": lambda key: [("HSETEX", key, "PX", 100, "FIELDS", 1, "a", 1), ("HSETEX", key, "PX", 300, "FIELDS", 1, "b", 1)],
+    "SET": lambda key: [("SET", key, "v", "PX", 100_000)],
+    "a shorter TTL": lambda key: [("SET", key, "v", "EX", 9999), ("PEXPIRE", key, 100_000)],
+    "a collection": lambda key: [("SADD", key, 1, 2), ("PEXPIRE", key, 100_000)],
+    "RENAME": lambda key: [("SET", f"old{key}", "v", "EX", 600), ("RENAME", f"old{key}", key)],
+    "MSETEX": lambda key: [("MSETEX", 2, key, "v", f"other{key}", "v", "PX", 100_000)],
+    "another database": lambda key: [("SET", key, "v", "EX", 600), ("MOVE", key, 5)],
+    "a script": lambda key: [("EVAL", "return redis.call('SET', KEYS[1], 1, 'PX', 100000)", 1, key)],
+    "a field": lambda key: [("HSETEX", key, "EX", 100, "FIELDS", 1, "a", 1), ("HSETEX", key, "EX", 700, "FIELDS", 1, "b", 1)],
 }
 
 
@@ -160,11 +160,15 @@ def test_a_writable_replica_expires_what_its_clients_wrote_and_nothing_else(star
     ask(primary, "DEBUG", "SET-ACTIVE-EXPIRE", 0)
     follow(replica, primary)
     with replica.connect() as local, primary.connect() as remote:
-        run(local, [("SET", "kept", "v", "EX", 3), ("PERSIST", "kept"), ("SET", "replaced", "v", "EX", 3)])
-        run(remote, [("SET", "theirs", "v", "PX", 100), ("SET", "replaced", "v", "PX", 100)])
+        run(local, [("SET", "kept", "v", "EX", 600), ("PERSIST", "kept"), ("SET", "replaced", "v", "EX", 600)])
+        run(remote, [("SET", "theirs", "v", "PX", 100_000), ("SET", "replaced", "v", "PX", 100_000)])
         assert remote.ask("WAIT", 1, 10_000) == 1
         for kind, write in LOCAL_WRITES.items():
             run(local, (command for number in range(20) for command in write(f"{kind}:{number}")))
+        # In two steps, so that a hash loses its second field after its first.
+        assert local.ask("DEBUG", "ADVANCE-CLOCK", 601_000) == b"OK"
+        wait_for(lambda: int(replica.info("stats")["expired_subkeys"]) >= 20, "expired fields stay")
+        assert local.ask("DEBUG", "ADVANCE-CLOCK", 100_000) == b"OK"
 
     def counts():
         return {name: line.split(",")[0] for name, line in replica.info("keyspace").items() if name.startswith("db")}

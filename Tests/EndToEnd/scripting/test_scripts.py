@@ -1,6 +1,7 @@
 """Scripts: atomicity, the journal, limits, the sandbox, and scripts that do not end. Replies are in replies/scripts.txt."""
 
 import contextlib
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -305,25 +306,33 @@ def test_a_script_that_only_reads_is_killed(start, cores, script):
 
 @pytest.mark.parametrize("keys", [["a"], ["a", "b"]], ids=["local", "exclusive"])
 def test_commands_that_wait_behind_a_script_are_told_when_it_turns_busy(start, cores, keys):
-    node = start({"busy-reply-threshold": 500}, cores=cores)
+    """They are told in any case. A round in which they may have come after the threshold is repeated with a longer one."""
+    node = start(cores=cores)
     waiting = [
         [("GET", "a")], [("MGET", "a", "b")], [("MSET", "a", 1, "b", 1)], [("RENAME", "a", "b")], [("EVAL", COUNT, 2, "b", "a")],
         [("MULTI",), ("INCR", "a"), ("INCR", "b"), ("EXEC",)], [("GET", "a"), ("MGET", "a", "b"), ("SET", "a", 1)], [("DBSIZE",)],
     ] * 4
     with contextlib.ExitStack() as stack:
-        caller, other, *waiters = (stack.enter_context(node.connect()) for _ in range(2 + len(waiting)))
+        caller, other, *waiters = (stack.enter_context(node.connect(timeout=60)) for _ in range(2 + len(waiting)))
         for connection in (caller, other, *waiters):
             assert connection.ask("PING") == b"PONG"
-        caller.send(encode("EVAL", "while true do end", len(keys), *keys))
-        before = node.cpu_seconds()
-        wait_for(lambda: node.cpu_seconds() > before + 0.05)
-        for connection, commands in zip(waiters, waiting, strict=True):
-            connection.send(b"".join(encode(*command) for command in commands))
-        for connection, commands in zip(waiters, waiting, strict=True):
-            assert b"BUSY" in b"".join(connection.read() for _ in commands), commands
-        assert other.ask("SCRIPT", "KILL") == b"OK"
-        assert caller.read().startswith(b"-ERR Script killed by user")
-        assert other.ask("MGET", "a", "b") == [None, None]
+        for millis in (500, 2000, 8000):
+            assert other.ask("CONFIG", "SET", "busy-reply-threshold", millis) == b"OK"
+            began = time.monotonic()
+            caller.send(encode("EVAL", "while true do end", len(keys), *keys))
+            busy = node.cpu_seconds() + 0.05
+            wait_for(lambda busy=busy: node.cpu_seconds() > busy)
+            for connection, commands in zip(waiters, waiting, strict=True):
+                connection.send(b"".join(encode(*command) for command in commands))
+            is_in_time = time.monotonic() - began < millis / 1000
+            for connection, commands in zip(waiters, waiting, strict=True):
+                assert b"BUSY" in b"".join(connection.read() for _ in commands), commands
+            assert other.ask("SCRIPT", "KILL") == b"OK"
+            assert caller.read().startswith(b"-ERR Script killed by user")
+            assert other.ask("MGET", "a", "b") == [None, None]
+            if is_in_time:
+                return
+    pytest.fail("the commands never came before the threshold")
 
 
 def test_a_script_that_has_written_ends_only_with_the_node(start, cores, folder):

@@ -189,7 +189,8 @@ class Connection:
             try:
                 end = reply_end(self.buffer)
             except Incomplete:
-                self._receive(deadline)
+                # What has arrived is taken even after the deadline: the test may have been the slow one.
+                self._receive(deadline, least_seconds=0.001)
                 continue
             reply = bytes(self.buffer[:end])
             del self.buffer[:end]
@@ -244,8 +245,8 @@ class Connection:
         self.send(b"".join(encode(*command) for command in commands))
         return self.read_many(len(commands))
 
-    def _receive(self, deadline: float, size: int = 1 << 16):
-        remaining = deadline - time.monotonic()
+    def _receive(self, deadline: float, size: int = 1 << 16, least_seconds: float = 0):
+        remaining = max(deadline - time.monotonic(), least_seconds)
         if remaining <= 0:
             raise TimeoutError(f"no whole reply in time; so far {bytes(self.buffer[:200])!r}")
         self.socket.settimeout(remaining)
