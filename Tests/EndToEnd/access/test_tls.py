@@ -69,7 +69,7 @@ def test_real_clients(secure):
     for version in ("-tls1_2", "-tls1_3"):
         # It fails if the server closes without close_notify.
         assert "$1\n1\n+OK\n" in run(*client, version, "-quiet", "-verify_return_error", stdin="GET a\r\nQUIT\r\n")
-    assert "GET" in run("redis-benchmark", "-p", secure.port, *own.flags, "-t", "set,get", "-n", 500, "-P", 4, "-q")
+    assert "GET" in run("redis-benchmark", "-p", secure.port, *own.flags, "-t", "set,get", "-n", 500, "-c", 5, "-P", 4, "-q")
 
 
 def test_values_of_every_size_in_one_pipeline(secure):

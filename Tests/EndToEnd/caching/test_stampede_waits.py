@@ -42,8 +42,10 @@ def measure(cache, millis=0):
     for index, node in enumerate(cache.nodes):
         own = keys[index::len(cache.nodes)]
         with node.connect() as client:
-            commands = [*(("GET", key) for key in own), ("DEBUG", "ADVANCE-CLOCK", millis), *(("SET", key, "row") for key in own)]
-            assert list(map(parse, client.pipeline(commands))) == [None] * len(own) + [b"OK"] * (len(own) + 1)
+            # The first step returns only when every core has run its reads.
+            steps = [("DEBUG", "ADVANCE-CLOCK", step) for step in (0, millis)]
+            commands = [*(("GET", key) for key in own), *steps, *(("SET", key, "row") for key in own)]
+            assert list(map(parse, client.pipeline(commands))) == [None] * len(own) + [b"OK"] * (len(own) + 2)
 
 
 @contextlib.contextmanager

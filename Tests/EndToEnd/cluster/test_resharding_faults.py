@@ -18,8 +18,7 @@ def test_a_second_run_finishes_after_a_kill(cluster, victim):
     data = fill([source], 2000)
     target = cluster.add(DURABLE)
     # One in each half of the slots.
-    for key in "ab":
-        add_ballast(source, key, 16_000)
+    ballast = [add_ballast(source, tag, 16_000) for tag in "ab"]
     command = ["add", target.endpoint, source.endpoint, "--yes"]
     with CounterLedger(cluster) as ledger:
         with subprocess.Popen([settings.CORONET, "cluster", *command, "--rate", "0.015"]) as tool:
@@ -30,7 +29,7 @@ def test_a_second_run_finishes_after_a_kill(cluster, victim):
         if killed is not tool:
             killed.start()
             cluster.settle()
-        assert [cluster.ask("DEL", key) for key in "ab"] == [1, 1]
+        assert [cluster.ask("DEL", key) for key in ballast] == [1, 1]
         admin(*command)
     assert len(target.myself().slots) == 8192
     check(cluster.nodes, data | ledger.data)

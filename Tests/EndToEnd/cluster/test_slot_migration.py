@@ -19,7 +19,7 @@ def test_changes_during_the_copy_reach_the_target_and_its_replica(cluster):
     source.run("SET", "{b}expiring", 1, "PXAT", 4_000_000_000_000)
     source.run("MSET", *(word for number in range(100) for word in (f"{{b}}{number}", "x")))
     version = source.run("GETS", "{b}expiring")[1]
-    add_ballast(source, "{c}ballast", 20_000)
+    ballast = add_ballast(source, "c", 20_000)
     begin(source, target, rate=20_000)
     source.run("BGSAVE")
     eventually(lambda: target.run("CLUSTER", "COUNTKEYSINSLOT", 3300) > 20, "the copy has stopped")
@@ -28,7 +28,7 @@ def test_changes_during_the_copy_reach_the_target_and_its_replica(cluster):
             old, new = b"{b}%d" % number, b"{b}new%d" % number
             assert client.pipeline([("MULTI",), ("APPEND", old, "y"), ("RENAME", old, new), ("EXEC",)])[-1].startswith(b"*2")
             data[new] = b"xy"
-    assert source.run("DEL", "{c}ballast") == 1
+    assert source.run("DEL", ballast) == 1
     assert outcome(source)["state"] == outcome(target)["state"] == "success"
     assert source.ask("GET", "b") == f"MOVED 3300 {target.endpoint}"
     assert target.run("PEXPIRETIME", "{b}expiring") == 4_000_000_000_000

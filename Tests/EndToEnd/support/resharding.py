@@ -35,9 +35,18 @@ def check(nodes, data):
         eventually(lambda node=node, keys=keys: stored_keys(node) == len(keys), f"{node} has keys of other slots")
 
 
-def add_ballast(node, key, bytes_per_second):
-    """A migration of its slot at that rate outlasts any test, unless the key is deleted."""
-    node.run("SETRANGE", key, 200 * bytes_per_second, "x")
+def add_ballast(node, tag, bytes_per_second):
+    """Returns a key with that hash tag. A migration of its slot at that rate outlasts any test, unless the key is deleted."""
+    names = [f"{{{tag}}}ballast{number}" for number in range(50)]
+    node.run("MSET", *(word for name in names for word in (name, "")))
+    # A migration goes in the order of SCAN, and gets no further than this key.
+    cursor, found = 0, []
+    while cursor != b"0":
+        cursor, page = node.run("SCAN", cursor, "MATCH", f"{{{tag}}}ballast*", "COUNT", 100)
+        found += page
+    node.run("DEL", *names)
+    node.run("SETRANGE", found[-1], 200 * bytes_per_second, "x")
+    return found[-1]
 
 
 def stored_keys(node):
