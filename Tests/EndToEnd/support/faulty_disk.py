@@ -67,6 +67,13 @@ class FaultyDisk:
         """Of files that are there and whose names end so; new ones are made all the same."""
         self._set(f"no-opens {ending}")
 
+    def take_calls(self) -> list:
+        """The writes, syncs and renames since the last time, in order: [operation, name] or ["rename", old, new]."""
+        path = self.back / ".calls"
+        calls = [line.split() for line in path.read_text().splitlines()] if path.exists() else []
+        path.unlink(missing_ok=True)
+        return calls
+
     def heal(self):
         self._set("")
 
@@ -85,6 +92,10 @@ def serve(back: str, path: str):
             Path(back, f".held-{fault.split()[1]}").touch()
             while Path(back, ".fault").read_text() == fault:
                 time.sleep(0.01)
+
+    def note(*words):
+        with open(Path(back, ".calls"), "a") as calls:
+            print(*words, file=calls)
 
     class Through(Operations):
         """Each call on the folder behind, and the fault of the moment at each sync."""
@@ -117,6 +128,7 @@ def serve(back: str, path: str):
             return os.pread(handle, count, offset)
 
         def write(self, name, data, offset, handle):
+            note("write", name)
             return os.pwrite(handle, data, offset)
 
         def truncate(self, name, length, handle=None):
@@ -130,6 +142,7 @@ def serve(back: str, path: str):
             elif words and words[0] == "eio" and name.endswith(".incr.aof"):
                 raise FuseOSError(errno.EIO)
             os.fdatasync(handle)
+            note("sync", name)
             return 0
 
         def release(self, name, handle):
@@ -145,9 +158,11 @@ def serve(back: str, path: str):
             os.rmdir(self.there(name))
 
         def rename(self, old, new):
+            note("rename", old, new)
             os.rename(self.there(old), self.there(new))
 
         def fsyncdir(self, name, data_only, handle):
+            note("sync", name)
             return 0
 
         def chmod(self, name, mode):
