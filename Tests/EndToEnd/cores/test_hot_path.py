@@ -4,6 +4,7 @@ Counted in the program itself, not timed: a preloaded library counts the calls o
 system calls. The counts of a long run minus those of a short one are what the operations cost, whatever starting up
 and growing cost."""
 
+import itertools
 import os
 import re
 import signal
@@ -18,7 +19,7 @@ from support.resp import Connection
 KEYS = 512
 PIPELINE = 16
 # What a core does by the clock, not for a request, in a second, with room: the longer a run takes, the more of it falls in.
-CALLS_A_SECOND, SYSTEM_CALLS_A_SECOND = 15, 120
+SYSTEM_CALLS_A_SECOND = 120
 
 pytestmark = pytest.mark.skipif(
     "debug" in settings.CORONET or settings.is_redis(settings.CORONET),
@@ -66,16 +67,16 @@ def test_allocates_and_retains_nothing(counted, verb):
         run(connection, pipelines("set"), 2)
         batches = pipelines(verb)
         run(connection, batches, 4)  # arrays and buffers reach their size
-        before, began = counts(), time.monotonic()
-        operations = run(connection, batches, 40)
-        after, seconds = counts(), time.monotonic() - began
-    allocations, references = (late - early for early, late in zip(before, after))
-    # Not one per operation, nor per pipeline.
-    most = operations // PIPELINE // 50 + CALLS_A_SECOND * seconds
-    assert allocations <= most, f"{allocations} allocations in {operations} operations and {seconds:.1f} s"
+        readings = [counts()]
+        for _ in range(20):
+            run(connection, batches, 1)
+            readings.append(counts())
+    # What a request or a pipeline costs is in every round. What the core does once a second is only in some.
+    allocations, references = ([late - early for early, late in itertools.pairwise(column)] for column in zip(*readings))
+    assert min(allocations) == 0, f"allocations in each round of {KEYS} operations: {allocations}"
     # The epoll executor is a class, which each turn retains.
     if sandbox.HAS_IO_URING:
-        assert references <= most, f"{references} retains in {operations} operations and {seconds:.1f} s"
+        assert min(references) == 0, f"retains in each round of {KEYS} operations: {references}"
 
 
 def test_the_counter_counts(counted):
