@@ -193,12 +193,14 @@ def test_nobody_waits_for_a_log_that_has_ended(disk):
     """It has been switched off and still syncs: WAITAOF hears that there is none."""
     keys = keys_on_each_core(2, 1)
     server = start_in(disk.path, cores=2, appendfsync="always")
-    with server.connect() as writer:
+    with server.connect() as writer, server.connect() as operator:
+        waiting = [server.connect() for _ in range(12)]  # some on each core
+        for connection in [operator, *waiting]:
+            assert connection.ask("PING") == b"PONG"
         disk.hold("sync")
         writer.send(encode("SET", keys[1], "v"))
         wait_for(disk.is_holding, "the write is not synced")
-        client(server).config_set("appendonly", "no")
-        waiting = [server.connect() for _ in range(12)]  # some on each core
+        assert operator.ask("CONFIG", "SET", "appendonly", "no") == b"OK"
         for connection in waiting:
             connection.send(encode("WAITAOF", 1, 0, 0))
         for connection in waiting:
