@@ -98,10 +98,11 @@ def test_killed_while_it_floods(server):
     with server.connect() as killer:
         killer.command("SET", "k", "v" * 100_000)
         for _ in range(20):
-            flood = Flood(server.address, encode("GET", "k") * 200, receive_buffer=4096).run(0.05)
+            flood = Flood(server.address, encode("GET", "k") * 200, receive_buffer=4096).run(60)
             _settles(lambda: 2 - _clients_by(killer), 0)
             assert killer.ask("CLIENT", "KILL", "TYPE", "normal") == 1
-            flood.drain(2)
+            # What the kernel had taken comes first, through a small window.
+            flood.drain(60, quiet=60)
             assert flood.closed
             flood.close()
     _settles(lambda: _clients(server), 1)
