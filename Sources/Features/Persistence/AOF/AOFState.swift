@@ -181,16 +181,17 @@ package struct AOFState: ~Copyable {
     package mutating func apply(_ new: AOFSettings, latencyCyclesMin: UInt64) {
         (settings, self.latencyCyclesMin) = (new, latencyCyclesMin)
         takeWriterBack()
-        if core == .first { followSettings() } else { followRefusal() }
+        if core == .first { followSettings() }
+        followRefusal()
     }
 
     /// Writes are refused on all cores while the AOF cannot be written.
     package mutating func followRefusal() {
         var errno = shared.status.refusal.load(ordering: .relaxed)
-        if errno == 0 { errno = shared.startRefusal.load(ordering: .relaxed) }
+        if errno == 0, settings.isOn { errno = shared.startRefusal.load(ordering: .relaxed) }
         guard errno != refusal else { return }
         // A new AOF holds nothing until its first base is whole.
-        if errno == 0, shared.isBeginning.load(ordering: .relaxed) { return }
+        if errno == 0, settings.isOn, shared.isBeginning.load(ordering: .relaxed) { return }
         refusal = errno
         actions.append(.setCondition(.cannotLog, isOn: errno != 0))
     }
