@@ -82,11 +82,11 @@ struct OneCacheTests {
         #expect(misses.allSatisfy { $0 < misses[0] * 5 / 4 }, "\(misses)")
     }
 
-    /// The quick tier leaves out the placement that a policy can hardly tell from another.
-    static let cases = EvictionPolicy.allCases.filter { $0 != .noEviction }.flatMap { policy in
-        Placement.allCases.filter { isLong || $0 != (policy.isVolatile ? .giantKey : .queue) }.map {
-            (policy, $0)
-        }
+    /// The quick tier has each policy with one placement, and takes the placements in turn.
+    static let cases = EvictionPolicy.allCases.filter { $0 != .noEviction }.enumerated().flatMap {
+        index, policy in
+        let placements = Placement.allCases
+        return (isLong ? placements : [placements[index % placements.count]]).map { (policy, $0) }
     }
 
     @Test(arguments: cases)

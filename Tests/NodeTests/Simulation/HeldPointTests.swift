@@ -5,7 +5,8 @@ import Testing
 
 @testable import Node
 
-/// Each place where a node waits for a disk or a peer is held for an hour. Node 0 is a primary, and node 1 becomes its replica.
+/// Each place where a node waits for a disk or a peer is held for minutes, and in the long tier for an hour.
+/// Node 0 is a primary, and node 1 becomes its replica.
 struct HeldPointTests {
     struct Row: CustomTestStringConvertible {
         let point: String
@@ -45,7 +46,9 @@ struct HeldPointTests {
     ]
 
     @Test(arguments: rows)
-    func anHourAtAPointCostsNothingElse(row: Row) throws {
+    func aLongWaitAtAPointCostsNothingElse(row: Row) throws {
+        let minutes = TestTier.isLong ? 60 : 4
+        let count = "$\(String(minutes).count)\r\n\(minutes)\r\n"
         let network = SimulatedNetwork(seed: 1)
         // The harness replays records only.
         let common = ["enable-debug-command": "yes", "appendonly": "yes", "aof-use-rdb-preamble": "no"]
@@ -73,7 +76,7 @@ struct HeldPointTests {
         network.stepMillis = 1000
         let primary = try #require(network[0])
         var turnsByMinute: [UInt64] = []
-        for _ in 0..<60 {
+        for _ in 0..<minutes {
             let before = primary.sum { $0.statistics.counters.turns }
             writer.send(["INCR", "minutes"])
             network.run(millis: 59_000)
@@ -84,18 +87,18 @@ struct HeldPointTests {
         // A core that spins takes 500 turns in each step.
         #expect(turnsByMinute.allSatisfy { $0 < 60 * 40 }, "\(turnsByMinute)")
         #expect(primary.node.journal.memoryBytes < 4 << 20)
-        #expect(row.writesWait ? writer.replies.count <= 1 : writer.replies.count == 60)
+        #expect(row.writesWait ? writer.replies.count <= 1 : writer.replies.count == minutes)
         if let (node, text) = row.health {
             let (health, pattern) = (network.ask(node, "INFO", "health"), try Regex(text))
             #expect(health.contains(pattern), "\(health)")
         }
 
         #expect(network.ask(row.node, "DEBUG", "POINT", "RELEASE") == "+OK\r\n")
-        try #require(network.run(atMost: 60_000) { writer.replies.count == 60 && isInSync() })
+        try #require(network.run(atMost: 60_000) { writer.replies.count == minutes && isInSync() })
         network.run(millis: 3000)
         #expect(operatorClient.replies.count == (row.job.isEmpty ? 0 : 1))
         for node in 0..<2 {
-            #expect(network.ask(node, "GET", "minutes") == "$2\r\n60\r\n")
+            #expect(network.ask(node, "GET", "minutes") == count)
             let state = network.ask(node, "INFO", "persistence", "health")
             for field in ["rdb_bgsave_in_progress:0", "aof_rewrite_in_progress:0", "health_level:0"] {
                 #expect(state.contains(field), "\(state)")
@@ -106,7 +109,7 @@ struct HeldPointTests {
         network.crash(0, losesPower: true)
         try network.restart(0)
         network.run(atMost: 5000) { !network.ask(0, "GET", "before").hasPrefix("-LOADING") }
-        #expect(network.ask(0, "MGET", "before", "minutes") == "*2\r\n$1\r\n1\r\n$2\r\n60\r\n")
+        #expect(network.ask(0, "MGET", "before", "minutes") == "*2\r\n$1\r\n1\r\n" + count)
     }
 
     /// A result that is long in coming must not make the turns before it, or the one that takes it, any deeper or dearer.

@@ -38,7 +38,7 @@ import Testing
             harness.tag(of: placement / 3 % 3) + "price", harness.tag(of: placement / 9 % 3) + "jobs"
         )
         _ = harness.ask(worker, ["HELLO", "3"], tracking(of: key, broadcasts: placement >= 27, in: harness))
-        for round in 0..<(TestTier.isLong ? 20 : 10) {
+        for round in 0..<(TestTier.isLong ? 20 : 4) {
             _ = harness.ask(worker, ["DEL", queue], ["GET", key])
             writer.send(
                 RequestText.bytes(write(key, round: round)) + RequestText.bytes(["LPUSH", queue, "work"]))
@@ -65,7 +65,7 @@ import Testing
         let (reader, writer) = (harness.connect(core: 0), harness.connect(core: placement % 3))
         let (key, other) = (harness.tag(of: placement / 3 % 3) + "price", harness.tag(of: 2) + "other")
         _ = harness.ask(reader, ["HELLO", "3"], tracking(of: key, broadcasts: placement >= 9, in: harness))
-        for round in 0..<(TestTier.isLong ? 60 : 18) {
+        for round in 0..<(TestTier.isLong ? 60 : 6) {
             _ = (harness.ask(writer, ["SET", key, "old"]), reader.read())
             reader.send(
                 pipeline(read, ["K": key, "O": other, "SCRIPT": "return redis.call('GET', ARGV[1])"]))

@@ -161,7 +161,7 @@ struct OneTimeTests {
                 model.send(call, as: form, from: model.clients[0])
                 return model.outcome(of: model.clients[0])
             }
-            for attempt in 0..<(TestTier.isLong ? 60 : 9) {
+            for attempt in 0..<(TestTier.isLong ? 60 : 3) {
                 let outcome = disturbed(call, as: form, create, on: node, attempt: attempt)
                 #expect(
                     allowed.contains(outcome), "\(call), attempt \(attempt): \(outcome) is not in \(allowed)")
