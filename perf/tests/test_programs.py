@@ -32,7 +32,7 @@ class Row:
 
 SCRIPTS = [
     Row("perf/backends --coronet {bin} --requests 5 --rounds 3", VERDICT),
-    Row("perf/check --only get --no-time {bin} {bin}", "(?i)instructions"),
+    Row("perf/check --only one-core/get --no-time {bin} {bin}", "(?i)instructions"),
     Row("perf/cluster-scale 32", "primaries lost", builds="cluster-scale"),
     Row("perf/commands --coronet {bin} --only ^SINTER --size 10 --once --out {tmp}/out.json", "SINTER"),
     Row("perf/compare perf/charts/headline.json perf/charts/headline.json --threshold 1000", r"\d+ same"),

@@ -6,6 +6,8 @@ import re
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from support import tls
+
 from . import CannotMeasure, callgrind, nodes
 from .loads import CONNECTIONS, LOADS, Load, Setup
 from .stepped import MILLISECOND, Client, Group, SteppedNode
@@ -17,7 +19,6 @@ ROUNDS_MAX = 64
 ROUND_NANOS = MILLISECOND // 20
 # For each core. A busy node samples few of its requests for hot keys, and an idle one samples them all.
 BUSY_REQUESTS = 12_000
-CONNECTS_MAX = 1000
 INFO_FIELDS = {"messages": "core_messages", "turns": "ring_turns"}
 
 
@@ -37,6 +38,10 @@ class Counter:
     library: Path
     is_own_code_only: bool = False
     backend: str = ""
+
+    def __post_init__(self) -> None:
+        # Threads that asked at the same time would each make their own authority.
+        tls.identity()
 
     def count(self, name: str, setup: Setup, loads: list[str]) -> dict[str, Counts]:
         """By case. The nodes are started once for all loads."""
@@ -117,19 +122,12 @@ def statistics(client: Client) -> dict[str, int]:
 
 
 def connect_evenly(group: Group, node: SteppedNode, stack: contextlib.ExitStack) -> list[Client]:
-    """The same number of clients on each core, in the order of the cores. The kernel chooses a connection's core at random."""
-    by_core: list[list[Client]] = [[] for _ in range(node.cores)]
-    for _ in range(CONNECTS_MAX):
-        client = Client(group, node)
+    """The same number of clients on each core, in the order of the cores."""
+    each = CONNECTIONS // node.cores
+    clients = [Client(group, node, index // each) for index in range(CONNECTIONS)]
+    for client in clients:
         stack.callback(client.socket.close)
-        text = client.ask("INFO", "cores").decode()
-        connected = [int(count) for count in re.findall(r"^core\d+:.*\bclients=(\d+)", text, re.MULTILINE)]
-        grown = [clients for clients, count in zip(by_core, connected, strict=True) if count > len(clients)]
-        if len(grown) == 1 and len(grown[0]) < CONNECTIONS // node.cores:
-            grown[0].append(client)
-        else:
-            client.socket.close()
-            group.step()
-        if sum(map(len, by_core)) == CONNECTIONS:
-            return [client for clients in by_core for client in clients]
-    raise CannotMeasure("some core gets no connections")
+    connected = re.findall(r"^core\d+:.*\bclients=(\d+)", clients[0].ask("INFO", "cores").decode(), re.MULTILINE)
+    if connected != [str(each)] * node.cores:
+        raise CannotMeasure(f"the clients are not spread evenly over the cores: {', '.join(connected)}")
+    return clients

@@ -3,13 +3,14 @@
 // - The cores take turns in a fixed order. One runs until it would wait for the kernel, and then the next one runs.
 // - The clocks stand still, and random numbers repeat.
 // - When no core has work, core 0 replies on the socket $LOCKSTEP_SOCKET and reads the next order from it. An order
-//   advances the clocks, and may have callgrind write a profile.
+//   advances the clocks, says which core gets new connections, and may have callgrind write a profile.
 //
 // The node's ring, sockets and files are real. Callgrind counts the cores' instructions between their waits.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
 #include <liburing.h>
+#include <linux/filter.h>
 #include <semaphore.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -21,16 +22,18 @@
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/prctl.h>
+#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 #include <valgrind/callgrind.h>
 
-enum { cores_max = 64, turns_per_order_max = 100000, spinning_reads = 100000, enter_absolute_timer = 1 << 5 };
+enum { cores_max = 64, listeners_max = 256, turns_per_order_max = 100000, spinning_reads = 100000, enter_absolute_timer = 1 << 5 };
 static const int64_t second = 1000000000, wall_clock_offset = 1700000000 * second, never = INT64_MAX;
 
 struct order {
     int64_t nanos;
+    int64_t accepting_core;
     int64_t writes_profile;
 };
 
@@ -38,7 +41,7 @@ static _Atomic int64_t now = 1000 * second;
 // The node's system calls that this file has taken over, and that callgrind therefore does not see. Each reply names their number.
 static _Atomic int64_t hidden_calls;
 static _Atomic uint64_t random_state;
-static int core_count, orders, batons[cores_max][2];
+static int core_count, orders, batons[cores_max][2], listeners[listeners_max], listener_count;
 // Only the core that holds the baton uses these.
 static int idle_looks, turns;
 
@@ -73,6 +76,28 @@ static void transfer(long call, int file, void *bytes, long count) {
     if (result != count) _exit(1);
 }
 
+// MARK: New connections
+
+int listen(int file, int backlog) {
+    int is_shared = 0;
+    socklen_t size = sizeof is_shared;
+    getsockopt(file, SOL_SOCKET, SO_REUSEPORT, &is_shared, &size);
+    if (is_shared && listener_count < listeners_max) listeners[listener_count++] = file;
+    return (int)real_syscall(SYS_listen, file, backlog);
+}
+
+// The kernel would choose one of a port's sockets by the client's port, which is random. The cores listen in their order.
+static void accept_on(int64_t index) {
+    static int64_t present = -1;
+    if (index == present) return;
+    present = index;
+    struct sock_filter choice = BPF_STMT(BPF_RET | BPF_K, (uint32_t)index);
+    struct sock_fprog program = {1, &choice};
+    // The node may have closed some of these sockets. The harness checks where its connections arrive.
+    for (int listener = 0; listener < listener_count; listener++)
+        real_syscall(SYS_setsockopt, listeners[listener], SOL_SOCKET, SO_ATTACH_REUSEPORT_CBPF, &program, sizeof program);
+}
+
 // MARK: Taking turns
 
 static void await_order(void) {
@@ -81,6 +106,7 @@ static void await_order(void) {
     transfer(SYS_write, orders, &reply, sizeof reply);
     transfer(SYS_read, orders, &order, sizeof order);
     now += order.nanos;
+    accept_on(order.accepting_core);
     if (order.writes_profile) {
         // The first time, this also turns counting off for all threads. Each core turns it on when it leaves its wait.
         CALLGRIND_START_INSTRUMENTATION;

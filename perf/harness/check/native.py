@@ -27,16 +27,12 @@ class NativeNode(Server):
 
     def __enter__(self) -> Self:
         self.start(wait=False)
-        try:
-            self.connection: Connection = wait_for(self.try_connecting, "the node does not start", seconds=PATIENCE_SECONDS, every=0.01)
-        except BaseException:
-            self.kill()
-            raise
+        self.connection: Connection = wait_for(self.try_connecting, "the node does not start", seconds=PATIENCE_SECONDS, every=0.01)
         return self
 
     def __exit__(self, *_: object) -> None:
         self.connection.close()
-        self.kill()
+        Server.kill(self)
 
     def try_connecting(self) -> Connection | None:
         if not self.is_alive():

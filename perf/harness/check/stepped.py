@@ -54,20 +54,22 @@ def without_debug_info(program: Path, copy: Path) -> Path:
 
 
 class SteppedNode(Server):
+    process: Any
+
     def __init__(self, program: Path, library: Path, setup: Setup, seed: int) -> None:
         check_interrupt()
         super().__init__(binary=str(program), cores=setup.cores)
         # Valgrind has little address space to give.
         self.directives = list((nodes.directives(setup, self.port) | {"shard-reserve": "256mb", "huge-pages": "no"}).items())
         self.uses_tls = setup.is_secured_cluster
-        self.hidden_calls = self.profiles = 0
+        self.hidden_calls = self.profiles = self.accepting_core = 0
         self.orders, theirs = socket.socketpair()
         self.orders.settimeout(PATIENCE_SECONDS)
         environment = {"LOCKSTEP_CORES": self.cores, "LOCKSTEP_SOCKET": theirs.fileno(), "LOCKSTEP_SEED": seed,
                        "SWIFT_DETERMINISTIC_HASHING": 1, "LD_BIND_NOW": 1}
         # `env` keeps the library out of valgrind's own launcher, which may be a shell script.
         valgrind = ["valgrind", "--quiet", "--tool=callgrind", "--trace-children=yes", "--vgdb=no", "--instr-atstart=no",
-                    "--collect-atstart=no", "--collect-systime=yes", "--separate-recs=1", "--compress-strings=no",
+                    "--collect-atstart=no", "--separate-recs=1", "--compress-strings=no",
                     "--callgrind-out-file=profile", "env", f"LD_PRELOAD={library}"]
         with theirs, open(self.log, "ab") as log:
             self.process = subprocess.Popen(
@@ -85,7 +87,7 @@ class SteppedNode(Server):
         """Advances the node's clock, and returns when none of its cores has work."""
         check_interrupt()
         try:
-            self.orders.sendall(struct.pack("qq", nanos, writes_profile))
+            self.orders.sendall(struct.pack("qqq", nanos, self.accepting_core, writes_profile))
         except OSError as error:
             raise CannotMeasure(f"the node has ended under valgrind\n{self.log_end(8)}") from error
         self.await_idle()
@@ -131,8 +133,10 @@ class Group:
 class Client:
     """A connection that never blocks, since its node works only in steps."""
 
-    def __init__(self, group: Group, node: SteppedNode) -> None:
-        self.group, self.unread, self.replies, self.awaited = group, bytearray(), list[bytes](), 0
+    def __init__(self, group: Group, node: SteppedNode, core: int) -> None:
+        node.accepting_core = core
+        node.step()
+        self.group, self.unread, self.replies, self.awaited = group, b"", list[bytes](), 0
         self.socket = socket.create_connection(node.address)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.socket.setblocking(False)
@@ -163,12 +167,12 @@ class Client:
         try:
             while len(self.replies) < self.awaited:
                 end = reply_end(self.unread, start)
-                self.replies.append(bytes(self.unread[start:end]))
+                self.replies.append(self.unread[start:end])
                 start = end
         except Incomplete:
             return False
         finally:
-            del self.unread[:start]
+            self.unread = self.unread[start:]
         return True
 
     def exchange(self, requests: list[bytes]) -> list[bytes]:

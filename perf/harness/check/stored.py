@@ -7,7 +7,8 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from . import CannotMeasure, findings
+from .. import comparison
+from . import findings
 from .counts import Counter, Counts
 from .findings import Finding
 from .loads import SETUPS
@@ -26,14 +27,19 @@ CASES = {
 METRICS = ("instructions", "allocations", "messages")
 ADVICE = "If the change is intended, run `perf/check --accept` and commit the file with the reason."
 
+# The exit status if the stored counts do not hold here.
+OTHER_PLATFORM = 4
+
+
+class OtherPlatform(Exception):
+    """The stored counts are those of another architecture, I/O backend or compiler."""
+
 
 def compiler(program: Path) -> str:
-    """The version of Swift, which the linker leaves in the program."""
+    """The commit of the toolchain's clang, which it leaves in the program."""
     comment = subprocess.run(["readelf", "--string-dump=.comment", program], capture_output=True, text=True, check=True).stdout
-    found = re.search(r"clang version [\d.]+[^\n]*?([0-9a-f]{8})[0-9a-f]*\)", comment)
-    if not found:
-        raise CannotMeasure("the program does not say which compiler built it")
-    return found[1]
+    found = re.search(r"clang version .* ([0-9a-f]{8})[0-9a-f]*\)", comment)
+    return found[1] if found else "unknown"
 
 
 def measure(counter: Counter) -> tuple[str, dict[str, Counts]]:
@@ -55,7 +61,7 @@ def check(counter: Counter, file: Path, threshold: float) -> list[Finding]:
     stored = json.loads(file.read_text())
     where, counts = measure(counter)
     if where != stored["platform"]:
-        raise CannotMeasure(f"the stored counts are for {stored['platform']}, and this is {where}")
+        raise OtherPlatform(f"the stored counts are for {stored['platform']}, and this is {where}")
     found = []
     for case, new in counts.items():
         if case in stored["counts"]:
@@ -63,3 +69,10 @@ def check(counter: Counter, file: Path, threshold: float) -> list[Finding]:
         else:
             found.append(findings.unmeasured(case, "counts", "none are stored"))
     return found
+
+
+def status(found: list[Finding]) -> int:
+    """A gain has to be stored too, or it would hide a later loss of the same size."""
+    plain = findings.status(found)
+    is_outdated = plain == comparison.NO_REGRESSION and any(finding.verdict == "better" for finding in found)
+    return comparison.CANNOT_TELL if is_outdated else plain
