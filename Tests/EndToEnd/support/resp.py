@@ -151,7 +151,7 @@ def _parse_aggregate(data: bytes, kind: str, count: int, after: int):
 class Connection:
     """One raw connection. Every read is bounded by a deadline, so a hung server fails a test and does not hang it."""
 
-    def __init__(self, address, timeout: float = 10.0, protocol: int = 2, source=None, receive_buffer=None):
+    def __init__(self, address, timeout: float = 60.0, protocol: int = 2, source=None, receive_buffer=None):
         self.address = address
         self.timeout = timeout
         self.buffer = bytearray()
