@@ -30,11 +30,11 @@ jobs:
         run: perf/check HEAD^ HEAD --no-time --markdown counts.md --json counts.json
       - name: CPU time
         if: ${{ !cancelled() }}
-        # A shared runner may be too noisy to tell, which is only a warning.
+        # A shared runner may be too noisy to tell, which is only a warning. A node that fails is an error.
         run: |
           status=0
           perf/check HEAD^ HEAD --no-counts --markdown time.md --json time.json || status=$?
-          [ "$status" -eq 3 ] || exit "$status"
+          if [ "$status" -ne 3 ] || grep -q '"not measured"' time.json; then exit "$status"; fi
           echo '::warning::perf/check could not tell whether the CPU time has grown'
       - if: ${{ !cancelled() }}
         run: |

@@ -3,13 +3,14 @@
 import json
 import os
 import random
+import re
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 
-from harness.check import CannotMeasure, builds, callgrind, findings, loads, session, stepped, stored, times
+from harness.check import BadInput, CannotMeasure, builds, callgrind, findings, loads, session, stepped, stored, times
 from harness.check.counts import Counter, Counts
 from harness.check.report import Report
 from harness.servers import settings
@@ -113,24 +114,33 @@ def test_a_profile_is_read():
 def test_every_case_has_a_load_and_the_stored_ones_are_stored():
     assert {load for setup in loads.SETUPS.values() for load in setup.counted} == loads.LOADS.keys()
     assert set(loads.timed_cases()) <= set(loads.cases())
-    kept = {case.removesuffix(" (replica)") for case in json.loads(stored.FILE.read_text())["counts"]}
-    assert kept == {f"{setup}/{load}" for setup, names in stored.CASES.items() for load in names} <= set(loads.cases())
+    assert {case.removesuffix(" (replica)") for case in stored.read(stored.FILE)[1]} <= set(loads.cases())
 
 
 def test_stored_counts_are_accepted_and_checked(tmp_path, monkeypatch):
     def measuring(platform, instructions):
-        counts = {"one-core/get": Counts({"instructions": instructions, "allocations": 0, "messages": 0, "turns": 1})}
-        monkeypatch.setattr(stored, "measure", lambda _: (platform, counts))
+        counts = {case: Counts({"instructions": instructions, "allocations": 0, "messages": 0, "turns": 1}) for case in cases}
+        monkeypatch.setattr(stored, "measure", lambda *_: counts)
+        monkeypatch.setattr(stored, "platform_of", lambda _: platform)
 
-    file = tmp_path / "counts.json"
+    file, cases, counter = tmp_path / "counts.json", stored.read(stored.FILE)[1], Counter(Path(), Path())
     measuring("here", 1000)
-    stored.accept(None, file)
+    stored.accept(counter, file, print)
     for instructions, status in [(1010, 0), (1030, 1), (970, 3)]:
         measuring("here", instructions)
-        assert stored.status(stored.check(None, file, 0.02)) == status
+        assert stored.status(stored.check(counter, file, 0.02, print)) == status
     measuring("elsewhere", 1000)
     with pytest.raises(stored.OtherPlatform):
-        stored.check(None, file, 0.02)
+        stored.check(counter, file, 0.02, print)
+
+
+@pytest.mark.parametrize(("pattern", "replacement"), [
+    (r'"instructions": [\d.]+, ', ""), (r'(?<="instructions": )[\d.]+', "NaN"), (r'(?<="instructions": )[\d.]+', '"1"'),
+    ("one-core/get", "one-core/other"), (r'.*"aof/set".*', ""), (r"(?s)counts.*", ""), (r"(?s).*", "[]"), ('"platform"', '"other"')])
+def test_a_damaged_file_of_counts_is_refused(tmp_path, pattern, replacement):
+    (tmp_path / "counts").write_text(re.sub(pattern, replacement, stored.FILE.read_text(), count=1))
+    with pytest.raises(BadInput, match="no usable counts"):
+        stored.read(tmp_path / "counts")
 
 
 def test_each_form_of_the_report_has_the_regression_and_the_reason():
@@ -148,15 +158,17 @@ def test_each_form_of_the_report_has_the_regression_and_the_reason():
     ([PROGRAM], "give two"), ([PROGRAM, "no-such-thing"], "neither a program nor a commit"), ([PROGRAM, __file__], "not executable"),
     (["--only", "get,gte", PROGRAM, PROGRAM], "matches gte"), (["--no-counts", "--only", "hash", PROGRAM, PROGRAM], "no timed case"),
     (["--count-threshold", "nan", PROGRAM, PROGRAM], "above zero"), (["--json", "/no/such/file", PROGRAM, PROGRAM], "no place"),
-    (["--stored", PROGRAM, PROGRAM], "give one")])
+    (["--stored", PROGRAM, PROGRAM], "give one"), ([PROGRAM, "/bin/true"], "is not Coronet")])
 def test_wrong_arguments(arguments, complaint):
     result = check(*arguments)
     assert result.returncode == 2 and complaint in result.stderr
 
 
-def test_without_valgrind_it_cannot_tell(tmp_path):
-    result = check(PROGRAM, PROGRAM, environment={"PATH": str(tmp_path)})
-    assert result.returncode == 3 and "needs valgrind" in result.stderr
+def test_without_valgrind_it_cannot_tell_and_no_earlier_report_stays(tmp_path):
+    (tmp_path / "report").write_text('{"status": 0}')
+    result = check(PROGRAM, PROGRAM, "--json", tmp_path / "report", environment={"PATH": str(tmp_path)})
+    assert result.returncode == json.loads((tmp_path / "report").read_text())["status"] == 3
+    assert "needs valgrind" in result.stdout
 
 
 def test_commits_are_built_once_and_beside_the_working_tree(tmp_path):
@@ -201,7 +213,9 @@ def test_more_work_is_a_regression_and_its_functions_are_named(tmp_path):
     assert result.returncode == 1, result.stdout + result.stderr
     found = {each["metric"]: each for each in json.loads((tmp_path / "report").read_text())["findings"]}
     assert found["instructions"]["verdict"] == "worse"
-    assert "notif" in "".join(found["instructions"]["grown"]).lower(), found["instructions"]
+    grown = found["instructions"]["grown"]
+    assert len(grown) == findings.FUNCTIONS_MAX and min(grown.values()) > 10, grown
+    assert not any(name.startswith("$s") for name in grown), "the names are mangled"
     assert found["bytes per key"]["verdict"] == "same" and 80 < found["bytes per key"]["new"] < 160
     assert found["messages"]["old"] > 0 and found["turns"]["old"] > 0
 
@@ -210,7 +224,7 @@ def test_more_work_is_a_regression_and_its_functions_are_named(tmp_path):
 def test_counts_repeat_also_on_epoll(tmp_path):
     counter = Counter(with_directive(tmp_path, "io-backend", "epoll"), stepped.build_library(tmp_path))
     first, second = (counter.count("two", loads.SETUPS["two-cores"], ["mix-all"])["two/mix-all"].metrics for _ in range(2))
-    assert counter.backend == "epoll" and all(first.values())
+    assert "epoll" in stored.platform_of(counter.program) and all(first.values())
     assert second == pytest.approx(first, rel=0.01)
 
 

@@ -12,3 +12,7 @@ from .. import servers  # noqa: F401
 
 class CannotMeasure(Exception):
     """The machine or one of the programs does not allow a measurement. The text says why."""
+
+
+class BadInput(Exception):
+    """An argument, or a file that one names, cannot be used. The text says why."""

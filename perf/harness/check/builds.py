@@ -2,17 +2,16 @@
 
 import fcntl
 import os
+import re
 import shutil
 import subprocess
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-from . import CannotMeasure
+from . import BadInput, CannotMeasure
 
-
-class UnknownBuild(ValueError):
-    """An argument is neither a program nor a commit."""
+ANSWER_SECONDS = 30
 
 
 @dataclass(frozen=True)
@@ -28,15 +27,25 @@ def find(argument: str, repository: Path) -> Build:
     path = Path(argument)
     if path.is_file():
         if not os.access(path, os.X_OK):
-            raise UnknownBuild(f"{argument} is not executable")
+            raise BadInput(f"{argument} is not executable")
+        check_is_coronet(path.resolve())
         return Build(argument, path.resolve())
     result = subprocess.run(["git", "-C", repository, "rev-parse", "--verify", "--quiet", "--end-of-options", f"{argument}^{{commit}}"],
                             capture_output=True, text=True)
     if result.returncode:
-        raise UnknownBuild(f"{argument} is neither a program nor a commit")
+        raise BadInput(f"{argument} is neither a program nor a commit")
     commit = result.stdout.strip()
     name = commit[:8] if commit.startswith(argument) else f"{argument} ({commit[:8]})"
     return Build(name, repository / ".build-perf/check/programs" / commit, commit)
+
+
+def check_is_coronet(program: Path) -> None:
+    try:
+        said = subprocess.run([program, "--version"], stdin=subprocess.DEVNULL, capture_output=True, timeout=ANSWER_SECONDS).stdout
+    except (OSError, subprocess.TimeoutExpired) as error:
+        raise BadInput(f"{program} does not run: {error}") from error
+    if not re.match(rb"(coronet )?\d+\.\d+", said):
+        raise BadInput(f"{program} is not Coronet: --version prints {said[:60].decode(errors='replace').strip()!r}")
 
 
 def make(build: Build, repository: Path, say: Callable[[str], None]) -> None:

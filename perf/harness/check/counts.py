@@ -37,7 +37,6 @@ class Counter:
     program: Path
     library: Path
     is_own_code_only: bool = False
-    backend: str = ""
 
     def __post_init__(self) -> None:
         # Threads that asked at the same time would each make their own authority.
@@ -51,7 +50,6 @@ class Counter:
             group = Group(members)
             clients = connect_evenly(group, members[0], stack)
             observers = [clients[0], *(connect_evenly(group, replica, stack)[0] for replica in members[1:])]
-            self.backend = "epoll" if "epoll" in nodes.info(clients[0].ask, "coronet")["kernel_interface"] else "io_uring"
             if setup.is_secured_cluster:
                 nodes.form_cluster(clients[0].ask, group.wait)
                 for client in clients:

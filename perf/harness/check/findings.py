@@ -74,10 +74,11 @@ def confirmed(first: Finding, second: Finding) -> Finding:
 
 def of_times(case: str, pairs: list[tuple[float, float]], threshold: float) -> Finding:
     if not pairs:
-        return unmeasured(case, TIME, "the time limit ended first")
+        return Finding(case, TIME, "too few repetitions", pairs=0)
     old, new = (dict(enumerate(side)) for side in zip(*pairs, strict=True))
     line = comparison.paired("", case, TIME, old, new, threshold, PAIRS_MIN)
-    return Finding(case, TIME, line.verdict, line.before, line.after, line.ratio, (line.low, line.high), len(pairs))
+    interval = (line.low, line.high) if len(pairs) >= PAIRS_MIN else None
+    return Finding(case, TIME, line.verdict, line.before, line.after, line.ratio, interval, len(pairs))
 
 
 def unmeasured(case: str, metric: str, reason: str) -> Finding:

@@ -36,7 +36,7 @@ class NativeNode(Server):
 
     def try_connecting(self) -> Connection | None:
         if not self.is_alive():
-            raise CannotMeasure(f"the node has ended\n{self.log_end(8)}")
+            raise CannotMeasure(f"the node of {self.binary} has ended\n{self.log_end(8)}")
         try:
             connection = (tls.TLSConnection if self.uses_tls else Connection)(self.address, timeout=PATIENCE_SECONDS)
             if connection.command("DBSIZE").startswith(b":"):

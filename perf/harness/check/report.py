@@ -6,7 +6,7 @@ import json
 from dataclasses import dataclass
 
 from .. import comparison
-from .findings import BYTES, TIME, Finding
+from .findings import BYTES, Finding
 
 CONCLUSIONS = {comparison.NO_REGRESSION: "No regression", comparison.REGRESSION: "Regression", comparison.CANNOT_TELL: "Cannot tell"}
 COUNTED = ("instructions", "allocations", "system calls", "messages", "turns")
@@ -59,9 +59,9 @@ class Report:
             ("Bytes per key", [["case", "old", "new", "change"], *(
                 [each.case, figure(each.old), figure(each.new), change(each)] for each in self.findings if each.metric == BYTES)]),
             (f"CPU time per request in µs; the threshold is {self.time_threshold * 100:g} %",
-             [["case", "old", "new", "change", "99 % interval", "pairs", "verdict"], *(
-                 [each.case, figure(each.old), figure(each.new), change(each), " to ".join(map(percent, each.interval)), str(each.pairs),
-                  each.verdict] for each in self.findings if each.metric == TIME and each.interval)]),
+             [["case", "old", "new", "median change", "99 % interval", "pairs", "verdict"], *(
+                 [each.case, figure(each.old), figure(each.new), change(each), " to ".join(map(percent, each.interval or ())) or "-",
+                  str(each.pairs), each.verdict] for each in self.findings if each.pairs)]),
             ("Changed or undecided", [["case", "metric", "old", "new", "change", "verdict"], *(
                 [each.case, each.metric, figure(each.old), figure(each.new), change(each), each.verdict] for each in notable)]),
         ]
@@ -69,7 +69,8 @@ class Report:
     def notes(self) -> list[list[str]]:
         """Each is a heading and its lines."""
         notes = [[f"{finding.case}: these functions have grown most, in instructions per request:",
-                  *(f"{growth:+8,.0f}  {name}" for name, growth in finding.grown.items())] for finding in self.findings if finding.grown]
+                  *(f"{growth:+8,.0f}  {name:.100}" for name, growth in finding.grown.items())]
+                 for finding in self.findings if finding.grown]
         return notes + [[f"{finding.case}, {finding.metric}: {finding.verdict}:", *finding.reason.splitlines()]
                         for finding in self.findings if finding.reason]
 

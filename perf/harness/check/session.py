@@ -41,8 +41,8 @@ class Session:
             first = compare(pool, name, loads)
             if any(finding.verdict == "worse" for finding in first):
                 second = compare(pool, name, loads)
-                first = [*map(findings.confirmed, first, second)] if len(second) == len(first) else second
-            self.say(f"counted {name}")
+                first = second if second[0].verdict == "not measured" else [*map(findings.confirmed, first, second)]
+            self.say(f"{name} is done")
             return first
 
         work = {name: loads for name, setup in SETUPS.items() if (loads := chosen(name, setup.counted, self.patterns))}

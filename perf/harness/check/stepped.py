@@ -2,6 +2,7 @@
 
 import os
 import re
+import selectors
 import shutil
 import socket
 import ssl
@@ -17,7 +18,7 @@ from support import tls
 from support.resp import ErrorReply, Incomplete, encode, parse, reply_end
 from support.server import Server
 
-from . import CannotMeasure, nodes
+from . import BadInput, CannotMeasure, nodes
 from .loads import Setup
 
 # Real time, and only a bound for a node that hangs.
@@ -49,7 +50,7 @@ def without_debug_info(program: Path, copy: Path) -> Path:
     """Valgrind 3.19 cannot read Swift's DWARF 5, and needs only the symbols."""
     result = subprocess.run(["objcopy", "--strip-debug", program, copy], capture_output=True, text=True)
     if result.returncode:
-        raise CannotMeasure(f"{program} is no compiled program: {result.stderr.strip()}")
+        raise BadInput(f"counting needs the compiled program, and {program} is none: {result.stderr.strip()}")
     return copy
 
 
@@ -64,7 +65,6 @@ class SteppedNode(Server):
         self.uses_tls = setup.is_secured_cluster
         self.hidden_calls = self.profiles = self.accepting_core = 0
         self.orders, theirs = socket.socketpair()
-        self.orders.settimeout(PATIENCE_SECONDS)
         environment = {"LOCKSTEP_CORES": self.cores, "LOCKSTEP_SOCKET": theirs.fileno(), "LOCKSTEP_SEED": seed,
                        "SWIFT_DETERMINISTIC_HASHING": 1, "LD_BIND_NOW": 1}
         # `env` keeps the library out of valgrind's own launcher, which may be a shell script.
@@ -77,11 +77,17 @@ class SteppedNode(Server):
                 pass_fds=[theirs.fileno()], env=os.environ | {name: str(value) for name, value in environment.items()})
 
     def await_idle(self) -> None:
+        deadline = time.monotonic() + PATIENCE_SECONDS
+        with selectors.DefaultSelector() as selector:
+            selector.register(self.orders, selectors.EVENT_READ)
+            while not selector.select(0.2):
+                check_interrupt()
+                if time.monotonic() > deadline:
+                    raise CannotMeasure(f"the node has been busy for {PATIENCE_SECONDS} s under valgrind\n{self.log_end(8)}")
         try:
             [self.hidden_calls] = struct.unpack("q", self.orders.recv(8))
         except (OSError, struct.error) as error:
-            what = "hangs" if isinstance(error, TimeoutError) else "has ended"
-            raise CannotMeasure(f"the node {what} under valgrind\n{self.log_end(8)}") from error
+            raise CannotMeasure(f"the node has ended under valgrind\n{self.log_end(8)}") from error
 
     def step(self, nanos: int = 0, writes_profile: bool = False) -> None:
         """Advances the node's clock, and returns when none of its cores has work."""

@@ -1,17 +1,21 @@
 """A few counts that are kept in the repository, so that one build can be checked without another."""
 
 import json
+import math
 import platform
 import re
 import subprocess
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import Any
 
 from .. import comparison
-from . import findings
+from . import BadInput, findings, nodes
 from .counts import Counter, Counts
 from .findings import Finding
 from .loads import SETUPS
+from .native import NativeNode
 from .session import JOBS
 
 FILE = Path(__file__).resolve().parents[2] / "budgets/stored-counts.json"
@@ -25,7 +29,7 @@ CASES = {
     "cluster-tls": ["get"],
 }
 METRICS = ("instructions", "allocations", "messages")
-ADVICE = "If the change is intended, run `perf/check --accept` and commit the file with the reason."
+ADVICE = "If the change is intended, run this again with --accept in place of --stored, and commit the file with the reason."
 
 # The exit status if the stored counts do not hold here.
 OTHER_PLATFORM = 4
@@ -42,33 +46,50 @@ def compiler(program: Path) -> str:
     return found[1] if found else "unknown"
 
 
-def measure(counter: Counter) -> tuple[str, dict[str, Counts]]:
-    """The platform, and the counts by case."""
+def platform_of(program: Path) -> str:
+    with NativeNode(program, SETUPS["one-core"]) as node:
+        backend = "epoll" if "epoll" in nodes.info(node.ask, "coronet")["kernel_interface"] else "io_uring"
+    return f"{platform.machine()}, {backend}, toolchain {compiler(program)}"
+
+
+def measure(counter: Counter, say: Callable[[str], None]) -> dict[str, Counts]:
+    def count(name: str) -> dict[str, Counts]:
+        counts = counter.count(name, SETUPS[name], CASES[name])
+        say(f"{name} is done")
+        return counts
+
     with ThreadPoolExecutor(JOBS) as pool:
-        parts = list(pool.map(lambda name: counter.count(name, SETUPS[name], CASES[name]), CASES))
-    return f"{platform.machine()}, {counter.backend}, toolchain {compiler(counter.program)}", {
-        case: counts for part in parts for case, counts in part.items()}
+        return {case: counts for part in pool.map(count, CASES) for case, counts in part.items()}
 
 
-def accept(counter: Counter, file: Path) -> None:
-    where, counts = measure(counter)
-    kept = {case: {metric: round(each.metrics[metric], 3) for metric in METRICS} for case, each in counts.items()}
+def accept(counter: Counter, file: Path, say: Callable[[str], None]) -> None:
+    kept = {case: {metric: round(each.metrics[metric], 3) for metric in METRICS} for case, each in measure(counter, say).items()}
     lines = ",\n".join(f"    {json.dumps(case)}: {json.dumps(metrics)}" for case, metrics in kept.items())
-    file.write_text(f'{{\n  "platform": {json.dumps(where)},\n  "counts": {{\n{lines}\n  }}\n}}\n')
+    file.write_text(f'{{\n  "platform": {json.dumps(platform_of(counter.program))},\n  "counts": {{\n{lines}\n  }}\n}}\n')
 
 
-def check(counter: Counter, file: Path, threshold: float) -> list[Finding]:
-    stored = json.loads(file.read_text())
-    where, counts = measure(counter)
-    if where != stored["platform"]:
-        raise OtherPlatform(f"the stored counts are for {stored['platform']}, and this is {where}")
-    found = []
-    for case, new in counts.items():
-        if case in stored["counts"]:
-            found += findings.of_counts(case, Counts(stored["counts"][case]), new, threshold)
-        else:
-            found.append(findings.unmeasured(case, "counts", "none are stored"))
-    return found
+def read(file: Path) -> tuple[str, dict[str, dict[str, float]]]:
+    """The platform and the counts by case. A file that lacks a count is refused, since that count would go unchecked."""
+    cases = {f"{name}/{load}{suffix}" for name, loads in CASES.items() for load in loads
+             for suffix in ("", " (replica)")[:1 + SETUPS[name].has_replica]}
+    try:
+        stored: Any = json.loads(file.read_text())
+        if unmatched := cases ^ stored["counts"].keys():
+            raise ValueError(f"missing or unknown: {', '.join(sorted(unmatched))}")
+        for case, counts in stored["counts"].items():
+            if counts.keys() != set(METRICS) or not all(math.isfinite(value) and value >= 0 for value in counts.values()):
+                raise ValueError(f"{case} needs a number for each of {', '.join(METRICS)}")
+        return str(stored["platform"]), stored["counts"]
+    except (OSError, ValueError, KeyError, TypeError, AttributeError) as error:
+        raise BadInput(f"{file} has no usable counts ({error}); --accept writes it anew") from error
+
+
+def check(counter: Counter, file: Path, threshold: float, say: Callable[[str], None]) -> list[Finding]:
+    there, stored = read(file)
+    if (here := platform_of(counter.program)) != there:
+        raise OtherPlatform(f"the stored counts are for {there}, and this is {here}")
+    counts = measure(counter, say)
+    return [found for case, new in counts.items() for found in findings.of_counts(case, Counts(stored[case]), new, threshold)]
 
 
 def status(found: list[Finding]) -> int:

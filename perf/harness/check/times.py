@@ -66,8 +66,8 @@ def run_load(generator: Path, cpu: int, load: Load, node: NativeNode, seconds: f
     result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=PATIENCE_SECONDS)
     used = node.cpu_seconds() - before
     if result.returncode:
-        raise CannotMeasure(f"the load has failed: {result.stderr.strip()[-500:]}\n{node.log_end(5)}")
+        raise CannotMeasure(f"the load on {node.binary} has failed: {result.stderr.strip()[-500:]}\n{node.log_end(5)}")
     report = json.loads(result.stdout)
     if report["errors"] or not report["operations"]:
-        raise CannotMeasure(f"the load got {report['errors']} errors and {report['operations']} replies")
+        raise CannotMeasure(f"the load on {node.binary} got {report['errors']} errors and {report['operations']} replies")
     return used * 1e6 / int(report["operations"])
