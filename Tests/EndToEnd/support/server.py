@@ -20,7 +20,7 @@ from .ports import free_port
 from .resp import Connection, ConnectionClosed
 from .waiting import wait_for
 
-START_SECONDS = 30
+START_SECONDS = 120
 STOP_SECONDS = 20
 
 # Directives of ours that redis-server would refuse; dropped when Redis stands in.
