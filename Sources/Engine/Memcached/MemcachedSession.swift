@@ -48,6 +48,8 @@ package struct MemcachedSession: ~Copyable {
 
     /// Bytes received of an incomplete request.
     package var pendingBytes: Int { pending.count }
+    /// The memory that holds an incomplete request, and the request's full length; that is 0 until it is known.
+    package var arrivingRequest: (bufferBytes: Int, length: Int) { (pending.capacity, needed) }
     /// Bytes of memory held.
     package var capacity: Int {
         pending.capacity + expected.capacity * MemoryLayout<Expectation>.stride + keptKeys.capacity

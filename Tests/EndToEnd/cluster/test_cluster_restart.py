@@ -177,7 +177,9 @@ def test_a_replica_does_not_copy_another_node_at_its_primarys_address(cluster, b
         with cluster.detecting_failures():
             eventually(lambda: replica.ask("GET", "b") == b"1", "the replica did not take over with its data")
     first.start()
-    cluster.settle()
+    # A node that has come back is forgiven only after a multiple of the node time-out.
+    with cluster.detecting_failures():
+        cluster.settle()
     assert (first.run("KEYS", "*"), replica.run("KEYS", "*"), syncs(second)) == ([b"b"], [b"b"], (0, 0))
 
 

@@ -1,5 +1,7 @@
 """The cores of a node evict as one cache, and a value that can never fit costs no other key."""
 
+import struct
+
 import pytest
 from support.ports import free_port
 from support.replication import ask
@@ -102,12 +104,23 @@ def test_several_of_them_arrive_at_once(start):
     assert_unharmed(server)
 
 
-def test_nor_does_it_cost_keys_from_a_memcached_client(start):
+@pytest.mark.parametrize(("header", "ending", "refusal"), [
+    (b"set huge 0 0 %d\r\n" % len(HUGE), b"\r\n", b"SERVER_ERROR"),
+    (b"ms huge %d\r\n" % len(HUGE), b"\r\n", b"SERVER_ERROR"),
+    # A binary SET, and the start of a response with the status "out of memory".
+    (struct.pack("!BBHB3xI20x", 0x80, 1, 4, 8, 12 + len(HUGE)) + b"huge", b"", b"\x81\x01\0\0\0\0\0\x82"),
+], ids=["text", "meta", "binary"])
+def test_nor_does_it_cost_keys_from_slow_memcached_clients(start, header, ending, refusal):
     port = free_port()
     server = half_full(start, 2, **{"memcached-port": port})
-    with Connection(("127.0.0.1", port), timeout=60) as connection:
-        connection.send(b"set huge 0 0 %d\r\n%s\r\n" % (len(HUGE), HUGE))
-        assert connection.read_until(b"\r\n").startswith(b"SERVER_ERROR")
+    request = header + HUGE + ending
+    with Connection(("127.0.0.1", port)) as first, Connection(("127.0.0.1", port)) as second:
+        for connection in (first, second):
+            connection.send(request[:-2])
+        wait_for(lambda: int(server.info("memory")["mem_clients_normal"]) >= 2 * len(HUGE))
+        for connection in (first, second):
+            connection.send(request[-2:])
+            assert connection.socket.recv(100).startswith(refusal)
     assert_unharmed(server)
 
 

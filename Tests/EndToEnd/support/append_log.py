@@ -1,7 +1,6 @@
 """Servers that follow each other in one folder with an append-only file, and what the tests of it share."""
 
 import shutil
-import signal
 import subprocess
 import time
 from pathlib import Path
@@ -32,8 +31,7 @@ def start_redis_in(directory, **directives) -> Server:
 
 
 def kill(server):
-    server.process.send_signal(signal.SIGKILL)
-    server.process.wait(20)
+    server.kill()
     server.process = None
 
 

@@ -10,10 +10,11 @@ struct TimerTests {
     /// A node whose one place is taken by the client that is returned.
     private func fullNode() throws -> (SimulatedNetwork, SimulatedClient) {
         let network = SimulatedNetwork(seed: 1)
-        try network.add(cores: 1, ["maxclients": "1", "requirepass": "secret"])
+        try network.add(cores: 1, ["maxclients": "1"])
         let holder = try #require(network.client(of: 0))
-        holder.send(["AUTH", "secret"])
-        try #require(network.run(atMost: 1000) { holder.replies == ["+OK\r\n"] })
+        holder.send(["CONFIG", "SET", "requirepass", "secret"])
+        network.run(millis: 100)
+        try #require(holder.replies == ["+OK\r\n"])
         return (network, holder)
     }
 
@@ -47,6 +48,7 @@ struct TimerTests {
         let network = SimulatedNetwork(seed: 1)
         try network.add(cores: 2)
         try network[0]?.node.disk.makeFolder(workingFolder())
+        #expect(network.ask(0, "SAVE") == "+OK\r\n")
         #expect(network.ask(0, "CONFIG", "SET", "save", points) == "+OK\r\n")
         network.ask(0, pipeline: (0..<changes).map { ["SET", "key:\($0)", "value"] })
         let isUnsaved = {

@@ -11,6 +11,8 @@
 #include <errno.h>
 #include <liburing.h>
 #include <linux/filter.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <semaphore.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -83,6 +85,9 @@ int listen(int file, int backlog) {
     socklen_t size = sizeof is_shared;
     getsockopt(file, SOL_SOCKET, SO_REUSEPORT, &is_shared, &size);
     if (is_shared && listener_count < listeners_max) listeners[listener_count++] = file;
+    // BBR paces what is sent by the real clock, and so does the tuning of the receive window. Accepted sockets inherit these.
+    setsockopt(file, IPPROTO_TCP, TCP_CONGESTION, "reno", 4);
+    setsockopt(file, SOL_SOCKET, SO_RCVBUF, &(int){1 << 20}, sizeof(int));
     return (int)real_syscall(SYS_listen, file, backlog);
 }
 

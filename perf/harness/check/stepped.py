@@ -143,7 +143,11 @@ class Client:
         node.accepting_core = core
         node.step()
         self.group, self.unread, self.replies, self.awaited = group, b"", list[bytes](), 0
-        self.socket = socket.create_connection(node.address)
+        self.socket = socket.socket()
+        # As lockstep.c does for the node's side, so that a pipeline and its replies arrive whole.
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_CONGESTION, b"reno")
+        self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 20)
+        self.socket.connect(node.address)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.socket.setblocking(False)
         if node.uses_tls:

@@ -30,6 +30,9 @@ extension CoreState {
                 + stateBytes(of: index)
             arriving.add(
                 connections[index].carry.residentBytes, awaiting: connections[index].parser.awaitedLength)
+            if let request = connections[index].memcached?.session.arrivingRequest {
+                arriving.add(request.bufferBytes, awaiting: request.length)
+            }
         }
         memory.setClientBytes(sum, arriving: arriving.bytes, spare: spare, at: instant)
     }
