@@ -276,6 +276,8 @@ def test_readers_never_see_half_a_key_and_a_cut_leaves_none(regions):
     network.cut()
     wait_for_state(east, "down")
     run(east, ("RPUSH", "list", *elements(120, 100_000)))
+    # A link that comes back before it has noted the key as stale sends the command itself, in one piece.
+    wait_for(lambda: east.info("regions")["region_unread_bytes"] == "0" and link(east)["pending"] != "0", "the key is not noted")
     network.heal(budget=4_000_000)
     wait_for(lambda: stored(west) == 2, "no piece arrives", seconds=60)
     network.cut()
