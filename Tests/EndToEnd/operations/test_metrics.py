@@ -41,7 +41,8 @@ def test_metrics_agree_with_info(start, cores, backend):
     info = node.info()
     assert sum(found[f'core_keys{{core="{core}"}}'] for core in range(cores)) == int(info["keys"])
     assert sum(found[f'core_hops_total{{core="{core}"}}'] for core in range(cores)) == int(info["hops"])
-    assert port.get("/healthz").text == port.get("/readyz").text == "ok\n"
+    port.expect_ready()
+    assert port.get("/healthz").text == "ok\n"
     check_with_promtool(port)
     assert node.stop() == 0
 
@@ -156,7 +157,8 @@ def test_every_listed_metric_is_exported(cluster, start):
         assert proxy.ask("SET", "key", "text") == b"OK"
         assert proxy.ask("INCR", "key").startswith("ERR")
         assert ports[2].expect(proxy_primaries=1, proxy_slots_uncovered=0)["proxy_connections_total"] >= 2
-        assert ports[2].get("/healthz").text == ports[2].get("/readyz").text == "ok\n"
+        ports[2].expect_ready()
+        assert ports[2].get("/healthz").text == "ok\n"
         check_with_promtool(ports[2])
         assert listed - {series.partition("{")[0] for port in ports for series in port.metrics()} == set()
 

@@ -61,7 +61,8 @@ def test_a_node_without_a_plain_port_serves_metrics_but_no_names():
     port = Port()
     with TLSOnly(directives={"metrics-port": port.number}) as node, traffic(node, *READS):
         assert names(port) == names(port, "default:any") == set()
-        assert port.metrics()["primary"] == 1 and port.get("/readyz").text == "ok\n"
+        assert port.metrics()["primary"] == 1
+        port.expect_ready()
         assert "1 of 1 node up" in once(f"127.0.0.1:{node.port}", *identity().flags)
 
 
