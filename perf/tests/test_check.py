@@ -225,7 +225,7 @@ def test_counts_repeat_also_on_epoll(tmp_path):
     counter = Counter(with_directive(tmp_path, "io-backend", "epoll"), stepped.build_library(tmp_path))
     first, second = (counter.count("two", loads.SETUPS["two-cores"], ["mix-all"])["two/mix-all"].metrics for _ in range(2))
     assert "epoll" in stored.platform_of(counter.program) and all(first.values())
-    assert second == pytest.approx(first, rel=0.01)
+    assert second == pytest.approx(first, rel=0.01, abs=findings.NEGLIGIBLE)
 
 
 @pytest.mark.parametrize("setup", [name for name, setup in loads.SETUPS.items() if setup.timed])

@@ -20,7 +20,8 @@ START = "import threading, time\nfrom concurrent.futures import ThreadPoolExecut
 def test_a_guard(tmp_path, body, pauses, complaint):
     (tmp_path / "test_small.py").write_text(f"{START}def test_small():\n    {body}\n")
     result = subprocess.run(
-        [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-p", "conftest", "-c", TESTS / "pytest.ini", tmp_path],
+        [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-p", "conftest", "-c", TESTS / "pytest.ini",
+         "--rootdir", tmp_path, "--confcutdir", tmp_path, tmp_path],
         env={**os.environ, "PYTHONPATH": str(TESTS), "CORONET_PAUSES": pauses}, cwd=tmp_path, capture_output=True, text=True)
     assert result.returncode == (1 if complaint else 0), result.stdout
     assert (complaint or "1 passed") in result.stdout

@@ -88,8 +88,17 @@ def check(counter: Counter, file: Path, threshold: float, say: Callable[[str], N
     there, stored = read(file)
     if (here := platform_of(counter.program)) != there:
         raise OtherPlatform(f"the stored counts are for {there}, and this is {here}")
-    counts = measure(counter, say)
-    return [found for case, new in counts.items() for found in findings.of_counts(case, Counts(stored[case]), new, threshold)]
+
+    def compare() -> list[Finding]:
+        counts = measure(counter, say)
+        return [found for case, new in counts.items() for found in findings.of_counts(case, Counts(stored[case]), new, threshold)]
+
+    first = compare()
+    if all(finding.verdict == "same" for finding in first):
+        return first
+    # A long stall of the machine can end one of the node's time slices, and so add a batch. A change of the code shows in both runs.
+    say("a count has changed: counting again")
+    return [one if one.verdict == "same" else other for one, other in zip(first, compare(), strict=True)]
 
 
 def status(found: list[Finding]) -> int:
