@@ -9,7 +9,7 @@ from collections.abc import Collection
 ROLES = {
     "coronet": "coronet", "baseline": "coronet",
     "redis": "redis", "redis-io": "redis", "valkey": "redis", "valkey-io": "redis",
-    "memcached": "memcached", "floor": "floor",
+    "memcached": "memcached", "floor": "floor", "hop-floor": "hop-floor",
 }  # fmt: skip
 NAMES = tuple(ROLES)
 PEERS = tuple(name for name in NAMES if ROLES[name] == "redis")

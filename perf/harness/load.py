@@ -8,7 +8,7 @@ import tempfile
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from . import counters, filling, tools
+from . import counters, filling, prepared, tools
 from .scenario import Load
 
 MACHINE_CORES = os.cpu_count() or 1
@@ -70,6 +70,8 @@ class Generator:
 
     def run(self, server, load: Load, seconds: float, rate: float = 0) -> dict:
         """One run to its end; the report as the load generator wrote it. Loads of so many round trips have no seconds."""
+        if load.tool == "prepared":
+            return prepared.run(server, load, seconds)
         if load.tool != "bench":
             return tools.run(server, load, seconds, self.cpus)
         if load.round_trips:
@@ -90,6 +92,8 @@ class Generator:
 
     def populate(self, server, load: Load):
         """Stores every key that the load may ask for, unless that was done; the floor stores nothing."""
+        if load.tool == "prepared":
+            return prepared.populate(server, load)
         wanted = (load.keys, load.value_size, "incr" in load.mix)
         if server.name == "floor" or server.filled == wanted:
             return

@@ -10,7 +10,7 @@ DIRECTORY = Path(__file__).resolve().parents[1] / "scenarios"
 SERVERS = ("coronet", "redis", "memcached", "floor")
 KINDS = ("cost", "count", "latency", "memory", "idle", "expiry", "snapshot", "load", "steady", "generator", "pauses", "resident", "waste",
          "loaded", "production")
-TOOLS = ("bench", "redis-benchmark", "least")
+TOOLS = ("bench", "redis-benchmark", "least", "prepared")
 
 
 class ScenarioError(ValueError):
@@ -21,7 +21,7 @@ class ScenarioError(ValueError):
 class Load:
     """What the load generator is told. Sizes in bytes, times in seconds; `per` is the units one operation counts as
     (an MGET of 20 keys counts as 20); with `round_trips` a run is so long, whatever time it takes. `misses` allows
-    them. `tool` is one of TOOLS; of those other than `bench`, `processes` copies run at once."""
+    them. `tool` is one of TOOLS; of `redis-benchmark` and `least`, `processes` copies run at once."""
 
     mix: str = "get=95,set=5"
     command: str = ""
@@ -186,7 +186,7 @@ def _check(scenario: Scenario):
     """Every server is measured or said to be left out, and why; names are unique; `against` names a cell."""
     if scenario.kind not in KINDS:
         raise ValueError(f"kind is one of {', '.join(KINDS)}")
-    mentioned = list(scenario.servers) + list(scenario.left_out)
+    mentioned = [server for server in scenario.servers if server != "hop-floor"] + list(scenario.left_out)
     if sorted(mentioned) != sorted(SERVERS):
         raise ValueError(f"each of {', '.join(SERVERS)} stands once in servers or in left-out")
     names = [cell.name for cell in scenario.cells]
@@ -195,5 +195,7 @@ def _check(scenario: Scenario):
     for cell in scenario.cells:
         if cell.load.tool not in TOOLS:
             raise ValueError(f"{cell.name}: tool is one of {', '.join(TOOLS)}")
+        if "hop-floor" in scenario.servers and cell.load.tool != "prepared":
+            raise ValueError(f"{cell.name}: hop-floor needs the tool prepared")
         if cell.against and cell.against not in names:
             raise ValueError(f"{cell.name}: there is no cell {cell.against} to set it against")

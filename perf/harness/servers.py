@@ -183,16 +183,24 @@ class Proxy(Contender):
         return [self.binary, "proxy", "--port", str(self.port), *self.flags]
 
 
+class HopFloor(Contender):
+    """The floor that crosses cores, native/hop_floor.c. It pins its own threads."""
+
+    def arguments(self) -> list[str]:
+        return [self.binary, str(self.port), str(self.cores)]
+
+
 def make(name: str, binary: str, **options) -> Contender:
-    return (Memcached if name == "memcached" else Contender)(name, binary, **options)
+    return {"memcached": Memcached, "hop-floor": HopFloor}.get(name, Contender)(name, binary, **options)
 
 
 def programs(names, coronet=None, floor=None, host=hosts.LOCAL, **given) -> dict:
-    """The programs of the servers that exist on `host`, by name; says of the others what to do. `given`: paths of baseline, redis, valkey."""
+    """The programs of the servers that exist on `host`, by name; says of the others what to do. `given`: paths of baseline, redis, valkey
+    and hop_floor."""
     places = {
         "coronet": coronet or RELEASE / "coronet", "floor": floor or RELEASE / "floor", "baseline": given.get("baseline"),
         "redis": given.get("redis") or os.environ.get("REDIS_SERVER"), "valkey": given.get("valkey") or settings.VALKEY,
-        "memcached": shutil.which("memcached") or "/usr/bin/memcached",
+        "memcached": shutil.which("memcached") or "/usr/bin/memcached", "hop-floor": given.get("hop_floor"),
     }
     wanted = dict.fromkeys(lineup.program(name) for name in names)
     if "redis" in wanted and not places["redis"]:

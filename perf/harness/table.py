@@ -1,6 +1,7 @@
 """A result as markdown tables, side by side: what perf/run prints and the README shows."""
 
 from collections.abc import Callable, Sequence
+from statistics import geometric_mean
 
 from . import lineup, stats, targets
 from .load import is_bound_by_generator
@@ -117,13 +118,36 @@ def notes(result: Result, name: str) -> list:
     repetitions = {each.repetition for each in result.measurements if each.scenario == name}
     count = f"{len(repetitions)} repetition{'s' * (len(repetitions) != 1)}"
     missing = ", ".join(server for server in scenario["servers"] if server not in result.servers(name))
-    return [f"{count}."] + [f"Left out: {left_out}."] * bool(left_out) + [f"Not measured in this run: {missing}."] * bool(missing)
+    return _gains(result, name) + [f"{count}."] + [f"Left out: {left_out}."] * bool(left_out) + [f"Not measured in this run: {missing}."] * bool(missing)
+
+
+def _gaining_cells(scenario: dict) -> list[dict]:
+    """The cells of two cores whose rate compares with that of one: only a prepared load leaves the CPUs to the server."""
+    return [cell for cell in scenario["cells"] if cell["against"] and cell["setup"]["cores"] == 2 and cell["load"].get("tool") == "prepared"]
+
+
+def _gains(result: Result, name: str) -> list[str]:
+    """What the second core adds over all mixes: a paragraph for each depth of pipeline."""
+    def medians(cells: list[dict], other: str, metric: str) -> list[float]:
+        ratios = (stats.paired_ratios(result.values(name, cell["name"], "coronet", metric),
+                                      result.values(name, cell["against" if other == "coronet" else "name"], other, metric)) for cell in cells)
+        return [stats.median(each) for each in ratios if each]
+
+    found, gaining = [], _gaining_cells(result.scenarios[name])
+    for depth in dict.fromkeys(cell["load"]["pipeline"] for cell in gaining):
+        cells = [cell for cell in gaining if cell["load"]["pipeline"] == depth]
+        if rates := medians(cells, "coronet", "operationsPerSecond"):
+            costs = [f"{geometric_mean(ratios):.2f} of {'one core' if other == 'coronet' else other}'s"
+                     for other in result.servers(name) if (ratios := medians(cells, other, targets.CPU))]
+            found.append(f"Pipeline {depth}, geometric means: two cores serve {geometric_mean(rates):.2f} times one core's rate "
+                         f"(at worst {min(rates):.2f}). Their CPU time is {', '.join(costs)}.")
+    return found
 
 
 def _cost_rows(result: Result, name: str) -> tuple:
     """One row a cell: CPU time by server, ratios, rates, system calls."""
     scenario, measured = result.scenarios[name], result.servers(name)
-    others = [other for other in ("baseline", "memcached", "floor") if other in measured and "coronet" in measured]
+    others = [other for other in ("baseline", "memcached", "floor", "hop-floor") if other in measured and "coronet" in measured]
     has_peer = "coronet" in measured and any(peer in measured for peer in lineup.PEERS)
     is_remote = result.environment["network"].get("remote", False)
     beside = any(cell["against"] for cell in scenario["cells"])
@@ -136,6 +160,8 @@ def _cost_rows(result: Result, name: str) -> tuple:
     head += [f"{server} {_short(scenario['unit'])}/s" for server in rated]
     head += [f"{server} calls/{_short(scenario['unit'])}" for server in called]
     head += ["hops/op"] * hops + [f"{server} / cell beside" for server in paired]
+    gaining = [server for server in paired if server not in lineup.PEERS and _gaining_cells(scenario)]
+    head += [f"{server} rate / cell beside" for server in gaining]
     rows = []
     for cell in scenario["cells"]:
         row = [cell["name"]]
@@ -148,6 +174,8 @@ def _cost_rows(result: Result, name: str) -> tuple:
         row += [_median(result, name, cell["name"], server, "callsPerOperation", "short") for server in called]
         row += [_median(result, name, cell["name"], "coronet", "hopsPerOperation", "short")] if hops else []
         row += [_ratio(result, name, cell["name"], server, cell["against"], server) if cell["against"] else "" for server in paired]
+        row += [_ratio(result, name, cell["name"], server, cell["against"], server, "operationsPerSecond") if cell["against"] else ""
+                for server in gaining]
         rows.append(row)
     return head, rows
 

@@ -22,12 +22,16 @@ RUN_SECONDS_MAX = 300
 
 
 @functools.cache
-def compiled(name: str) -> str:
+def compiled(name: str, *libraries: str) -> str:
     """The program built from perf/native/NAME.c. It is removed at exit."""
     folder = tempfile.mkdtemp(prefix="coronet-perf-")
     atexit.register(shutil.rmtree, folder)
-    subprocess.run(["cc", "-O2", "-Wall", "-pthread", "-o", f"{folder}/{name}", NATIVE / f"{name}.c"], check=True)
+    subprocess.run(["cc", "-O2", "-Wall", "-pthread", "-o", f"{folder}/{name}", NATIVE / f"{name}.c", *libraries], check=True)
     return f"{folder}/{name}"
+
+
+def hop_floor() -> str:
+    return compiled("hop_floor", "-luring")
 
 
 def run(server: Contender, load: Load, seconds: float, cpus: Sequence[int]) -> dict[str, Any]:

@@ -7,7 +7,7 @@ each server has a replica on the load's CPU."""
 import contextlib
 from dataclasses import replace
 
-from .. import lineup
+from .. import lineup, prepared
 from ..results import Measurement
 from .steady import with_replica
 
@@ -25,6 +25,7 @@ def measure(scenario, cells, servers, run):
             replicas.enter_context(with_replica(server, run))
         for cell in cells:
             present = [server for server in servers if lineup.role(server.name) in cell.options.get("servers", scenario.servers)]
+            present = [server for server in present if prepared.can_serve(server.name, cell.load)]
             for group in [[server] for server in present] if cell.options.get("apart") else [present]:
                 yield from measure_group(scenario, cell, group, run)
 
