@@ -10,6 +10,15 @@ extension Call {
         default: false
         }
     }
+
+    /// Whether the call is an MGET or MCREAD that may lend its values through `Shard.loans`.
+    @inlinable package var lendsValues: Bool {
+        switch command {
+        case .mget, .mcread:
+            flags.rawValue & (CallFlags.mayBlock.rawValue | CallFlags.holdsKeys.rawValue) == 0
+        default: false
+        }
+    }
 }
 
 extension Executor {
@@ -30,6 +39,18 @@ extension Executor {
         return nil
     }
 
+    /// Runs one shard's keys of an MGET. Writes the values without an array header, and appends the length of each.
+    package static func getEach(
+        _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, lengths: inout [Int]
+    ) {
+        shard.observe(call)
+        call.forEachKey(in: &shard, call.reading) { shard, found in
+            let start = reply.buffer.count
+            reply.stringOrNull(found, in: &shard)
+            lengths.append(reply.buffer.count - start)
+        }
+    }
+
     @inline(never)
     private static func getWithNumber(
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter
@@ -40,6 +61,19 @@ extension Executor {
 }
 
 extension ReplyWriter {
+    /// Writes one value of an MGET.
+    @inline(__always)
+    mutating func stringOrNull(_ found: EntryID?, in shard: inout Shard) {
+        guard let id = found, shard.kind(of: id) == .string else { return null() }
+        if let loan = value(of: id, in: &shard, mayLend: shard.loans != nil) { place(loan, of: &shard) }
+    }
+
+    /// Notes a loan whose frame has just been written. Its bytes count against the limit.
+    mutating func place(_ loan: ValueLoan, of shard: inout Shard) {
+        shard.loans?.append(PlacedLoan(loan, frameEnd: buffer.count))
+        if limit != .max { limit -= loan.byteCount }
+    }
+
     /// Writes a string, or only its frame if a loan is returned.
     @inline(__always)
     fileprivate mutating func value(of id: EntryID, in shard: inout Shard, mayLend: Bool) -> ValueLoan? {

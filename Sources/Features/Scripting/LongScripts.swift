@@ -1,3 +1,5 @@
+import Hooks
+import Reactor
 import Synchronization
 
 /// The scripts that have outlasted their first time slice, at most one per core. Shared. Short scripts never come here.
@@ -11,6 +13,8 @@ package final class LongScripts: Sendable {
         /// It has run for longer than `busy-reply-threshold`.
         package var isOverdue = false
         package var isKilled = false
+        /// The client that has sent it.
+        package var caller: (core: CoreID, socket: SocketID)?
 
         package init(_ script: Script, command: [[UInt8]], startedMillis: Int64, hasWritten: Bool) {
             self.script = script
@@ -22,7 +26,17 @@ package final class LongScripts: Sendable {
 
     private let entries = Mutex<[Int: Entry]>([:])
 
+    /// How many entries there are, for those who must not take the lock.
+    private let count = Atomic<Int>(0)
+
     package init() {}
+
+    package var isEmpty: Bool { count.load(ordering: .relaxed) == 0 }
+
+    /// The clients whose scripts these are.
+    package var callers: [(core: CoreID, socket: SocketID)] {
+        entries.withLock { $0.values.compactMap(\.caller) }
+    }
 
     /// The one that has run longest.
     package var oldest: Entry? { entries.withLock { $0.values.min { $0.startedMillis < $1.startedMillis } } }
@@ -37,8 +51,15 @@ package final class LongScripts: Sendable {
         return "BUSY Redis is busy running a script. You can only call \(kill) or SHUTDOWN NOSAVE."
     }
 
-    package func add(_ entry: Entry, on core: Int) { entries.withLock { $0[core] = entry } }
-    package func remove(on core: Int) { entries.withLock { $0[core] = nil } }
+    private func set(_ entry: Entry?, on core: Int) {
+        entries.withLock {
+            $0[core] = entry
+            count.store($0.count, ordering: .relaxed)
+        }
+    }
+
+    package func add(_ entry: Entry, on core: Int) { set(entry, on: core) }
+    package func remove(on core: Int) { set(nil, on: core) }
     package func markOverdue(on core: Int) { entries.withLock { $0[core]?.isOverdue = true } }
     package func isKilled(on core: Int) -> Bool { entries.withLock { $0[core]?.isKilled == true } }
 

@@ -6,38 +6,54 @@ import Wire
 package struct LentValue: Sendable {
     package let loan: ValueLoan
     package let owner: CoreID
+    /// Where it belongs among the bytes that have its frame.
+    package var offset: Int
 
-    package init(_ loan: ValueLoan, from owner: CoreID) { (self.loan, self.owner) = (loan, owner) }
-
-    /// Copies the value into the frame with which `reply` ends.
-    package func fillFrame(endingIn reply: inout ByteBuffer) {
-        reply.reserve(loan.byteCount)
-        reply.insert(loan.bytes, at: reply.count - Int(loan.trailerBytes))
+    /// - Parameter start: where those bytes begin in the buffer into which the shard has written.
+    package init(_ placed: PlacedLoan, from owner: CoreID, since start: Int) {
+        (loan, self.owner, offset) = (placed.loan, owner, placed.offset - start)
     }
 
-    /// A copy of the whole reply.
-    package func reply(in frame: RawSpan) -> ByteBuffer {
-        var reply = ByteBuffer(frame)
-        fillFrame(endingIn: &reply)
-        return reply
+    package func moved(by distance: Int) -> LentValue {
+        var value = self
+        value.offset += distance
+        return value
     }
 }
 
-/// The lent values among the replies of a batch of hops, which has only their frames. Travels with the batch.
+extension [LentValue] {
+    package var byteCount: Int { reduce(0) { $0 + $1.loan.byteCount } }
+
+    /// A copy of the bytes that have the frames of these values, with the values in them.
+    package func fill(_ frames: RawSpan) -> ByteBuffer {
+        var whole = ByteBuffer(capacity: frames.byteCount + byteCount)
+        var start = 0
+        for value in self {
+            let loan = value.loan
+            whole.append(frames.extracting(start..<value.offset))
+            whole.append(loan.bytes)
+            start = value.offset
+        }
+        whole.append(frames.from(start))
+        return whole
+    }
+}
+
+/// The lent values among the replies of a batch, which has only their frames. Travels with the batch.
 package struct BatchLoans: Sendable {
     /// Set where every reply goes to the connection that asked for it.
     package var areAllowed = false
     package var byteCount = 0
-    private var values: [Int: LentValue] = [:]
+    private var values: [Int: [LentValue]] = [:]
 
     package init() {}
 
-    /// The value of the reply to a request.
-    package subscript(request: Int) -> LentValue? { values[request] }
+    /// The values of the reply to a request.
+    package subscript(request: Int) -> [LentValue]? { values[request] }
 
-    package mutating func add(_ loan: ValueLoan, from owner: CoreID, request: Int) {
-        values[request] = LentValue(loan, from: owner)
-        byteCount += loan.byteCount
+    package mutating func add(_ lent: [LentValue], request: Int) {
+        values[request] = lent
+        byteCount += lent.byteCount
     }
 
     /// Forgets the values, whose loans are the connections' to end.
@@ -57,9 +73,12 @@ package struct BatchLoans: Sendable {
 /// Bound: the values count as the connection's output, which is limited.
 @usableFromInline package struct ReplyLoans {
     @usableFromInline final class Values {
-        var queued: [(offset: Int, value: LentValue)] = []
+        /// Of the replies that wait in `ReplyOrder`, by ticket.
+        var parked: [UInt32: [LentValue]] = [:]
+        var queued: [LentValue] = []
         /// In flight or dropped.
         var leaving: [LentValue] = []
+        @usableFromInline var parkedBytes = 0
         @usableFromInline var queuedBytes = 0
         @usableFromInline var sendingBytes = 0
     }
@@ -69,44 +88,72 @@ package struct BatchLoans: Sendable {
 
     package init() {}
 
+    @inlinable package var isEmpty: Bool { values == nil }
+    /// Bytes that belong into replies that wait for earlier ones.
+    @inlinable package var parkedBytes: Int { values?.parkedBytes ?? 0 }
     /// Bytes that belong into the reply buffer.
     @inlinable package var queuedBytes: Int { values?.queuedBytes ?? 0 }
     /// Bytes that belong into the buffer in flight.
     @inlinable package var sendingBytes: Int { values?.sendingBytes ?? 0 }
-    package var byteCount: Int { queuedBytes + sendingBytes }
+    package var byteCount: Int { parkedBytes + queuedBytes + sendingBytes }
 
-    /// Adds the value of the frame that ends at this offset of the reply buffer, behind all others.
-    package mutating func add(_ value: LentValue, frameEnd: Int) {
+    /// Where the frame of the first value ends in the reply buffer.
+    package var firstFrameEnd: Int? { values?.queued.first.map { $0.offset + Int($0.loan.trailerBytes) } }
+
+    /// Adds the values of a reply that begins at this offset of the reply buffer, behind all others.
+    package mutating func add(_ lent: [LentValue], at start: Int) {
         if values == nil { values = Values() }
-        values?.queued.append((frameEnd - Int(value.loan.trailerBytes), value))
-        values?.queuedBytes += value.loan.byteCount
+        values?.queued += lent.lazy.map { $0.moved(by: start) }
+        values?.queuedBytes += lent.byteCount
     }
 
-    /// The reply buffer is discarded, and nothing more is sent.
+    /// Adds the values of a reply that is not in the reply buffer yet.
+    package mutating func park(_ lent: [LentValue], ticket: UInt32) {
+        if values == nil { values = Values() }
+        values?.parked[ticket] = lent
+        values?.parkedBytes += lent.byteCount
+    }
+
+    /// The reply for a ticket enters the reply buffer at this offset.
+    package mutating func unpark(ticket: UInt32, at start: Int) {
+        guard let lent = values?.parked.removeValue(forKey: ticket) else { return }
+        values?.parkedBytes -= lent.byteCount
+        add(lent, at: start)
+    }
+
+    /// The replies are discarded, and nothing more is sent.
     package mutating func dropQueued() {
         guard let values else { return }
-        values.leaving += values.queued.map(\.value)
-        (values.queued, values.queuedBytes) = ([], 0)
+        values.leaving += values.queued + values.parked.values.joined()
+        (values.queued, values.queuedBytes, values.parked, values.parkedBytes) = ([], 0, [:], 0)
+    }
+
+    /// So many bytes have left the front of the reply buffer. Returns their values, whose loans the caller has to end.
+    package mutating func take(before count: Int) -> [LentValue] {
+        guard let values else { return [] }
+        let taken = Array(values.queued.prefix { $0.offset < count })
+        values.queued = values.queued.dropFirst(taken.count).map { $0.moved(by: -count) }
+        values.queuedBytes -= taken.byteCount
+        if byteCount == 0, values.leaving.isEmpty { self.values = nil }
+        return taken
     }
 
     /// The front of the reply buffer has become `inFlight`. Returns what to send; nil if that is only `inFlight`.
     @unsafe package mutating func beginSend(of inFlight: borrowing ByteBuffer) -> [UnsafeRawBufferPointer]? {
-        guard let values else { return nil }
-        let (frames, count) = (unsafe inFlight.unsafeBytes, inFlight.count)
+        let (frames, taken) = (unsafe inFlight.unsafeBytes, take(before: inFlight.count))
+        guard !taken.isEmpty else { return nil }
+        if values == nil { values = Values() }
+        values?.leaving += taken
+        values?.sendingBytes += taken.byteCount
         var parts: [UnsafeRawBufferPointer] = unsafe []
         var start = 0
-        for (offset, value) in values.queued where offset < count {
-            unsafe parts.append(UnsafeRawBufferPointer(rebasing: frames[start..<offset]))
+        for value in taken {
+            unsafe parts.append(UnsafeRawBufferPointer(rebasing: frames[start..<value.offset]))
             // The address holds until the loan ends.
             let loan = value.loan
             unsafe loan.bytes.withUnsafeBytes { unsafe parts.append($0) }
-            start = offset
-            values.leaving.append(value)
-            values.sendingBytes += loan.byteCount
-            values.queuedBytes -= loan.byteCount
+            start = value.offset
         }
-        values.queued = values.queued.filter { $0.offset >= count }.map { ($0.offset - count, $0.value) }
-        guard unsafe !parts.isEmpty else { return nil }
         unsafe parts.append(UnsafeRawBufferPointer(rebasing: frames[start...]))
         return unsafe parts
     }
@@ -117,7 +164,7 @@ package struct BatchLoans: Sendable {
         guard let values else { return [] }
         let ended = values.leaving
         (values.leaving, values.sendingBytes) = ([], 0)
-        if values.queued.isEmpty { self.values = nil }
+        if byteCount == 0 { self.values = nil }
         return ended
     }
 }

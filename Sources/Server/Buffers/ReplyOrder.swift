@@ -131,6 +131,23 @@ package struct ReplyOrder: ~Copyable {
         !isEmpty && ticket == headTicket && places[head].isWanted
     }
 
+    /// Whether the client wants the reply for this ticket.
+    package func isWanted(_ ticket: UInt32) -> Bool { places[head + Int(ticket &- headTicket)].isWanted }
+
+    /// The ticket of the next place.
+    package var nextTicket: UInt32 { headTicket &+ UInt32(truncatingIfNeeded: count) }
+
+    /// Lists the replies that enter the reply buffer when the first awaited one comes with so many bytes, that one included.
+    /// - Parameter body: gets the ticket of each, and the bytes that enter ahead of it.
+    package func forEachDrained(afterReplyOf byteCount: Int, _ body: (UInt32, Int) -> Void) {
+        body(headTicket, 0)
+        var (place, offset) = (1, places[head].isWanted ? byteCount : 0)
+        while place < count, places[head + place].isReady {
+            body(headTicket &+ UInt32(place), offset)
+            (place, offset) = (place + 1, offset + places[head + place].length)
+        }
+    }
+
     /// A reply of so many bytes has come.
     @inline(__always)
     package mutating func narrowWindow(for byteCount: Int) {

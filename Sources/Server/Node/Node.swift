@@ -7,7 +7,8 @@
 //   Limits/       output limits and `maxmemory-clients`
 //   Dispatch/     from a parsed request to the code that answers it: admission, permissions, routing
 //   Coordination/ the types with which cores work together: mail, hops, steps, locks
-//   Hops/         both ends of a hop and of a control call, and reads that are gathered from several shards
+//   Hops/         a core's mail, control calls, and requests that are set aside
+//   Waves/        dividing a turn's requests among the cores, running a batch, and putting replies together
 //   Steps/        beginning a step, following its `Stage`, and running its rounds on this shard
 //   Exclusive/    the step in which one core runs scripts on all shards
 //   Transactions/ MULTI, EXEC and WATCH

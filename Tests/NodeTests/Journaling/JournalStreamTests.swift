@@ -112,6 +112,7 @@ import Wire
         node.harness.settle()
         for peer in peers { for _ in 0..<100 { peer.send(commands: command) } }
         for _ in 0..<150 {
+            for peer in peers { peer.send(commands: command) }
             try #require(node.harness.step())
             node.harness.world.advance(byMillis: 2)
         }

@@ -108,7 +108,7 @@ import Testing
         let (peer, other) = (harness.connect(core: 0), harness.connect(core: 1))
         #expect(harness.ask(other, ["PING"]) == "+PONG\r\n")
         peer.send(RequestText.bytes(["EVAL", Self.count, "0"] + keys))
-        while !harness.cores[0].state.handOver.isAsking { try #require(harness.step()) }
+        while !harness.cores[0].state.lending.isAsking { try #require(harness.step()) }
         other.send(RequestText.bytes(["PING"]))
         for _ in 0..<200 { harness.step(except: 2) }
         #expect(String(decoding: other.read(), as: UTF8.self) == "+PONG\r\n")

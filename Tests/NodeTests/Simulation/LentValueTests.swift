@@ -53,6 +53,35 @@ import Testing
         }
     }
 
+    /// By the cores of the keys. Core 0 has the connection.
+    @Test(arguments: [[0, 0], [1, 1], [0, 1, 2, 1]], [false, true])
+    func anMGETLendsEachValueAlsoBehindAnotherReply(owners: [Int], isBehind: Bool) throws {
+        let harness = try NodeHarness(seed: 1, cores: 3, bufferSize: 1 << 15, cutsStreams: false)
+        let (writer, reader) = (harness.connect(core: 1), harness.connect(core: 0))
+        let keys = owners.indices.map { harness.tag(of: owners[$0]) + "\($0)" }
+        var expected = (isBehind ? "$-1\r\n" : "") + "*\(2 * keys.count)\r\n"
+        for key in keys {
+            #expect(harness.ask(writer, ["SET", key, Self.old + key]) == "+OK\r\n")
+            expected += "$\(Self.old.count + key.count)\r\n\(Self.old + key)\r\n$-1\r\n"
+        }
+        reader.window = 100
+        let read = ["MGET"] + keys.flatMap { [$0, $0 + "none"] }
+        reader.send(
+            ((isBehind ? [["GET", harness.tag(of: 2)]] : []) + [read, ["PING"]]).flatMap(RequestText.bytes))
+        for _ in 0..<20 { harness.step(except: 2) }
+        harness.settle()
+        #expect(harness.sum { UInt64($0.shard.lentBytes) } >= UInt64(keys.count * Self.old.count))
+        #expect(harness.sum { UInt64($0.shard.orphanedLentBytes) } == 0)
+        for key in keys { #expect(harness.ask(writer, ["SET", key, Self.new]) == "+OK\r\n") }
+        #expect(
+            harness.sum { UInt64($0.shard.orphanedLentBytes) } == harness.sum { UInt64($0.shard.lentBytes) })
+        reader.window = .max
+        harness.settle()
+        let isWhole = reader.read() == Array((expected + "+PONG\r\n").utf8)
+        #expect(isWhole && harness.leftOvers == [])
+        #expect(harness.sum { UInt64($0.shard.orphanedLentBytes) } == 0)
+    }
+
     @Test(arguments: 1...UInt64(6)) func aClientThatLeavesEndsItsLoans(seed: UInt64) throws {
         let harness = try NodeHarness(seed: seed, cores: 3, bufferSize: 1 << 15, cutsStreams: false)
         let (writer, keys) = (harness.connect(core: 1), (0..<3).map { harness.tag(of: $0) })
@@ -62,6 +91,7 @@ import Testing
         for _ in 0..<6 {
             let read = Self.reads[harness.world.random.below(Self.reads.count)]
             reader.send(RequestText.bytes([read[0], keys[harness.world.random.below(3)]] + read.dropFirst()))
+            if harness.world.random.below(2) == 0 { reader.send(RequestText.bytes(["MGET"] + keys)) }
         }
         for _ in 0..<2 * seed { harness.step() }
         reader.reset()

@@ -166,6 +166,34 @@ import Testing
         #expect(try anomalies(seed: seed, cores: cores) == [])
     }
 
+    /// Clients count up one key each, and read all keys across the cores. No reply may be ahead of another in one key and behind it in
+    /// another: all of them are states of one history.
+    @Test(arguments: TestTier.seeds(6), [2, 3, 8])
+    func readsAcrossCoresHaveOneSerialOrder(seed: UInt64, cores: Int) throws {
+        let node = try node(seed, cores: cores)
+        let keys = (0..<min(cores, 3)).map { node.tag(of: $0) + "count" }
+        _ = node.ask(node.connect(core: 0), ["MSET"] + keys.flatMap { [$0, "0"] })
+        let clients = (0..<6).map { SimulatedClient(node.connect(core: $0 % cores)) }
+        let reads = [[["MGET"] + keys], [["MULTI"]] + keys.map { ["GET", $0] } + [["EXEC"]]]
+        for _ in 0..<25 {
+            for client in clients {
+                let pipeline = (0..<3).flatMap { _ in
+                    [["INCR", keys[node.world.random.below(keys.count)]]]
+                        + reads[node.world.random.below(4) / 3]
+                }
+                client.peer.send(pipeline.flatMap(RequestText.bytes))
+            }
+            stumble(node)
+        }
+        #expect(node.settle() && node.leftOvers == [])
+        let states = clients.flatMap(\.replies).filter { $0.hasPrefix("*") }
+            .map { $0.split(separator: "\r\n").compactMap { Int($0) } }
+            .sorted { $0.lexicographicallyPrecedes($1) }
+        #expect(states.count == 25 * 3 * clients.count)
+        let crossed = zip(states, states.dropFirst()).filter { zip($0, $1).contains { $0 > $1 } }
+        #expect(crossed.map { "\($0) and \($1)" }.prefix(3) == [])
+    }
+
     @Test func bothChecksFailWithoutTheWaits() throws {
         #expect(try difference(seed: 1, cores: 3, followsDependencies: false) != nil)
         #expect(try (1...4).contains { try anomalies(seed: $0, cores: 3, followsDependencies: false) != [] })

@@ -80,6 +80,37 @@ import Testing
         #expect(!client.replies.contains { $0.hasPrefix("-CROSSSLOT") || $0.hasPrefix("-CLUSTERDOWN") })
     }
 
+    @Test(arguments: [
+        ["MSET a n b n", "INCR a", "PUBLISH news n", "GET b"],
+        ["INCR a", "MSET a n b n", "MGET a b", "DEL a b"],
+    ])
+    func onSharedKeysOfAPrimaryWithAReplica(kinds: [String]) throws {
+        let network = SimulatedNetwork(seed: 1)
+        try network.add(cores: 2, ["enable-debug-command": "yes"])
+        try network.add(
+            cores: 2, ["enable-debug-command": "yes", "replicaof": "\(SimulatedNetwork.host(0)) 6379"])
+        let primary = try #require(network[0])
+        #expect(network.run(atMost: 20_000) { network.ask(0, "WAIT", "1", "10") == ":1\r\n" })
+        let client = warmClient(of: primary)
+        func cost(repetitions: Int) -> UInt64 {
+            let requests = (0..<repetitions).flatMap { number in
+                kinds.flatMap {
+                    RequestKinds.requests($0, number: number) { primary.tag(of: $0 == "a" ? 0 : 1) + $0 }
+                }
+            }
+            let (before, end) = (turns(of: primary), client.replies.count + requests.count)
+            client.peer.send(requests.flatMap(RequestText.bytes))
+            #expect(primary.run { client.replies.count == end })
+            return turns(of: primary) - before
+        }
+        let (short, long) = (cost(repetitions: 4), cost(repetitions: 104))
+        #expect(long < short + Self.allowance)
+        #expect(
+            network.run(atMost: 2000) {
+                network.ask(0, "DEBUG", "DIGEST") == network.ask(1, "DEBUG", "DIGEST")
+            })
+    }
+
     /// The replica has the whole stream at hand. One connection is how Redis sends it.
     @Test(arguments: ["yes", "no"])
     func onAReplica(hasConnectionPerCore: String) throws {
@@ -176,7 +207,7 @@ import Testing
     @Test func aScriptDoesNotWaitForStepsOnOtherKeys() throws {
         let node = try NodeHarness(seed: 1, cores: 2, bufferSize: 1 << 16, cutsStreams: false)
         let (client, locker) = (warmClient(of: node), node.connect(core: 0))
-        locker.send(RequestText.bytes(["MSET", node.tag(of: 0) + "a", "1", node.tag(of: 1) + "a", "1"]))
+        locker.send(RequestText.bytes(["MSETNX", node.tag(of: 0) + "a", "1", node.tag(of: 1) + "a", "1"]))
         for _ in 0..<50 { node.step(except: 1) }
         let count = client.replies.count
         for key in ["b", "a"] {

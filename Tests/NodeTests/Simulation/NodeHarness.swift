@@ -114,7 +114,7 @@ final class NodeHarness {
 
     /// Lets a core keep the shards of idle cores between scripts, as in a real node. Locks may then be held until time passes.
     func letStepsBeKept() {
-        for index in 0..<cores.count { cores[index].state.handOver.absenceMillis = 10 }
+        for index in 0..<cores.count { cores[index].state.lending.absenceMillis = 10 }
     }
 
     // MARK: Running
@@ -261,7 +261,7 @@ final class NodeHarness {
             if !cores[index].state.ordering.dependencies.isEmpty {
                 sentences.append("core \(index) has dependencies")
             }
-            if !cores[index].state.gatherings.underWay.isEmpty { sentences.append("core \(index) gathers") }
+            if !cores[index].state.ordering.waves.isEmpty { sentences.append("core \(index) has a wave") }
             if cores[index].state.control.rounds.count + cores[index].state.control.clients.count > 0 {
                 sentences.append("core \(index) asks")
             }

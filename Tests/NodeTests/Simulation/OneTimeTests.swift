@@ -190,12 +190,12 @@ struct OneTimeTests {
         return node.outcome(of: client)
     }
 
-    /// Relative TTLs and stream IDs count from when the call has all its keys.
+    /// The relative TTLs and stream IDs of a step count from when it has all its keys.
     @Test(
         arguments: [
             "MSETEX 2 A 1 B 1 PX 1000", "MSETEX 3 A 1 B 1 C 1 PX 1000",
-            "MULTI, SET A 1 PX 1000, SET B 1 PX 1000, EXEC",
-            "MULTI, MSET A 1 B 1, PEXPIRE A 1000, PEXPIRE B 1000, EXEC",
+            "WATCH C, MULTI, SET A 1 PX 1000, SET B 1 PX 1000, EXEC",
+            "MULTI, MSETNX A 1 B 1, PEXPIRE A 1000, PEXPIRE B 1000, EXEC",
         ], 0..<3)
     func aTTLCountsFromWhenTheCallRuns(call: String, origin: Int) throws {
         let node = try Stage(seed: 5, cores: 3)
@@ -205,6 +205,22 @@ struct OneTimeTests {
         harness.world.advance(byMillis: 1500)
         harness.settle()
         #expect([node.ask("PTTL A"), node.ask("PTTL B")] == [":1000\r\n", ":1000\r\n"])
+    }
+
+    /// A wave asks no shard twice. Its TTLs count from its fence, also on a shard that runs its share later.
+    @Test(
+        arguments: [
+            "MULTI, SET A 1 PX 2000, SET B 1 PX 2000, EXEC",
+            "MULTI, MSET A 1 B 1, PEXPIRE A 2000, PEXPIRE B 2000, EXEC",
+        ], 0..<3)
+    func theTTLsOfAWaveCountFromItsFence(call: String, origin: Int) throws {
+        let node = try Stage(seed: 5, cores: 3)
+        let (harness, stalled) = (node.harness, origin == 1 ? 0 : 1)
+        node.send(call, as: .alone, from: node.clients[origin])
+        for _ in 0..<50 { harness.step(except: stalled) }
+        harness.world.advance(byMillis: 1500)
+        harness.settle()
+        #expect([node.ask("PTTL A"), node.ask("PTTL B")] == [":500\r\n", ":500\r\n"])
     }
 
     @Test func streamIDsOfOneTransactionHaveOneTime() throws {

@@ -61,7 +61,7 @@ import Testing
         #expect(peer.lines == ["+OK", ":1", "+OK", "+QUEUED", "*1", "+OK"])
     }
 
-    @Test func aTransactionAgreesOnItsTimeAndIsReleasedWithItsCommands() throws {
+    @Test func aTransactionAcrossCoresTakesOneRound() throws {
         let harness = try node(2, seed: 1)
         let peer = harness.connect(core: 0)
         let requests = [["MULTI"], ["INCR", harness.tag(of: 0)], ["INCR", harness.tag(of: 1)], ["EXEC"]]
@@ -69,7 +69,7 @@ import Testing
         for _ in 0..<5 { harness.turn(core: 0) }
         #expect(harness.ask(peer).hasSuffix("*2\r\n:1\r\n:1\r\n"))
         let messages = harness.sum { $0.statistics.counters.messagesSent }
-        #expect(messages == 4, "lock, arrived, apply and done")
+        #expect(messages == 2, "the share and its answers")
         #expect(harness.leftOvers == [])
     }
 

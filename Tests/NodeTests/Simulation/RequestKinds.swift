@@ -8,20 +8,17 @@ enum RequestKinds {
         "MSET a n b n", "DEL a b", "UNLINK a b c", "RENAME a b", "LMOVE l m LEFT RIGHT", "SINTERCARD 2 s t",
         "MSETNX a n b n c n", "PUBLISH news n", "PING", "SELECT 0", "MULTI; INCR a; EXEC",
         "MULTI; INCR a; SET b n; RPUSH l n; EXEC", "MULTI; MSET a n b n; MGET a b c; DEL b c; EXEC",
-        "EVAL return(redis.call('incr',KEYS[1])) 1 a",
+        "EVAL return(redis.call('incr',KEYS[1])) 1 a", "MULTI; SET a n; MSET a n b n; EXEC", "DBSIZE",
     ]
 
     /// They make the connection wait, for the reason given.
     static let waiting = [
         "BLPOP l m 0.01": "whether it blocks decides whether the next request may run",
         "MULTI; RENAME a b; EXEC": "data flows between cores inside a transaction",
-        "MULTI; SET a n; MSET a n b n; EXEC":
-            "an MSET that may have to be taken back follows a write to its key",
         "MULTI; SET a n; PUBLISH news n; EXEC": "the connection's core runs one of the commands",
         "WATCH a b; MULTI; SET a n; SET b n; EXEC": "no read may overtake a watch",
         "EVAL return(redis.call('mget',KEYS[1],KEYS[2])) 2 a b": "the script needs whole shards",
         "EVAL return(redis.call('publish','news',1)) 1 a": "the script's messages keep their place",
-        "DBSIZE": "it uses whole shards, and may have to be repeated",
         "SCAN 0 MATCH none COUNT 1000": "it asks one shard after the other",
         "CLIENT GETNAME": "it uses the connection's state",
     ]

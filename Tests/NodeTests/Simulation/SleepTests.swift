@@ -9,11 +9,11 @@ extension CoreState {
     /// What a core that is about to sleep has left undone, in sentences. `NodeHarness` fails the test for any of it.
     var workLeftUndone: [String] {
         var sentences: [String] = []
-        if scripting.suspended != nil, connections[scriptClient].order.isEmpty, !handOver.isAsking {
+        if scripting.suspended != nil, connections[scriptClient].order.isEmpty, !lending.isAsking {
             sentences.append("a script can go on")
         }
         if exclusive.isLocked, !exclusive.isKept, !isStepInUse { sentences.append("all shards are locked") }
-        if handOver.borrower == .holding, !exclusive.isKept || ordering.locks.hasWaitingAtGate {
+        if lending.borrower == .holding, !exclusive.isKept || ordering.locks.hasWaitingAtGate {
             sentences.append("it has the shards of others")
         }
         if !outbox.isEmpty { sentences.append("mail is not posted") }
@@ -28,11 +28,14 @@ extension CoreState {
             if flags.contains(.resuming), !postponed.contains(connections[index].socket) {
                 sentences.append("connection \(index) can go on")
             }
+            if flags.contains(.blocked) != (connections[index].wait != nil) {
+                sentences.append("connection \(index) is blocked without a reason, or has one and is not")
+            }
             let waits: Connection.Flags = [
                 .sending, .closing, .held, .replicationLink, .awaitsReplicas, .executing,
             ]
             // Its replies leave with that of an EXEC that waits for an exclusive step.
-            if flags.isSuperset(of: [.inTransaction, .awaitsAnswers]), exclusive.hasWaiting { continue }
+            if connections[index].awaitsExec, exclusive.hasWaiting { continue }
             if flags.isDisjoint(with: waits), connections[index].order.isEmpty,
                 !connections[index].reply.buffer.isEmpty,
                 heldReplies.health != .gaveUp

@@ -4,7 +4,7 @@ import Wire
 
 extension ItemOperation {
     /// Writes the Memcached response as one bulk string, which is empty if there is none.
-    func write(_ status: Status, _ call: borrowing Call, _ shard: borrowing Shard, reply: inout ReplyWriter) {
+    func write(_ status: Status, _ call: borrowing Call, _ shard: inout Shard, reply: inout ReplyWriter) {
         let start = reply.buffer.count
         var shown: EntryID?
         if status == .notNumeric {
@@ -20,6 +20,11 @@ extension ItemOperation {
         if let shown { length += shard.value(of: shown).byteCount + 2 }
         guard start + length <= reply.limit else { return reply.exceedLimit() }
         reply.buffer.insertBulkHeader(length, at: start)
+        if length >= ValueLoan.byteCountMin, shard.loans != nil, let shown, var loan = shard.lend(shown) {
+            loan.trailerBytes = 4
+            reply.buffer.appendLine("\r\n")
+            return reply.place(loan, of: &shard)
+        }
         if let shown { reply.buffer.append(word: 0, length: 0, lineBody: shard.value(of: shown)) }
         reply.buffer.appendLine("")
     }

@@ -54,13 +54,13 @@ struct ItemOperation {
         var operation = try ItemOperation(call)
         if call.mayBlock, Stampede.intercepts(call, on: &shard, reply: &reply) {
             shard.itemCounts.gets.note(hit: false)
-            return operation.write(.notFound, call, shard, reply: &reply)
+            return operation.write(.notFound, call, &shard, reply: &reply)
         }
         let changes = shard.changes
         do throws(CommandError) {
             if operation.isRefused { throw CommandError.outOfMemory }
             let status = try operation.perform(call, on: &shard)
-            operation.write(status, call, shard, reply: &reply)
+            operation.write(status, call, &shard, reply: &reply)
         } catch {
             if case .outOfMemory = error, !operation.isRetrieval { shard.itemCounts.outOfMemory &+= 1 }
             if case .outOfMemory = error, operation.request.removesOnFailure,

@@ -76,12 +76,6 @@ extension Strings {
     /// MGET key [key ...]
     static func mget(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter) {
         reply.array(call.arguments.count - 1)
-        call.forEachKey(in: &shard, call.reading) { shard, found in
-            if let id = found, shard.kind(of: id) == .string {
-                reply.bulk(shard.value(of: id))
-            } else {
-                reply.null()
-            }
-        }
+        call.forEachKey(in: &shard, call.reading) { shard, found in reply.stringOrNull(found, in: &shard) }
     }
 }

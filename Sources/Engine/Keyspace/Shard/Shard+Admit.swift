@@ -19,6 +19,12 @@ extension Shard {
             || bytes <= arena.limitBytes - arena.usedBytes && arena.roomBytes > -arena.limitBytes / 16
     }
 
+    /// Whether so little address space is left that a write of ordinary size may soon be refused.
+    package var isNearlyFull: Bool { arena.roomBytes < max(arena.limitBytes / 8, 4 << 20) }
+
+    /// Lets writes use the reserve, or ends that. For a write that was admitted while the shard was not `isNearlyFull`.
+    package mutating func allowReserve(_ isAllowed: Bool) { arena.exceedsLimit = isAllowed || isReplaying }
+
     /// Runs a write that `admits` has allowed.
     package mutating func usingReserve(_ write: (inout Shard) -> Bool) -> Bool {
         arena.exceedsLimit = true

@@ -29,9 +29,21 @@ import Memory
     }
 }
 
+/// A lent value, and where it belongs in a reply that has only its frame.
+package struct PlacedLoan: Sendable {
+    package let loan: ValueLoan
+    package let offset: Int
+
+    package init(_ loan: ValueLoan, frameEnd: Int) {
+        (self.loan, offset) = (loan, frameEnd - Int(loan.trailerBytes))
+    }
+}
+
 extension Shard {
     /// Bytes of the blocks that are lent.
     package var lentBytes: Int { arena.pinnedBytes }
+    /// Bytes of the lent blocks whose keys are gone. `usedBytes` does not count them.
+    package var orphanedLentBytes: Int { arena.orphanBytes }
 
     /// Lends the value of a string. Nil if it is short or compressed, or if the shard is so full that a write might find no other block.
     package mutating func lend(_ id: EntryID) -> ValueLoan? {

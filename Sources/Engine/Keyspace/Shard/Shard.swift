@@ -52,6 +52,8 @@ import Memory
     package internal(set) var expiredThrough = UnixMillis(rawValue: 0)
     /// While it is not nil, DEL adds the deadlines of the keys that it removes.
     package var deletedDeadlines: [UnixMillis]?
+    /// While it is not nil, MGET and MCREAD lend large values and add them here.
+    package var loans: [PlacedLoan]?
     /// While a log is replayed nothing expires: what expired then is in the log as a removal, and what was prolonged then
     /// must live until the log says so.
     public var isReplaying = false {

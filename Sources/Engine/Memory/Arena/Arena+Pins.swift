@@ -22,7 +22,9 @@ extension Arena {
         guard unsafe span.pointee.pins == 0 else { return }
         pinnedBytes -= unsafe Int(span.pointee.pageCount) << Arena.pageShift
         region.staysMapped = pinnedBytes > 0
-        if role == .orphan { returnPages(index) }
+        guard role == .orphan else { return }
+        orphanBytes -= unsafe Int(span.pointee.pageCount) << Arena.pageShift
+        returnPages(index)
     }
 
     /// Whether an allocated block is pinned.
@@ -37,6 +39,7 @@ extension Arena {
         let span = unsafe spans + Int(index)
         guard unsafe span.pointee.role == .run && span.pointee.pins > 0 else { return returnPages(index) }
         unsafe span.pointee.role = .orphan
+        orphanBytes += unsafe Int(span.pointee.pageCount) << Arena.pageShift
     }
 
     private func spanIndex(of handle: Handle) -> UInt32 {

@@ -62,6 +62,8 @@ import Synchronization
     var dirtyPages = 0
     /// The sizes of all pinned blocks, freed ones included.
     package internal(set) var pinnedBytes = 0
+    /// The sizes of the pinned blocks that have been freed.
+    package internal(set) var orphanBytes = 0
 
     /// Reserves `byteCount` bytes of address space (up to 64 GiB at 16 bytes a granule: see `granuleBytes`).
     /// Nothing is touched yet. Blocks use no more than `limit` of them, if it is given, unless `exceedsLimit`. `hugePages` has a

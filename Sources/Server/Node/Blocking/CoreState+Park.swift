@@ -43,8 +43,7 @@ extension CoreState {
             park(index, attempt, wait)
         } else {
             blocking.attempts[connections[index].socket] = attempt
-            connections[index].flags.formUnion([.attempting, .awaitsAnswers])
-            block(index)
+            block(index, for: .firstAttempt)
         }
         return .stopAfter
     }
@@ -53,7 +52,7 @@ extension CoreState {
     @inline(never)
     mutating func concludeAttempt(_ socket: SocketID, ticket: UInt32, with reply: RawSpan, or wait: Wait?) {
         guard let attempt = blocking.attempts.removeValue(forKey: socket) else { return }
-        connections[socket.index].flags.remove(.attempting)
+        connections[socket.index].wait = .earlierReplies
         fulfil(socket, ticket: ticket, with: attempt.wantsReply ? reply : RawSpan())
         guard let wait else { return unblock(socket) }
         park(socket.index, attempt, wait)
@@ -77,8 +76,7 @@ extension CoreState {
         active.insert(.blocking)
         if waiter.deadline != nil { blocking.timed.insert(waiter, at: placeAmongTimed(waiter)) }
         for core in cores { if core == id { enqueue(waiter) } else { tell(core) { $0.enqueue(waiter) } } }
-        connections[index].flags.insert(.awaitsKeys)
-        blockOpenEnded(index)
+        block(index, for: .keys)
         if let error = obstacle(to: waiter) { endWait(of: waiter.socket, .error(error)) }
     }
 
@@ -109,7 +107,8 @@ extension CoreState {
 
     /// The connection is being closed.
     mutating func abandonWait(of socket: SocketID) {
-        guard connections[socket.index].flags.contains(anyOf: [.attempting, .awaitsKeys]) else { return }
+        guard connections[socket.index].wait == .firstAttempt || connections[socket.index].wait == .keys
+        else { return }
         blocking.attempts[socket] = nil
         endWait(of: socket, .clientLeft)
     }
@@ -139,7 +138,6 @@ extension CoreState {
         }
         guard isCurrent(waiter.socket) else { return }
         let index = waiter.socket.index
-        connections[index].flags.remove(.awaitsKeys)
         if server != nil, waiter.isWrite { noteWrite(index) }
         let request = waiter.request
         if server != nil {
@@ -154,7 +152,7 @@ extension CoreState {
     /// Whether some core is running the connection's blocked command. What that publishes may come here before its reply.
     @inline(__always)
     func isBeingServed(_ index: ConnectionIndex) -> Bool {
-        connections[index].flags.contains(.awaitsKeys)
+        connections[index].wait == .keys
             && blocking.waiters[connections[index].socket]?.isClaimed == true
     }
 
@@ -210,13 +208,6 @@ extension CoreState {
     }
 }
 
-extension Connection.Flags {
-    /// The next reply that arrives for it is that of a blocking command's first attempt.
-    static var attempting: Self { Self(.attempting) }
-    /// Has a `Waiter`.
-    static var awaitsKeys: Self { Self(.awaitsKeys) }
-}
-
 extension CoreState {
     /// CLIENT UNBLOCK client-id [TIMEOUT | ERROR]
     mutating func clientUnblock(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
@@ -247,11 +238,8 @@ extension CoreState {
 
     private mutating func unblockClient(_ client: Int64, _ ending: Waiter.Ending) -> Bool {
         for index in connections.indices
-        where connections[index].id == client && connections[index].flags.contains(.openEnded) {
-            let socket = connections[index].socket
-            return endWait(of: socket, ending) || replication.cutWaitShort(of: socket)
-                || cutLeaseWaitShort(index)
-                || cutAOFWaitShort(of: socket)
+        where connections[index].id == client && connections[index].waitsOpenEnded {
+            return cancelWait(of: index, ending)
         }
         return false
     }

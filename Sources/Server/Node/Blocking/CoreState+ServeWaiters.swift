@@ -143,7 +143,7 @@ extension CoreState {
     /// take the first of them, and a read of streams all.
     private func needsAllKeys(_ waiter: Waiter, wokenBy key: Int, after holder: Step?) -> Bool {
         if waiter.wait.needsAllKeys { return true }
-        guard let holder, holder.work.pairs == nil else { return false }
+        guard let holder, holder.work.relay == nil else { return false }
         let request = waiter.request
         for other in waiter.wait.keys where other < key || waiter.wait.kind == .stream {
             let core = owner(of: request.arguments[other])

@@ -131,7 +131,7 @@ extension CoreState {
         var info = ClientInfo(traits(of: index))
         info.states = states.filter { flags.contains(anyOf: $0.0) }.map(\.1)
         // A client that only waits for other cores does not count as blocked.
-        if flags.contains(.blocked), flags.contains(anyOf: [.paused, .awaitsKeys]) {
+        if connections[index].isPaused || connections[index].wait == .keys {
             info.states.append(.blocked)
         }
         info.trackingLetters = tracker(of: index)?.letters ?? ""

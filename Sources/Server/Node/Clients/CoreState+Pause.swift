@@ -11,9 +11,8 @@ extension CoreState {
     }
 
     mutating func waitForEndOfPause(_ index: ConnectionIndex, _ command: CommandID) -> Progress {
-        connections[index].flags.insert(.paused)
         connections[index].lastCommand = StatIndex(command)
-        if pause.isTimed || pause.isForGood { blockOpenEnded(index) } else { block(index) }
+        block(index, for: pause.isTimed || pause.isForGood ? .pause : .briefPause)
         return .stopBefore
     }
 
@@ -61,7 +60,7 @@ extension CoreState {
     /// again.
     mutating func letPausedGo() {
         var paused: [(since: Int64, socket: SocketID)] = []
-        for index in connections.indices where connections[index].flags.contains(.paused) {
+        for index in connections.indices where connections[index].isPaused {
             paused.append((connections[index].lastActiveAt, connections[index].socket))
         }
         for one in paused.sorted(by: { $0.since < $1.since }) { unblock(one.socket) }
@@ -80,9 +79,8 @@ extension CoreState {
         guard let command, connections[index].flags.isDisjoint(with: [.executing, .replicationLink]),
             !isChangingNode(index), !conditions.contains(.busyScript)
         else { return nil }
-        connections[index].flags.insert(.paused)
         connections[index].lastCommand = StatIndex(command)
-        block(index)
+        block(index, for: .briefPause)
         return .stopBefore
     }
 
@@ -93,7 +91,7 @@ extension CoreState {
     /// Before the transaction's EXEC, which is dispatched again when all other clients wait.
     mutating func beginNodeChange(_ index: ConnectionIndex, _ transaction: Transaction) -> Progress {
         guard !node.admin.isChanging.exchange(true, ordering: .acquiring) else { return postpone(index) }
-        block(index)
+        block(index, for: .ownNodeChange)
         let client = connections[index].socket
         stepAfterPendingWrites {
             $0.control.change.rulesBefore = NodeChange.EntryRules($0.tuning)

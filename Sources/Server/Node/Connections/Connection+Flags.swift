@@ -4,12 +4,12 @@ extension Connection {
         /// Gives each flag its bit. A flag that only one file cares about is described there.
         enum Bit: UInt64, CaseIterable {
             case open, authenticated, closingAfterReply, closing, blocked, inFlushList, sending, replyOff
-            case replySkipNext, replySkipThis, noEvict, noTouch, monitor, unixSocket, paused, readOnly
+            case replySkipNext, replySkipThis, noEvict, noTouch, monitor, unixSocket, readOnly
             case peerClosed, corePort, receivePaused, throttled, counted, held, stepping, resuming
-            case openEnded, inTransaction, hasDependencies, executing, closingAfterExecuting
+            case inWave, inTransaction, hasDependencies, executing, closingAfterExecuting
             case lostWhileExecuting, asking, restricted, staleUser, tls, tracking, followsRedirects
             case inReserve, primaryLink, replicaLink, awaitsReplicas, subscribed, hasStreak, mayMigrate
-            case scriptClient, attempting, awaitsKeys, memcached, regionLink, awaitsAnswers, awaitsWatch
+            case scriptClient, memcached, regionLink, awaitsWatch
             case hasWaitingReads, takesMissReports, receivesBulk, staysOnCore, marksScriptErrors, shared
             case dropsOutput, sendsCopies
         }
@@ -24,7 +24,7 @@ extension Connection {
         static var closingAfterReply: Self { Self(.closingAfterReply) }
         /// The ring is closing it; nothing more is sent.
         static var closing: Self { Self(.closing) }
-        /// A command of it is under way on several cores, or the node is paused: later requests wait in `carry`.
+        /// It has a `WaitReason`: later requests wait in `carry`.
         static var blocked: Self { Self(.blocked) }
         /// Stands in the core's flush list.
         static var inFlushList: Self { Self(.inFlushList) }
@@ -42,8 +42,6 @@ extension Connection {
         static var monitor: Self { Self(.monitor) }
         /// Came over the Unix socket.
         static var unixSocket: Self { Self(.unixSocket) }
-        /// Waits for the end of CLIENT PAUSE.
-        static var paused: Self { Self(.paused) }
         /// READONLY was said (cluster clients).
         static var readOnly: Self { Self(.readOnly) }
         /// CLIENT CAPA redirect.
@@ -92,8 +90,6 @@ extension Connection {
         static var stepping: Self { Self(.stepping) }
         /// Goes on with what it carries, later in this turn or in the next: what comes meanwhile stands behind that.
         static var resuming: Self { Self(.resuming) }
-        /// What it waits for may never come: if the client leaves, nobody waits any more.
-        static var openEnded: Self { Self(.openEnded) }
         /// MULTI was said: what follows is queued.
         static var inTransaction: Self { Self(.inTransaction) }
         /// It has something in flight that a later request could overtake: see `Dependencies`.
@@ -111,8 +107,6 @@ extension Connection {
         static let replicationLink: Flags = [.primaryLink, .replicaLink]
         /// Its replies wait for `sync-replicas` (`HeldWrites`).
         static var awaitsReplicas: Self { Self(.awaitsReplicas) }
-        /// It is blocked only until other cores have answered what they have been asked.
-        static var awaitsAnswers: Self { Self(.awaitsAnswers) }
         /// Has at least one pub/sub subscription.
         static var subscribed: Self { Self(.subscribed) }
     }

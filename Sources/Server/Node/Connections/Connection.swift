@@ -27,6 +27,8 @@ struct Connection: ~Copyable {
     var lastCommand: StatIndex = .none
     /// With strict pipeline order: the one core that all awaited replies come from.
     var awaitedCore: CoreID?
+    /// Why it is `blocked`; nil while it is not.
+    var wait: WaitReason?
     /// Seconds since 1970.
     var createdAt: UInt32
     /// Since when the output stands above the soft limit, in seconds since 1970; 0 if it does not.
@@ -109,8 +111,18 @@ struct Connection: ~Copyable {
     }
 
     /// An awaited reply has come.
+    @inline(__always)
     mutating func fulfil(_ ticket: UInt32, with bytes: RawSpan) {
+        if loans.parkedBytes > 0, ticket == order.headTicket { unparkLoans(afterReplyOf: bytes.byteCount) }
         order.fulfil(ticket, with: bytes, into: &reply.buffer)
+    }
+
+    @inline(never)
+    private mutating func unparkLoans(afterReplyOf byteCount: Int) {
+        let start = reply.buffer.count
+        var lent = loans
+        order.forEachDrained(afterReplyOf: byteCount) { lent.unpark(ticket: $0, at: start + $1) }
+        loans = lent
     }
 
     /// Everything that may be sent goes into flight.
@@ -145,7 +157,10 @@ struct Connection: ~Copyable {
     }
 
     /// Bytes of replies not yet taken by the kernel.
-    var outputBytes: Int { queuedBytes + sendingBytes - Int(takenKiB) << 10 + order.parkedBytes }
+    var outputBytes: Int {
+        let copied = reply.buffer.count &+ inFlight.count &+ order.parkedBytes &- Int(takenKiB) &<< 10
+        return loans.isEmpty ? copied : copied &+ loans.byteCount
+    }
     @inline(__always) var queuedBytes: Int { reply.buffer.count &+ loans.queuedBytes }
     @inline(__always) var sendingBytes: Int { inFlight.count &+ loans.sendingBytes }
 }

@@ -3,14 +3,40 @@ import Reactor
 
 extension CoreState {
     /// Later requests of the connection wait in its carry buffer.
-    mutating func block(_ index: ConnectionIndex) {
+    /// A later call replaces the reason.
+    mutating func block(_ index: ConnectionIndex, for reason: WaitReason) {
         connections[index].flags.formUnion([.blocked, .stepping])
+        connections[index].wait = reason
+        guard reason.isOpenEnded else { return }
+        if connections[index].flags.contains(.receivePaused) { limitCarry(index) }
+        if connections[index].flags.contains(.peerClosed) { giveUp(index) }
+    }
+
+    /// Ends a wait ahead of its time, with the reply that it would have had at its end. False if it cannot be ended so.
+    mutating func cancelWait(of index: ConnectionIndex, _ ending: Waiter.Ending) -> Bool {
+        let socket = connections[index].socket
+        return switch connections[index].wait {
+        case .keys: endWait(of: socket, ending)
+        case .lease: cutLeaseWaitShort(index)
+        case .replicas: replication.cutWaitShort(of: socket)
+        case .aof: cutAOFWaitShort(of: socket)
+        case nil, .earlierReplies, .firstAttempt, .transactionKeys, .exclusiveStep, .shards, .deferredReply,
+            .heldWrites,
+            .ownNodeChange, .briefPause, .pause:
+            false
+        }
+    }
+
+    /// The client has left in an open-ended wait. What CLIENT PAUSE holds back is forgotten: the same client may have said something
+    /// newer elsewhere.
+    @inline(never)
+    mutating func giveUp(_ index: ConnectionIndex) {
+        if !cancelWait(of: index, .clientLeft) { closeAfterReply(index) }
     }
 
     /// The request at hand, and all behind it, wait until everything asked before has been answered.
     mutating func stopUntilAnswered(_ index: ConnectionIndex) -> Progress {
-        block(index)
-        connections[index].flags.insert(.awaitsAnswers)
+        block(index, for: .earlierReplies)
         resumeWhenAnswered.append(connections[index].socket)
         return .stopBefore
     }
@@ -19,7 +45,8 @@ extension CoreState {
     mutating func unblock(_ socket: SocketID) {
         guard isCurrent(socket) else { return }
         let index = socket.index
-        connections[index].flags.subtract([.blocked, .paused, .openEnded, .awaitsAnswers])
+        connections[index].flags.remove(.blocked)
+        connections[index].wait = nil
         goOn(index)
     }
 
@@ -39,7 +66,7 @@ extension CoreState {
 
     /// For `timeout` its silence begins now. Who is paused again keeps its place among the others.
     mutating func noteResumed(_ index: ConnectionIndex) {
-        guard !connections[index].flags.contains(.paused) else { return }
+        guard !connections[index].isPaused else { return }
         connections[index].lastActiveAt = now.rawValue
     }
 

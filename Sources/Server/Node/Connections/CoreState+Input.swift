@@ -39,7 +39,7 @@ extension CoreState {
             flags.contains(.shared)
             ? flags.contains(anyOf: [.waiting, .executing])
             : flags.contains(anyOf: [.blocked, .resuming, .executing])
-                && !flags.contains(anyOf: [.throttled, .openEnded])
+                && !flags.contains(.throttled) && !connections[index].waitsOpenEnded
         let limit =
             flags.contains(.authenticated)
             ? tuning.queryBufferLimit : CoreTuning.unauthenticatedQueryBufferLimit

@@ -160,7 +160,7 @@ extension CoreState {
         let index = socket.index
         guard isCurrent(socket) else { return }
         connections[index].flags.insert(.peerClosed)
-        if connections[index].flags.contains(.openEnded) { return giveUp(index) }
+        if connections[index].waitsOpenEnded { return giveUp(index) }
         addToFlushList(index)
     }
 
@@ -169,9 +169,9 @@ extension CoreState {
     @inline(never)
     mutating func lost(_ socket: SocketID, whileSending: Bool, errno code: Int32 = 0) {
         let index = socket.index
-        guard isCurrent(socket),
+        guard isCurrent(socket), !connections[index].waitsOpenEnded,
             connections[index].flags.isDisjoint(with: [
-                .openEnded, .closing, .closingAfterReply, .replicationLink,
+                .closing, .closingAfterReply, .replicationLink,
             ])
         else { return requestClose(socket) }
         if whileSending {
@@ -198,23 +198,6 @@ extension CoreState {
         connections[index].dropOutput()
         if connections[index].flags.contains(.throttled) { endThrottle(index) }
         addToFlushList(index)
-    }
-
-    /// Blocks a connection until something happens that may never come. If the client leaves, it waits no longer.
-    mutating func blockOpenEnded(_ index: ConnectionIndex) {
-        block(index)
-        connections[index].flags.insert(.openEnded)
-        if connections[index].flags.contains(.receivePaused) { limitCarry(index) }
-        if connections[index].flags.contains(.peerClosed) { giveUp(index) }
-    }
-
-    /// What CLIENT PAUSE holds back is forgotten: the same client may have said something newer elsewhere.
-    @inline(never)
-    private mutating func giveUp(_ index: ConnectionIndex) {
-        if endWait(of: connections[index].socket, .clientLeft) { return }
-        if cutLeaseWaitShort(index) { return }
-        if replication.cutWaitShort(of: connections[index].socket) { return }
-        if !cutAOFWaitShort(of: connections[index].socket) { closeAfterReply(index) }
     }
 
     // MARK: Closing
@@ -313,7 +296,8 @@ extension CoreState {
             // Replicas stay until they have the last write.
             if flags.contains(.replicaLink) { uncount(index) }
             guard flags.isDisjoint(with: [.throttled, .closingAfterReply, .replicationLink]) else { continue }
-            guard !flags.contains(anyOf: [.blocked, .executing, .resuming]) || flags.contains(.paused) else {
+            guard !flags.contains(anyOf: [.blocked, .executing, .resuming]) || connections[index].isPaused
+            else {
                 hearNoMore(index)
                 continue
             }

@@ -5,6 +5,7 @@ import Commands
 import Hooks
 import MemoryBudget
 import Reactor
+import Service
 
 extension CoreState {
     /// Where the next reply of this connection begins in its reply buffer.
@@ -24,7 +25,8 @@ extension CoreState {
         if !connections[index].order.isEmpty {
             connections[index].park(since: start)
         }
-        if connections[index].queuedBytes &+ connections[index].order.parkedBytes >= OutputSize.worthChecking
+        if connections[index].queuedBytes &+ connections[index].order.parkedBytes
+            &+ connections[index].loans.parkedBytes >= OutputSize.worthChecking
         {
             weighOutput(index)
         }
@@ -41,7 +43,8 @@ extension CoreState {
 
     /// Takes the place of the reply to a request that others keep until they have answered it.
     mutating func awaitPlace(_ index: ConnectionIndex, for call: borrowing Call) -> UInt32 {
-        awaitPlace(index, requestBytes: call.arguments.bytes.byteCount)
+        connections[index].lastCommand = StatIndex(call)
+        return awaitPlace(index, requestBytes: call.arguments.bytes.byteCount)
     }
 
     /// Takes the place of a reply that is to come later, to a request that keeps so many bytes until then.
@@ -59,7 +62,9 @@ extension CoreState {
         if connections[socket.index].flags.contains(.tracking) {
             sendInvalidationsBeforeReply(to: socket)
         }
-        guard connections[socket.index].flags.isDisjoint(with: [.closing, .attempting]) else {
+        guard !connections[socket.index].flags.contains(.closing),
+            connections[socket.index].wait != .firstAttempt
+        else {
             return concludeAttempt(socket, ticket: ticket, with: reply, or: nil)
         }
         let index = socket.index
@@ -91,11 +96,11 @@ extension CoreState {
     /// what is held back would begin to wait when they have come.
     @inline(__always)
     mutating func holdsBack(_ index: ConnectionIndex) -> Bool {
-        let awaitsExec = connections[index].flags.isSuperset(of: [.inTransaction, .awaitsAnswers])
+        let awaitsExec = connections[index].awaitsExec
         guard !connections[index].order.isEmpty || awaitsExec, !holdsReadsForAOF,
             connections[index].queuedBytes < CoreTuning.heldBackMax,
             connections[index].flags.isDisjoint(with: [.resuming, .waitingForSend]),
-            connections[index].flags.intersection([.blocked, .awaitsAnswers]) != .blocked
+            connections[index].wait?.endsWithinTurns != false
         else { return false }
         return connections[index].order.isEmpty || connections[index].order.holdsBack()
     }

@@ -1,55 +1,110 @@
 import Buffers
+import Commands
 import Hooks
 import Keyspace
 import Reactor
 import Wire
 
 extension CoreState {
-    /// The connection's reply buffer ends with the frame of a value that this shard has lent. Returns the bytes not copied.
-    @inline(never) mutating func attach(_ loan: ValueLoan, to index: ConnectionIndex) -> Int {
-        let value = LentValue(loan, from: id)
-        if connections[index].order.isEmpty, attach(value, to: index, frameBytes: 0) { return loan.byteCount }
-        value.fillFrame(endingIn: &connections[index].reply.buffer)
-        endLoan(of: value)
+    /// Runs an MGET or MCREAD that `lendsValues` for a connection of this core. Returns the bytes not copied.
+    @inline(never) mutating func executeLending(
+        _ index: ConnectionIndex, _ call: borrowing Call, since start: Int
+    )
+        -> Int
+    {
+        shard.loans = []
+        if effects.isOn {
+            executeLogged(index, call)
+        } else {
+            Executor.execute(call, on: &shard, reply: &connections[index].reply)
+        }
+        guard let loans = shard.loans.take(), !loans.isEmpty else { return 0 }
+        return attach(loans, to: index, since: start, isPlainGet: false)
+    }
+
+    /// The reply since `start` has the frames of values that this shard has lent. Returns the bytes not copied.
+    @inline(never) mutating func attach(
+        _ loans: [PlacedLoan], to index: ConnectionIndex, since start: Int, isPlainGet: Bool
+    ) -> Int {
+        let (lent, isNext) = (
+            loans.map { LentValue($0, from: id, since: start) }, connections[index].order.isEmpty
+        )
+        if !connections[index].reply.isOverLimit {
+            if mayAttach(to: index, isSimple: isPlainGet && isNext) {
+                if isNext {
+                    connections[index].loans.add(lent, at: start)
+                } else {
+                    connections[index].loans.park(lent, ticket: connections[index].order.nextTicket)
+                }
+                return lent.byteCount
+            }
+            let whole = lent.fill(connections[index].reply.buffer.bytes.from(start))
+            connections[index].reply.buffer.truncate(to: start)
+            connections[index].reply.buffer.append(whole.bytes)
+        }
+        endLoans(of: lent)
         return 0
     }
 
-    /// Delivers the reply to a request of a batch. False if its value is not lent.
-    @inline(never) mutating func deliverLoan(
-        _ request: Int, of body: borrowing HopBatch.Body, to socket: SocketID, _ ticket: UInt32
-    ) -> Bool {
-        guard let value = body.loans[request] else { return false }
-        let (index, frame) = (socket.index, body.reply(request))
-        let isNext = isCurrent(socket) && connections[index].order.isNext(ticket)
-        if isNext, attach(value, to: index, frameBytes: frame.byteCount) {
-            connections[index].order.narrowWindow(for: value.loan.byteCount)
-            fulfil(socket, ticket: ticket, with: frame)
-        } else {
-            let reply = value.reply(in: frame)
-            fulfil(socket, ticket: ticket, with: reply.bytes)
-            endLoan(of: value)
+    /// Delivers a reply that has the frames of lent values.
+    @inline(never) mutating func fulfil(
+        _ socket: SocketID, ticket: UInt32, with frames: RawSpan, lent: [LentValue], isPlainGet: Bool
+    ) {
+        let index = socket.index
+        guard isCurrent(socket), connections[index].order.isWanted(ticket) else {
+            fulfil(socket, ticket: ticket, with: RawSpan())
+            return endLoans(of: lent)
         }
-        return true
+        guard mayAttach(to: index, isSimple: isPlainGet && connections[index].order.isNext(ticket)) else {
+            let whole = lent.fill(frames)
+            fulfil(socket, ticket: ticket, with: whole.bytes)
+            return endLoans(of: lent)
+        }
+        connections[index].loans.park(lent, ticket: ticket)
+        connections[index].order.narrowWindow(for: lent.byteCount)
+        fulfil(socket, ticket: ticket, with: frames)
     }
 
-    /// False if the value has to be copied: the reply may yet be read, moved, replaced or dropped, or is sent in another way.
-    private mutating func attach(_ value: LentValue, to index: ConnectionIndex, frameBytes: Int) -> Bool {
+    /// False if values have to be copied: the reply may yet be read, moved, replaced or dropped, or is sent in another way.
+    /// - Parameter isSimple: it is the reply to a GET, and no other comes before it. `stampede-prefix` may rewrite all others.
+    private func mayAttach(to index: ConnectionIndex, isSimple: Bool) -> Bool {
         let copies = connections[index].flags.contains(anyOf: [
-            .tls, .memcached, .scriptClient, .replicationLink, .silenced, .executing, .attempting, .tracking,
-            .hasWaitingReads, .awaitsReplicas, .dropsOutput, .closing,
+            .scriptClient, .replicationLink, .silenced, .executing, .tracking, .hasWaitingReads,
+            .awaitsReplicas, .dropsOutput, .closing,
         ])
-        guard !copies, zeroCopy == nil, handOver.borrower != .holding else { return false }
-        connections[index].loans.add(value, frameEnd: connections[index].reply.buffer.count + frameBytes)
-        return true
+        return !copies && connections[index].wait != .firstAttempt && zeroCopy == nil
+            && lending.borrower != .holding && (isSimple || !caching.stampedePrefixes.isOn)
+    }
+
+    /// Begins a send of at most `count` bytes for a connection that `copiesLoans`. It ends behind the first lent value.
+    @inline(never) mutating func beginSendOfOneLoan(_ index: ConnectionIndex, atMost count: Int) {
+        let end = min(count, connections[index].loans.firstFrameEnd ?? count)
+        if connections[index].heldCount > 0 { connections[index].heldCount += count - end }
+        connections[index].beginSend(end)
+    }
+
+    /// Copies the lent values into the replies that are about to be encrypted or translated.
+    @inline(never) mutating func copyLoansInFlight(_ index: ConnectionIndex) {
+        let lent = connections[index].loans.take(before: connections[index].inFlight.count)
+        guard !lent.isEmpty else { return }
+        var whole = lent.fill(connections[index].inFlight.bytes)
+        swap(&whole, &connections[index].inFlight)
+        bufferPool.takeBack(whole, bytesMax: tuning.pooledBytesMax)
+        endLoans(of: lent)
     }
 
     @inline(never) mutating func endLoans(_ index: ConnectionIndex, isClosed: Bool) {
-        for value in connections[index].loans.endSend(isClosed: isClosed) { endLoan(of: value) }
+        endLoans(of: connections[index].loans.endSend(isClosed: isClosed))
     }
 
-    private mutating func endLoan(of value: LentValue) {
-        if value.owner == id { return shard.endLoan(value.loan) }
-        tell(value.owner) { $0.shard.endLoan(value.loan) }
+    mutating func endLoans(of values: some Sequence<LentValue>) {
+        for value in values {
+            if value.owner == id {
+                shard.endLoan(value.loan)
+            } else {
+                tell(value.owner) { $0.shard.endLoan(value.loan) }
+            }
+        }
     }
 
     /// Prepares a zero-copy send of the connection's replies in flight. Returns false if they have to be copied.
@@ -78,4 +133,9 @@ extension CoreState {
         for index in connections.indices { holdZeroCopyBuffer(index) }
         zeroCopy.keepUntilExit()
     }
+}
+
+extension Connection.Flags {
+    /// Its output is encrypted or translated, so a lent value is copied when its turn to be sent has come.
+    static var copiesLoans: Self { [.tls, .memcached] }
 }

@@ -68,12 +68,12 @@ extension Core where Ring: ~Copyable {
         _ requests: Range<Int>, of batch: borrowing RequestBatch, in bytes: RawSpan, on state: inout CoreState
     ) -> Int? {
         let began = Cycles.now()
+        state.followTime(to: began)
         if !state.slice.takeMore(at: began), let first = requests.first {
             state.putOff(batch.requests[first].connection)
             return first
         }
         state.statistics.cyclesMark = began
-        state.followTime(to: began)
         let ahead = state.shard.lookahead
         var isPlain = state.isPlain
         for index in requests {

@@ -46,25 +46,32 @@ extension Core where Ring: ~Copyable {
         if state.holdsBack(index) { return }
         // No part of EXEC's reply leaves before the transaction is in the journal.
         if state.effects.isOn, flags.contains(.executing) { return }
+        let hasLoans = state.connections[index].loans.queuedBytes > 0
+        let copiesLoans = hasLoans && flags.contains(anyOf: .copiesLoans)
         if flags.contains(.hasWaitingReads) {
             guard state.beginSendAheadOfWaitingReads(index) else { return }
-        } else if state.feedsAOF {
-            let count = state.releasable(index)
+        } else if state.feedsAOF || copiesLoans {
+            let count = state.feedsAOF ? state.releasable(index) : state.connections[index].reply.buffer.count
             guard count > 0 else { return }
-            state.connections[index].beginSend(count)
+            if copiesLoans {
+                state.beginSendOfOneLoan(index, atMost: count)
+            } else {
+                state.connections[index].beginSend(count)
+            }
         } else {
             state.connections[index].beginSend()
         }
+        if copiesLoans { state.copyLoansInFlight(index) }
         if flags.contains(.memcached), !state.translateMemcachedReplies(index) { return }
         state.statistics.counters.sends &+= 1
-        if state.connections[index].loans.queuedBytes > 0, let parts = unsafe state.connections[index].parts()
-        {
+        if hasLoans, !copiesLoans, let parts = unsafe state.connections[index].parts() {
             return unsafe ring.send(state.connections[index].socket, parts: parts)
         }
         // The buffer belongs to the connection and is not touched before `.sent`, `.sendFailed` or `.closed`.
         let isZeroCopy =
             state.connections[index].inFlight.count >= state.zeroCopyBytesMin && state.offerZeroCopy(index)
-        let isAwaited = isZeroCopy || state.isStopping || flags.contains(anyOf: .waitingForSend)
+        let isAwaited =
+            isZeroCopy || copiesLoans || state.isStopping || flags.contains(anyOf: .waitingForSend)
         unsafe ring.send(
             state.connections[index].socket, state.connections[index].inFlight.unsafeBytes,
             isAwaited: isAwaited

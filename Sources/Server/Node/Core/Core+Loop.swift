@@ -3,7 +3,7 @@ import Reactor
 extension Core where Ring: ~Copyable {
     /// Turns until the node stops, then until what is in flight is finished.
     mutating func loop() {
-        (state.handOver.mayBlock, state.handOver.absenceMillis) = (true, 10)
+        (state.lending.mayBlock, state.lending.absenceMillis) = (true, 10)
         let node = state.node
         while !node.isStopping.load(ordering: .relaxed) || state.exclusive.isKept { turn() }
         drain()

@@ -16,7 +16,7 @@ extension Core where Ring: ~Copyable {
     /// 7. **Background** before the flush, so that what it produces leaves with the same enter.
     /// 8. **Flush** last: at most one send per connection per turn, with all its replies in it.
     mutating func turn() {
-        if !state.handOver.isHome {
+        if !state.lending.isHome {
             guard waitForShard() else { return }
         } else if state.tuning.slowTurnNanos == 0 {
             ring.turn(until: state.deadlineOfSleep(), into: &events)
@@ -38,9 +38,11 @@ extension Core where Ring: ~Copyable {
 
         state.takeUpPostponed()
         if state.coreCount > 1 {
+            state.office.advance(toMillis: state.now.rawValue)
             state.drainOlderMail()
             state.drainMail()
         }
+        state.beginWave()
         state.slice.timer.enter(.receive)
         receive()
         executeBatch()
@@ -61,7 +63,7 @@ extension Core where Ring: ~Copyable {
             state.reclaimZeroCopyBuffers()
         }
         flush()
-        if state.handOver.isHolding { settleBorrowedShards() }
+        if state.lending.isHolding { settleBorrowedShards() }
         if state.slice.timer.phase != nil { endTimedTurn(evictedBefore: evictedBefore) }
         state.statistics.counters.noteTurn(cycles: Cycles.now() &- cyclesAtBegin)
         if state.statistics.turnTimes.isOn {

@@ -32,6 +32,10 @@ extension CoreState {
     private mutating func lookAfterShard() {
         background.looked = now
         limitSpareMemory()
+        if shard.isNearlyFull != ordering.isNearlyFull {
+            ordering.isNearlyFull.toggle()
+            node.multiWrites.countNearlyFullShards(ordering.isNearlyFull ? 1 : -1)
+        }
         // While data is loaded a table is sparse on purpose.
         background.isBehind =
             !conditions.contains(.loading) && shard.shrinkTables(steps: BackgroundState.mergesPerSlice)
@@ -136,7 +140,7 @@ extension CoreState {
     private func isIdle(_ index: ConnectionIndex) -> Bool {
         guard
             connections[index].flags.isDisjoint(with: [
-                .monitor, .blocked, .paused, .replicationLink, .awaitsReplicas, .subscribed, .hasWaitingReads,
+                .monitor, .blocked, .replicationLink, .awaitsReplicas, .subscribed, .hasWaitingReads,
             ]),
             connections[index].order.isEmpty
         else { return false }
@@ -159,7 +163,7 @@ extension CoreState {
         if !flushList.isEmpty || !closeList.isEmpty || !receiveList.isEmpty || !links.queued.isEmpty {
             return true
         }
-        if !handOver.isHome || scripting.suspended != nil && mayContinueScript { return true }
+        if !lending.isHome || scripting.suspended != nil && mayContinueScript { return true }
         if exclusive.isLocked, !exclusive.isKept, !isStepInUse { return true }
         for socket in resumeWhenAnswered
         where isCurrent(socket) && connections[socket.index].order.isEmpty {
@@ -170,7 +174,7 @@ extension CoreState {
 
     /// Until when this core may sleep.
     mutating func deadlineOfSleep() -> Instant {
-        if case .asleep(let until, _) = handOver.owner { return office.mayFallAsleep() ? until : .past }
+        if case .asleep(let until, _) = lending.owner { return office.mayFallAsleep() ? until : .past }
         if hasWorkLeft { return .past }
         if coreCount > 1, !office.mayFallAsleep() { return .past }
         var deadline = featuresDeadline(before: background.nextRound)
@@ -181,7 +185,9 @@ extension CoreState {
         }
         if links.isResolving { deadline = min(deadline, instant.advanced(byMillis: 1)) }
         // Other cores make room for them.
-        if !postponed.isEmpty { deadline = min(deadline, instant.advanced(byNanoseconds: 100_000)) }
+        if !postponed.isEmpty || !ordering.roomWaits.isEmpty {
+            deadline = min(deadline, instant.advanced(byNanoseconds: 100_000))
+        }
         if isStopping { deadline = min(deadline, instant.advanced(byMillis: 10)) }
         return deadline
     }

@@ -12,20 +12,22 @@ extension CoreState {
     }
 
     /// Until `letTimePass` it is `time`, however long something takes: a transaction has one time.
-    /// - Returns: what time it is.
-    mutating func stopTime(at time: UnixMillis) -> UnixMillis {
+    /// - Returns: what time it is, and whether that stood still already.
+    mutating func stopTime(at time: UnixMillis) -> (UnixMillis, Bool) {
         defer { (now, timeStands) = (time, true) }
-        return now
+        return (now, timeStands)
     }
 
     /// Time goes on from what `stopTime` has returned.
-    mutating func letTimePass(from time: UnixMillis) { (now, timeStands) = (time, false) }
+    mutating func letTimePass(from time: (UnixMillis, Bool)) { (now, timeStands) = time }
 
     // MARK: One time for a step: see `Step`
 
     /// A part has got its keys.
     mutating func readClock(for part: Part, of step: Step) {
         followTime(to: Cycles.now())
+        // It has had its wave's time since it was queued.
+        guard !step.runsAtWaveTime else { return }
         part.looked = step.isTimed ? step.now : shard.earliestTime(from: now)
         if step.stopsExpiry { ordering.stopExpiry(for: part, at: part.looked) }
         if step.parts.count == 1, step.work.hold == nil, part.commands == nil { settleTime(of: step) }
@@ -36,7 +38,7 @@ extension CoreState {
         guard !exchange(&step.isTimed, with: true) else { return }
         let asked = exchange(&step.now, with: step.parts.reduce(max(now, step.now)) { max($0, $1.looked) })
         switch step.work {
-        case .pairs(let pairs): pairs.batch.setTime(step.now)
+        case .relay(let relay): relay.batch.setTime(step.now)
         case .hold(let hold): hold.time = step.now
         case .planned(let command, let planning) where step.now != asked:
             // The plan has turned relative times into deadlines.
@@ -54,6 +56,11 @@ extension CoreState {
         // machine) says nothing.
         guard !timeStands, cycles > nowCycles else { return }
         let millis = (cycles &- nowCycles) / tuning.milliCycles
+        guard coreCount == 1 || office.advance(toMillis: now.rawValue + Int64(millis)) else {
+            // Only the next turn opens the wave that holds the time back.
+            if millis >= TurnSlice.lagMillisMax { slice.isLagging = true }
+            return
+        }
         now = UnixMillis(rawValue: now.rawValue + Int64(millis))
         nowCycles &+= millis * tuning.milliCycles
     }

@@ -105,8 +105,7 @@ struct CoreState: ~Copyable {
     var peers: [WakeHandle] = []
     var ordering = OrderingState()
     var exclusive = ExclusiveState()
-    var handOver = HandOverState()
-    var gatherings = GatheringState()
+    var lending = LendingState()
     var control = ControlState()
     var pause = PauseState() { didSet { active.insert(.pause) } }
     var snapshots: Snapshots

@@ -12,6 +12,10 @@ struct TurnSlice {
     private var end = UInt64.max
     /// Nothing has been done in it yet: however late it is, the first thing is.
     private var isFresh = true
+    /// How far a wave may hold the core's time back before the core's own clients wait for it.
+    static let lagMillisMax: UInt64 = 5
+    /// The time is held back further than that.
+    var isLagging = false
     /// Something has been put off: the next turn must not sleep.
     var hasLeftWork = false
 
@@ -31,7 +35,7 @@ struct TurnSlice {
     /// Whether it has had it. If not, some more of it is done.
     mutating func takeMore(at cycles: UInt64) -> Bool {
         defer { isFresh = false }
-        return isFresh || cycles <= end
+        return isFresh || cycles <= end && !isLagging
     }
 
     /// Whether it has had it by now.

@@ -30,6 +30,18 @@ extension CoreState {
         return room == .made ? .admitted : room == .later ? .later : .lacksMemory
     }
 
+    /// Whether a refusal may not hold once the client's earlier requests have run: they may free memory, or be the script that keeps the node busy.
+    func dependsOnEarlierRequests(_ admission: Admission, of index: ConnectionIndex) -> Bool {
+        guard !connections[index].order.isEmpty, !connections[index].flags.contains(.executing) else {
+            return false
+        }
+        return switch admission {
+        case .lacksMemory, .groupIsFull: true
+        case .refused: conditions.contains(.busyScript)
+        case .admitted, .paused, .later: false
+        }
+    }
+
     /// The demand of work with these flags, which a passive region refuses if it writes.
     func demand(_ flags: CommandFlags, pausesAs: CommandFlags? = nil) -> Demand {
         Demand(flags: flags, refusal: flags.contains(.write) ? regions.writeRefusal : nil, pausesAs: pausesAs)
@@ -104,6 +116,12 @@ extension CoreState {
         guard memory.groups.areEnforced else { return [] }
         return memory.groups.limitedGroups(
             of: command.grownKeyIndices(in: arguments), in: arguments, on: shard)
+    }
+
+    /// The group that gets all the data that a command adds, if there is one.
+    func soleGroupWritten(by command: CommandID, _ arguments: Arguments) -> Int? {
+        guard memory.groups.areEnforced else { return nil }
+        return memory.groups.soleGroup(of: command.grownKeyIndices(in: arguments), in: arguments, on: shard)
     }
 
     // MARK: Values that can never fit

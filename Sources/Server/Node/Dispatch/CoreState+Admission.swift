@@ -79,13 +79,15 @@ extension CoreState {
             demand.isImport = cluster.isOn && connections[index].id == cluster.routes.importClient
             if memory.groups.areEnforced, !isPrimaryLink(index) {
                 demand.groups = groupsWritten(by: command, arguments)
-                demand.soleGroup = memory.groups.soleGroup(
-                    of: command.grownKeyIndices(in: arguments), in: arguments, on: shard)
+                demand.soleGroup = soleGroupWritten(by: command, arguments)
                 groupError = refusalOfOversized(command, arguments)
                 if groupError != nil { demand.bytesOverLimit = nil }
             }
         }
         var admission = admit(demand)
+        if dependsOnEarlierRequests(isTooLarge ? .lacksMemory : admission, of: index) {
+            return stopUntilAnswered(index)
+        }
         if case .admitted = admission, let groupError {
             return removeOverwrittenItem(index, command, arguments) ?? refuse(index, name, with: groupError)
         }

@@ -211,7 +211,7 @@ extension CoreState {
             shares.append(
                 call, part: share, of: ordering.split, step: Int(profile.keys.step),
                 hash: share == 0 ? call.hash : shard.hash(arguments[ordering.split.firstKeyIndex(of: share)]),
-                from: share == 0 ? asker : .share(applier, slowCycles: 0, command: -1, isFirst: false),
+                from: share == 0 ? asker : .share(applier, number: -1, command: -1, isFirst: false),
                 version: .v2)
             ordering.split.trim()
         }
@@ -220,7 +220,7 @@ extension CoreState {
     mutating func applyShares(of part: Part) {
         guard let batch = part.commands else { preconditionFailure("a part of a round has a batch") }
         if snapshots.isWalking { weighHeld() }
-        execute(batch, at: now)
+        executeAsOne(at: now) { $0.serveAll(&batch.body, of: batch.origin, mayWait: false) }
         part.error = ReplyScan.firstError(in: batch.body.replies.buffer.bytes)
     }
 

@@ -1,6 +1,7 @@
 import Buffers
 import Commands
 import Hooks
+import Keyspace
 import Service
 import Wire
 
@@ -99,7 +100,8 @@ extension CoreState {
     mutating func route(_ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile)
         -> Progress
     {
-        if connections[index].flags.contains(.hasDependencies), let routed = routeBehind(index, call, profile)
+        if connections[index].flags.contains(anyOf: [.hasDependencies, .inWave]),
+            let routed = routeBehind(index, call, profile)
         {
             return routed
         }
@@ -131,9 +133,16 @@ extension CoreState {
         if coreCount > 1, Int(profile.keys.first) < call.arguments.count {
             let owner = knownOwner ?? owner(of: call.arguments[Int(profile.keys.first)])
             notePlace(index, owner, isWrite: profile.flags.contains(.write))
-            if owner != id { return hop(index, call, to: owner) }
+            return route(index, call, to: owner)
         }
         return executeInTurn(index, call)
+    }
+
+    /// Runs a command that needs one shard: at once if that is this core's, and nothing of its connection is ahead of it in the wave.
+    @inline(__always)
+    mutating func route(_ index: ConnectionIndex, _ call: borrowing Call, to owner: CoreID) -> Progress {
+        owner == id && !connections[index].flags.contains(.inWave)
+            ? executeInTurn(index, call) : hop(index, call, to: owner)
     }
 
     /// Runs a data command on this core's shard, after the steps that hold its keys.
@@ -152,7 +161,12 @@ extension CoreState {
         var lentBytes = 0
         if call.isPlainGet {
             let loan = Executor.get(call, on: &shard, reply: &connections[connection].reply)
-            if let loan { lentBytes = attach(loan, to: connection) }
+            if let loan {
+                let placed = PlacedLoan(loan, frameEnd: connections[connection].reply.buffer.count)
+                lentBytes = attach([placed], to: connection, since: start, isPlainGet: true)
+            }
+        } else if call.lendsValues {
+            lentBytes = executeLending(connection, call, since: start)
         } else if effects.isOn {
             executeLogged(connection, call)
         } else {
@@ -166,7 +180,7 @@ extension CoreState {
     }
 
     /// The same with a log: the connection's replies wait for what this one changes.
-    private mutating func executeLogged(_ index: ConnectionIndex, _ call: borrowing Call) {
+    mutating func executeLogged(_ index: ConnectionIndex, _ call: borrowing Call) {
         let holder = call.flags.contains(.holdsKeys) ? beginCollecting(forTransactionOf: call) : nil
         let before = effects.count
         Executor.execute(call, on: &shard, reply: &connections[index].reply, effects: &effects)
@@ -176,20 +190,28 @@ extension CoreState {
 
     /// Asks the owner of the key; the reply takes its place among the connection's replies when it comes.
     mutating func hop(_ index: ConnectionIndex, _ call: borrowing Call, to owner: CoreID) -> Progress {
-        if handOver.isHolding, executeOnLoan(index, call, of: owner) { return .goOn }
+        if lending.isHolding, executeOnLoan(index, call, of: owner) { return .goOn }
         guard mayAwaitMore(index) else { return stopUntilAnswered(index) }
-        if !caching.copies.table.isEmpty, let done = consultCopies(index, call, owner: owner) {
+        if !caching.copies.table.isEmpty, owner != id, let done = consultCopies(index, call, owner: owner) {
             notePlace(index, id, isWrite: false)
             return done
         }
-        statistics.counters.hops &+= 1
-        connections[index].lastCommand = StatIndex(call)
+        forward(index, call, to: owner, in: lane(to: owner, of: index))
+        return .goOn
+    }
+
+    /// Adds a command with one owner to the batch of a lane.
+    @inline(__always)
+    mutating func forward(
+        _ index: ConnectionIndex, _ call: borrowing Call, to owner: CoreID, in lane: Outbox.Lane
+    ) {
+        if owner != id { statistics.counters.hops &+= 1 }
         let account = replyAccount(index)
         let asker = Asker.connection(connections[index].socket, ticket: awaitPlace(index, for: call))
-        outbox.request(call, of: asker, version: connections[index].reply.version, from: owner)
-        if caching.tracksHop { outbox.changeLast(from: owner) { $0.isTracked = true } }
-        outbox.chargeLast(from: owner, to: account)
-        return .goOn
+        outbox.request(call, of: asker, version: connections[index].reply.version, in: lane)
+        if caching.tracksHop { outbox.changeLast(in: lane) { $0.isTracked = true } }
+        if needsMemory(index, call) { outbox.changeLast(in: lane) { $0.needsMemory = true } }
+        outbox.chargeLast(in: lane, to: account)
     }
 
     /// Sets a request aside if a step holds a key of it at the moment; nil if none does.
@@ -200,7 +222,11 @@ extension CoreState {
         guard mayAwaitMore(index) else { return stopUntilAnswered(index) }
         let account = replyAccount(index)
         let asker = Asker.connection(connections[index].socket, ticket: awaitPlace(index, for: call))
-        setAside(call, keys, from: asker, version: connections[index].reply.version, of: id, account: account)
+        let single = HopBatch(origin: id)
+        single.body.append(call, from: asker, version: connections[index].reply.version)
+        single.body.requests[0].needsMemory = needsMemory(index, call)
+        single.body.charge(to: account)
+        setAside(single, keys)
         return .goOn
     }
 

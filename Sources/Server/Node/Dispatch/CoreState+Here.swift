@@ -30,10 +30,10 @@ extension CoreState {
         case .subcommand(_, let subcommand):
             index = StatIndex(subcommand)
             connections[connection].lastCommand = index
-            progress = perform(connection, subcommand, call)
+            progress = runSubcommand(connection, subcommand, call)
         case .command(let command):
             connections[connection].lastCommand = index
-            progress = perform(connection, command, call)
+            progress = runCommand(connection, command, call)
         }
         // What has to wait is executed, and counted, later.
         if case .stopBefore = progress { return progress }
@@ -52,7 +52,7 @@ extension CoreState {
 
     /// One arm a command. What writes its reply into the connection's reply buffer returns `.goOn`; what asks other
     /// cores returns what `askAllCores` says, and its reply comes when they have answered.
-    private mutating func perform(_ index: ConnectionIndex, _ command: CommandID, _ call: borrowing Call)
+    private mutating func runCommand(_ index: ConnectionIndex, _ command: CommandID, _ call: borrowing Call)
         -> Progress
     {
         switch command {
@@ -101,7 +101,9 @@ extension CoreState {
         return .goOn
     }
 
-    private mutating func perform(_ index: ConnectionIndex, _ command: SubcommandID, _ call: borrowing Call)
+    private mutating func runSubcommand(
+        _ index: ConnectionIndex, _ command: SubcommandID, _ call: borrowing Call
+    )
         -> Progress
     {
         switch command {

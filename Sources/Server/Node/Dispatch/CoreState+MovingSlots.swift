@@ -99,7 +99,7 @@ extension CoreState {
         guard !needed.hasUnknown else { return false }
         for key in needed.names where !run.foundKeys.contains(key) && Slot.of(key: key.span.raw) == run.slot {
             let owner = owner(of: key.span.raw)
-            guard owner == id || handOver.isHolding && handOver.loans[owner] != nil,
+            guard owner == id || lending.isHolding && lending.loans[owner] != nil,
                 withShard(of: owner, { $0.hasKey(key.span.raw) })
             else { return false }
             run.foundKeys.insert(key)

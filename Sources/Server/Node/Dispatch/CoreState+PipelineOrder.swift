@@ -56,24 +56,18 @@ extension CoreState {
     {
         let verdict = verdict(on: call, profile, of: index)
         guard verdict != .now else { return nil }
-        guard verdict != .wait, canFollow(index, call, profile, verdict) else {
-            return stopUntilAnswered(index)
-        }
+        guard verdict != .wait, canFollow(index, call, profile),
+            case let division = division(of: call, profile),
+            division != .malformed
+        else { return stopUntilAnswered(index) }
         if !caching.copies.table.isEmpty { prepareCopies(index, forSpread: call) }
-        // A command that divides by key follows as such, even if one core has all of its keys.
-        let division: Division =
-            if case .eachKey = profile.route {
-                profile.pairsUp(argumentCount: call.arguments.count) ? .byKey : .malformed
-            } else {
-                division(of: call, profile)
-            }
         return cross(index, call, profile, division, verdict)
     }
 
-    /// Whether a request shares keys with what its connection has in flight.
-    mutating func hasDependencies(_ index: ConnectionIndex, _ call: borrowing Call, isWrite: Bool) -> Bool {
+    /// Whether a request shares keys with the steps that its connection has in flight.
+    mutating func hasDependencies(_ index: ConnectionIndex, _ call: borrowing Call) -> Bool {
         connections[index].flags.contains(.hasDependencies)
-            && withKeys(of: call) { $0.verdict(on: $1, isWrite: isWrite, of: index) } != .now
+            && withKeys(of: call) { $0.verdict(on: $1, of: index) } != .now
     }
 
     private mutating func verdict(
@@ -81,48 +75,46 @@ extension CoreState {
     )
         -> Dependencies.Verdict
     {
-        let (number, isWrite) = (connections[index].dependencies, !profile.flags.contains(.readonly))
+        let flags = connections[index].flags
         switch profile.route {
         case .connection:
             switch call.command {
             case .ping, .echo, .time, .select, .multi, .discard, .unwatch, .publish, .spublish: return .now
             case .watch:
-                // The profile of a connection's command has no keys.
-                let keys = (1..<call.arguments.count).map {
-                    LockKey(hash: shard.hash(call.arguments[$0]).rawValue)
+                // The profile of a connection's command has no keys. A watch of this core's key begins at once.
+                var keys: [LockKey] = []
+                for key in 1..<call.arguments.count {
+                    if flags.contains(.inWave), owner(of: call.arguments[key]) == id { return .wait }
+                    keys.append(LockKey(hash: shard.hash(call.arguments[key]).rawValue))
                 }
-                return verdict(on: keys, isWrite: true, of: index) == .now ? .now : .wait
+                return verdict(on: keys, of: index) == .now ? .now : .wait
             // Which keys a script can reach is known once it has been found (`beginScript`).
             default: return call.command.runsScript ? .now : .wait
             }
         case .everyShard(.cursor), .everyShard(.draw):
-            return ordering.dependencies[number].isScanning ? .now : .wait
-        // A command that goes the way of all those in flight stays behind them, so its keys need not be compared.
-        case .eachKey where !cluster.isOn && call.arguments.count > 1 + Int(profile.keys.step):
-            if !isWrite, ordering.dependencies[number].hasOnlyGatherings { return .behindGatherings }
-            if isWrite, ordering.dependencies[number].hasOnlySteps, ordering.pairs.isEmpty, mayJoinRun(call) {
-                return .behindSteps
-            }
+            return flags.contains(.hasDependencies)
+                && ordering.dependencies[connections[index].dependencies].isScanning
+                ? .now : .wait
         default: break
         }
-        return withKeys(of: call) { $0.verdict(on: $1, isWrite: isWrite, of: index) }
+        // A tracked read must not be entered ahead of the client's own write.
+        if flags.isSuperset(of: [.inWave, .tracking]), profile.flags.contains(.readonly), !caching.tracksHop {
+            return .wait
+        }
+        return flags.contains(.hasDependencies) ? withKeys(of: call) { $0.verdict(on: $1, of: index) } : .now
     }
 
     /// - Parameter keys: nil for all there are.
-    mutating func verdict(on keys: [LockKey]?, isWrite: Bool, of index: ConnectionIndex)
-        -> Dependencies.Verdict
-    {
+    func verdict(on keys: [LockKey]?, of index: ConnectionIndex) -> Dependencies.Verdict {
         guard connections[index].flags.contains(.hasDependencies), tuning.followsDependencies else {
             return .now
         }
-        noteGatheredKeys(of: index)
-        return ordering.dependencies[connections[index].dependencies].verdict(on: keys, isWrite: isWrite)
+        return ordering.dependencies[connections[index].dependencies].verdict(on: keys)
     }
 
-    /// Whether a request can travel as a step or gathering, whoever owns its keys.
+    /// Whether a request can travel behind steps, whoever owns its keys.
     private func canFollow(
-        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile,
-        _ verdict: Dependencies.Verdict
+        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile
     ) -> Bool {
         let flags = connections[index].flags
         // These have ways of their own, and nobody but the connection's core can refuse a subcommand.
@@ -133,9 +125,8 @@ extension CoreState {
             return false
         }
         if profile.isForEveryShard ? flags.contains(.corePort) : cluster.isOn { return false }
-        guard verdict == .behindSteps else { return !caching.tracksHop }
         // Inside a transaction no locks keep steps in order. A tracked read must not be entered ahead of the client's own write.
-        return tuning.ordersMultiShardCalls && !call.flags.contains(.holdsKeys)
+        return coreCount > 1 && tuning.ordersMultiShardCalls && !call.flags.contains(.holdsKeys)
             && !(flags.contains(.tracking) && profile.flags.contains(.readonly))
     }
 
@@ -166,7 +157,7 @@ extension CoreState {
         return true
     }
 
-    /// The number of the connection's dependencies, to note one more. Its request has taken its place among the replies.
+    /// The number of the connection's dependencies, to note one more.
     @inline(__always)
     mutating func openDependencies(_ index: ConnectionIndex) -> UInt32 {
         if connections[index].flags.insert(.hasDependencies).inserted {
@@ -176,8 +167,9 @@ extension CoreState {
         return connections[index].dependencies
     }
 
-    mutating func noteStep(of index: ConnectionIndex, on keys: [LockKey]?, ticket: UInt32) {
-        let number = openDependencies(index)
+    /// - Parameter ticket: nil for that of the request that takes its place next.
+    mutating func noteStep(of index: ConnectionIndex, on keys: [LockKey]?, ticket: UInt32? = nil) {
+        let (number, ticket) = (openDependencies(index), ticket ?? connections[index].order.nextTicket)
         ordering.dependencies[number].noteStep(on: keys, ticket: ticket)
     }
 

@@ -16,16 +16,6 @@ private enum Way {
     case acrossCores(Division)
 }
 
-/// How a command crosses the cores.
-private enum Crossing {
-    case gathering
-    case run
-    /// In a batch of pairs if it fits one, and otherwise alone.
-    case step
-    /// Nothing can keep it behind the requests that it depends on.
-    case none
-}
-
 extension CoreState {
     /// Sends on a command with several keys, or for every shard, that depends on nothing that its connection has in flight.
     mutating func routeMany(_ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile)
@@ -33,10 +23,10 @@ extension CoreState {
     {
         switch way(of: call, profile, index) {
         case .attempt: return attempt(index, call, profile)
-        case .ownShard: return executeInTurn(index, call)
+        case .ownShard: return route(index, call, to: id)
         case .owner(let owner):
             notePlace(index, owner, isWrite: profile.flags.contains(.write))
-            return owner == id ? executeInTurn(index, call) : hop(index, call, to: owner)
+            return route(index, call, to: owner)
         case .refusal:
             executeHere(index, call)
             return .goOn
@@ -73,41 +63,30 @@ extension CoreState {
             call.command, call.arguments, profile, coreCount: coreCount, stripeWidth: cluster.stripeWidth)
     }
 
-    /// Sends a command on as a gathering or a step: because its keys have several owners, or because of what it depends on.
+    /// Sends a command on in a wave or a step: because its keys have several owners, or because of what it depends on.
     mutating func cross(
         _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile, _ division: Division,
         _ verdict: Dependencies.Verdict
     ) -> Progress {
         guard mayAwaitMore(index) else { return stopUntilAnswered(index) }
-        connections[index].lastCommand = StatIndex(call.command)
-        switch crossing(of: call, profile, division, verdict, index) {
-        case .gathering: beginGathering(index, call, profile, division)
-        case .run: joinRun(index, call, profile, division, verdict)
-        case .step:
-            if !joinPairBatch(index, call, profile, verdict) { beginStep(index, call, profile, verdict) }
-        case .none: return stopUntilAnswered(index)
+        let isBehindSteps = verdict == .behindSteps
+        if case .whole(let core) = division, !profile.isForEveryShard {
+            joinWave(index, call, profile, owner: CoreID(core), isBehindSteps: isBehindSteps)
+        } else if dividesInWave(index, call, profile, division) {
+            joinWave(index, call, profile, owner: nil, isBehindSteps: isBehindSteps)
+        } else if !joinRelay(index, call, profile, verdict) {
+            beginStep(index, call, profile, verdict)
         }
         return .goOn
     }
 
-    private func crossing(
-        of call: borrowing Call, _ profile: CommandProfile, _ division: Division,
-        _ verdict: Dependencies.Verdict, _ index: ConnectionIndex
-    ) -> Crossing {
-        let isWhole = if case .whole = division { !profile.isForEveryShard } else { false }
-        guard division != .malformed else { return .none }
-        switch verdict {
-        case .wait: return .none
-        case .behindGatherings: return isWhole || !profile.needsStep ? .gathering : .none
-        case .behindSteps: break
-        case .now:
-            let locksReads = tuning.hasStrictOrder && !call.flags.contains(.holdsKeys)
-            if !profile.needsStep {
-                return locksReads || hasShards(index, for: call, profile) ? .step : .gathering
-            }
-        }
-        if isWhole || division == .byKey, mayJoinRun(call) { return .run }
-        return profile.route == .firstKey ? .none : .step
+    /// Whether the shards can run their shares of a command without locks.
+    private func dividesInWave(
+        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile, _ division: Division
+    ) -> Bool {
+        if profile.readsByShard { return coreCount > 1 && !hasShards(index, for: call, profile) }
+        return division == .byKey && !call.flags.contains(.holdsKeys)
+            && mayDivideWrite(of: call.arguments.bytes.byteCount, storesValues: call.command == .mset)
     }
 
     /// Fills `ordering.split`.

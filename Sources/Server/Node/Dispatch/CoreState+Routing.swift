@@ -189,7 +189,7 @@ extension CoreState {
             !connections[connection].flags.contains(.asking)
         else { return routeSpecially(connection, call) }
         notePlace(connection, owner, isWrite: profile.flags.contains(.write))
-        return owner == id ? executeInTurn(connection, call) : hop(connection, call, to: owner)
+        return route(connection, call, to: owner)
     }
 
     @inline(never)
@@ -214,7 +214,7 @@ extension CoreState {
         let profile = commands.profile(of: call.command)
         if mayBlock(call, profile) { return attempt(connection, checked, profile, checkedOwner: owner) }
         _ = hop(connection, checked, to: owner)
-        if usesOtherPort(connection) { outbox.changeLast(from: owner) { $0.usesOtherPort = true } }
+        if usesOtherPort(connection) { outbox.changeLast(in: .init(owner)) { $0.usesOtherPort = true } }
         _ = stopUntilAnswered(connection)
         return .stopAfter
     }

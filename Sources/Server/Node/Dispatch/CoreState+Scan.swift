@@ -35,8 +35,8 @@ extension CoreState {
         Decimal.append(request.cursor / UInt64(coreCount), to: &cursor.buffer)
         outbox.request(
             call, replacingFirst: cursor.buffer.bytes, of: scanner(index, shardIndex),
-            version: connections[index].reply.version, from: CoreID(rawValue: shardIndex))
-        outbox.chargeLast(from: CoreID(rawValue: shardIndex), to: account)
+            version: connections[index].reply.version, in: .init(CoreID(rawValue: shardIndex)))
+        outbox.chargeLast(in: .init(CoreID(rawValue: shardIndex)), to: account)
     }
 
     private mutating func awaitScan(_ index: ConnectionIndex) -> UInt32 {
@@ -79,8 +79,9 @@ extension CoreState {
                 of: .scanning(
                     socket, ticket: ticket, shard: shard + 1, goesOn: true,
                     isInSlowLog: body.requests[index].asker.isInSlowLog),
-                version: body.requests[index].version, from: CoreID(rawValue: shard + 1))
-            return outbox.chargeLast(from: CoreID(rawValue: shard + 1), to: body.charge(at: index)?.account)
+                version: body.requests[index].version, in: .init(CoreID(rawValue: shard + 1)))
+            return outbox.chargeLast(
+                in: .init(CoreID(rawValue: shard + 1)), to: body.charge(at: index)?.account)
         }
         var writer = ordering.borrowWriter(version: .v2)
         defer { ordering.giveBack(&writer) }
@@ -104,7 +105,7 @@ extension CoreState {
             of: .drawing(
                 connections[index].socket, ticket: ticket,
                 next: (first + 1) % UInt16(coreCount), empty: 0, isInSlowLog: false),
-            version: connections[index].reply.version, from: CoreID(rawValue: first))
+            version: connections[index].reply.version, in: .init(CoreID(rawValue: first)))
     }
 
     /// A shard has answered RANDOMKEY.
@@ -159,7 +160,7 @@ extension CoreState {
             of: .drawing(
                 socket, ticket: ticket, next: (next + 1) % UInt16(coreCount), empty: empty + 1,
                 isInSlowLog: request.asker.isInSlowLog),
-            version: request.version, from: CoreID(rawValue: next))
+            version: request.version, in: .init(CoreID(rawValue: next)))
     }
 }
 

@@ -23,8 +23,7 @@ extension CoreState {
     /// The request at hand is dispatched again inside a step.
     mutating func awaitExclusiveStep(_ index: ConnectionIndex, needing shards: ShardSet) -> Progress {
         exclusive.wanted = shards.union(exclusive.wanted ?? shards, coreCount: coreCount)
-        block(index)
-        connections[index].flags.insert(.awaitsAnswers)
+        block(index, for: .exclusiveStep)
         exclusive.enqueue(connections[index].socket)
         if exclusive.stage == .idle { beginExclusiveStep() }
         return .stopBefore
@@ -39,13 +38,13 @@ extension CoreState {
         guard let held = joinExclusiveStep(needing: shards)?.shards else {
             return awaitExclusiveStep(index, needing: shards)
         }
-        if handOver.loans.has(held, coreCount: coreCount) {
+        if lending.loans.has(held, coreCount: coreCount) {
             (exclusive.activeClient, exclusive.activeClientHasShards) = (index, true)
             return .goOn
         }
-        guard handOver.borrower == .idle, handOver.loans.declined.isEmpty else { return nil }
+        guard lending.borrower == .idle, lending.loans.declined.isEmpty else { return nil }
         askForShards(held)
-        block(index)
+        block(index, for: .shards)
         exclusive.enqueueFirst(connections[index].socket)
         return .stopBefore
     }
@@ -79,7 +78,7 @@ extension CoreState {
             beginStep(index, call, profile, .now)
             return .goOn
         }
-        let (loans, source) = (handOver.loans, owner(of: call.arguments[1]))
+        let (loans, source) = (lending.loans, owner(of: call.arguments[1]))
         answer(index, call) { loans.sort(call, of: source, own: &$0, reply: &$1) }
         for core in 0..<coreCount { if let loan = loans[CoreID(core)] { noteUse(of: loan) } }
         return .goOn
@@ -133,17 +132,17 @@ extension CoreState {
 
     fileprivate mutating func endExclusiveStep() {
         if let holder = scripting.stepHolder.take() { letGo(of: holder) }
-        (exclusive.stage, exclusive.isNeeded, handOver.loans.declined) = (.idle, false, [])
+        (exclusive.stage, exclusive.isNeeded, lending.loans.declined) = (.idle, false, [])
         if exclusive.hasWaiting { beginExclusiveStep() } else { exclusive.wanted = nil }
     }
 
     /// A script or transaction of the step is under way, or shards are on their way.
-    var isStepInUse: Bool { scripting.suspended != nil || exclusive.activeClient != nil || handOver.isAsking }
+    var isStepInUse: Bool { scripting.suspended != nil || exclusive.activeClient != nil || lending.isAsking }
 
     fileprivate mutating func keepExclusiveStep() -> Bool {
-        scripting.stepHolder?.shards.isAll == true && handOver.loans.count == coreCount - 1
-            && statistics.counters.messagesSent == handOver.messagesAtTake
-            && canSpareShard && exclusive.keep(handOver.loans)
+        scripting.stepHolder?.shards.isAll == true && lending.loans.count == coreCount - 1
+            && statistics.counters.messagesSent == lending.messagesAtTake
+            && canSpareShard && exclusive.keep(lending.loans)
     }
 }
 
@@ -151,14 +150,14 @@ extension Core where Ring: ~Copyable {
     /// Lets the waiting clients go on while the step is open. Ends it, unless it is in use or has shards to give back.
     @inline(never)
     mutating func runExclusiveStep() {
-        if state.handOver.borrower == .answered, state.scripting.suspended == nil { state.takeShards() }
+        if state.lending.borrower == .answered, state.scripting.suspended == nil { state.takeShards() }
         while state.exclusive.isOpen, !state.isStepInUse, let client = state.exclusive.dequeue() {
             state.unblock(client)
             state.exclusive.isServing = true
             resume()
             state.exclusive.isServing = false
         }
-        if !state.isStepInUse, !state.handOver.isHolding { state.endExclusiveStep() }
+        if !state.isStepInUse, !state.lending.isHolding { state.endExclusiveStep() }
     }
 
     /// At the end of a turn: keeps the step, or gives the shards back. An owner that has nothing to do is not woken: it finds the
@@ -170,12 +169,12 @@ extension Core where Ring: ~Copyable {
             state.endExclusiveStep()
             state.publishMail()
             for core in state.outbox.posted
-            where state.exclusive.hasWaiting || state.handOver.loans[core]?.needsOwner != false {
+            where state.exclusive.hasWaiting || state.lending.loans[core]?.needsOwner != false {
                 wakeIfAsleep(core)
             }
         }
         state.exclusive.stopKeeping()
-        state.handOver.loans.giveBack()
-        state.handOver.borrower = .idle
+        state.lending.loans.giveBack()
+        state.lending.borrower = .idle
     }
 }

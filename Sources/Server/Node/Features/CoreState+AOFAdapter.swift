@@ -196,7 +196,7 @@ extension CoreState {
         aof.beginWait(wanted, for: pending, offset: offset, at: instant)
         if wanted.replicas > 0 {
             replication.askForAcks()
-            blockOpenEnded(index)
+            block(index, for: .aof)
         }
         performAOFActions()
         return .stopAfter

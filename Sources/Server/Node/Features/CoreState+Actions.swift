@@ -9,7 +9,7 @@ extension CoreState {
 
     /// Takes the place of a reply that a feature writes later, and blocks the client until then. The command returns `.stopAfter`.
     mutating func deferReply(_ index: ConnectionIndex) -> PendingReply {
-        block(index)
+        block(index, for: .deferredReply)
         return PendingReply(
             client: connections[index].socket, ticket: awaitPlace(index),
             version: connections[index].reply.version)

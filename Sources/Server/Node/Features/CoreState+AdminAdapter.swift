@@ -123,7 +123,7 @@ extension CoreState {
             call.command, call.arguments, hash: shard.hash(key), database: call.database, now: call.now,
             flags: call.flags)
         let owner = owner(of: key)
-        return owner == id ? executeInTurn(index, keyed) : hop(index, keyed, to: owner)
+        return route(index, keyed, to: owner)
     }
 
     /// MEMORY PURGE

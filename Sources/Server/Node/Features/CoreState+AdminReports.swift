@@ -144,7 +144,7 @@ extension CoreState {
             if connections[index].flags.contains(.subscribed) { report.subscribers += 1 }
             report.watching.clients += min(1, watched(index).count)
             report.watching.keys += watched(index).count
-            if connections[index].flags.contains(.paused) { report.clientsBlocked += 1 }
+            if connections[index].isPaused { report.clientsBlocked += 1 }
         }
     }
 

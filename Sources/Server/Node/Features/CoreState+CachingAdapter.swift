@@ -102,7 +102,9 @@ extension CoreState {
             case .answerBusy(let waiter): answerBusy(waiter.batch)
             case .resume(let client):
                 guard isCurrent(client) else { break }
-                connections[client.index].flags.remove(.openEnded)
+                if connections[client.index].wait == .lease {
+                    connections[client.index].wait = .earlierReplies
+                }
                 resumeWhenAnswered.append(client)
             case .announce(let news): announce(news)
             case nil: break
@@ -149,7 +151,11 @@ extension CoreState {
     private mutating func waitForLease(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress? {
         guard let millis = CoreCaching.waitMillis(of: call) else { return nil }
         let (client, owner) = (connections[index].socket, owner(of: call.arguments[1]))
-        if owner == id, ordering.locks.isIdle, Leases.prospect(of: call, on: &shard) == .value { return nil }
+        if owner == id, ordering.locks.isIdle, !connections[index].flags.contains(.inWave),
+            Leases.prospect(of: call, on: &shard) == .value
+        {
+            return nil
+        }
         guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
         if owner != id, !caching.copies.table.isEmpty, !connections[index].flags.contains(.asking),
             !cluster.isOn || cluster.target == .core(owner),
@@ -164,13 +170,12 @@ extension CoreState {
         caching.beginLeaseWait(of: client, request: batch, for: call.leaseName, owner: owner, until: deadline)
         performCachingActions()
         addToFlushList(index)
-        blockOpenEnded(index)
+        block(index, for: .lease)
         return .stopAfter
     }
 
     /// A client's current command as a batch of its own.
     private mutating func singleBatch(_ call: borrowing Call, of index: ConnectionIndex) -> HopBatch {
-        connections[index].lastCommand = .init(call)
         let asker = Asker.connection(connections[index].socket, ticket: awaitPlace(index, for: call))
         return singleBatch(call, from: asker, version: connections[index].reply.version, of: index)
     }
@@ -241,7 +246,9 @@ extension CoreState {
         guard flags.isDisjoint(with: [.silenced, .executing, .primaryLink, .subscribed, .dropsOutput]),
             !flags.contains(.shared) || flags.contains(.takesMissReports)
         else { return routeWithinLimit(index, plain, profile) }
-        guard !hasDependencies(index, plain, isWrite: true) else { return stopUntilAnswered(index) }
+        guard !hasDependencies(index, plain), !(isHere && flags.contains(.inWave)) else {
+            return stopUntilAnswered(index)
+        }
         guard Stampede.isSingleRead(plain.command, plain.arguments) else {
             return routeProtectedKeys(index, plain, profile)
         }
@@ -249,12 +256,12 @@ extension CoreState {
             // Others would wait in vain for a reader that cannot write.
             !flags.contains(.restricted) || user(of: index).mayFill(plain.arguments[1])
         else { return routeWithinLimit(index, plain, profile) }
-        guard !handOver.isHolding else { return postpone(index) }
+        guard !lending.isHolding else { return postpone(index) }
         let call = Stampede.marked(plain)
         guard isHere else { return routeWithinLimit(index, call, profile) }
         guard mayAwaitMore(index) else { return stopUntilAnswered(index) }
         let batch = singleBatch(call, of: index)
-        serveAll(&batch.body, of: id)
+        serveAll(&batch.body, of: id, mayWait: true)
         outbox.post(.replies(batch), to: id)
         return .goOn
     }

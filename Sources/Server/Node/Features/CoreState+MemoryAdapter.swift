@@ -79,6 +79,8 @@ extension CoreState {
     mutating func makeRoom(
         for bytes: Int, in scope: KeyScope = .all, isCopy: Bool = false, bytesToFit: Int = 0
     ) -> Room {
+        // What other cores have freed within this turn decides over a refusal.
+        if scope == .all, coreCount > 1, tuning.eviction.policy == .noEviction { memory.readTotals() }
         guard isOverLimit(of: scope, with: bytesToFit) else { return .made }
         let hasMoreExpired = reclaimExpired()
         guard isOverLimit(of: scope, with: bytesToFit) else { return .made }

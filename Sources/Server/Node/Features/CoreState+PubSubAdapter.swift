@@ -133,7 +133,7 @@ extension CoreState {
     /// A fence does not order keyspace events and invalidations, which the earlier writes have yet to cause. And a large message is
     /// not kept for the replicas meanwhile.
     private func mayOvertakeReplies(_ call: borrowing Call) -> Bool {
-        !writesCausePushes && call.arguments.bytes.byteCount <= OpenRun.memberBytesMax
+        !writesCausePushes && call.arguments.bytes.byteCount <= 8 << 10
     }
 
     var writesCausePushes: Bool { shard.eventClasses.rawValue != 0 || shard.observation.tracking.hasClients }
@@ -166,7 +166,7 @@ extension CoreState {
         }
         // The stream gets it behind the connection's earlier writes, which are in the journal when they are answered.
         guard connections[index].order.isEmpty else {
-            let ticket = connections[index].order.headTicket &+ UInt32(connections[index].order.count)
+            let ticket = connections[index].order.nextTicket
             let number = openDependencies(index)
             return ordering.dependencies[number].noteMessage(message.command, before: ticket)
         }

@@ -222,7 +222,7 @@ extension CoreState {
             guard let count = replication.answerAtOnce(command, offset: offset) else {
                 let reply = deferReply(index)
                 replication.beginWait(command, offset: offset, reply: reply)
-                blockOpenEnded(index)
+                block(index, for: .replicas)
                 return .stopAfter
             }
             connections[index].reply.integer(count)
@@ -284,7 +284,7 @@ extension CoreState {
         guard !connections[index].flags.contains(.executing),
             replication.blocksBehindHeldWrites(connections[index].socket, before: flags)
         else { return false }
-        block(index)
+        block(index, for: .heldWrites)
         return true
     }
 
@@ -296,7 +296,7 @@ extension CoreState {
             let (index, flags) = (client.index, connections[client.index].flags)
             var held = HeldClient()
             held.isExecuting = flags.contains(.executing) || !connections[index].order.isEmpty
-            held.isBlocked = flags.contains(.blocked) && !flags.contains(.paused)
+            held.isBlocked = flags.contains(.blocked) && !connections[index].isPaused
             (held.isParked, held.dropsOutput) = (
                 blocking.waiters[client] != nil, connections[index].dropsOutput
             )

@@ -21,10 +21,20 @@ extension CoreState {
             call, profile, of: client, isRead: isRead, isAlone: connections[index].order.isEmpty,
             previous: previous.spec?.id, on: &shard)
         guard isTracked else { return }
-        caching.tracksHop =
-            coreCount > 1 && profile.route == .firstKey && profile.keys.first == 1 && !handOver.isHolding
-            && call.command != .leaseGet && owner(of: call.arguments[1]) != id
+        caching.tracksHop = coreCount > 1 && !lending.isHolding && travelsInWave(index, call, profile)
         if !caching.tracksHop { track(call, of: index, for: ClientAddress(client, on: id)) }
+    }
+
+    /// Whether a read goes to its owners in batches, so that they can enter its keys when they run it.
+    private func travelsInWave(_ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile)
+        -> Bool
+    {
+        let isInWave = connections[index].flags.contains(.inWave)
+        if case .eachKey = profile.route {
+            return isInWave || division(of: call, profile) != .whole(core: id.index)
+        }
+        return profile.route == .firstKey && profile.keys.first == 1 && call.command != .leaseGet
+            && (isInWave || owner(of: call.arguments[1]) != id)
     }
 
     /// Before a tracking client's queued commands go to their owners.
@@ -47,7 +57,7 @@ extension CoreState {
     mutating func track(_ call: borrowing Call, of index: ConnectionIndex, for client: ClientAddress) {
         for key in call.keyIndices {
             let owner = coreCount == 1 ? id : owner(of: call.arguments[key])
-            if handOver.isHolding, usesLoans(index), let loan = handOver.loans[owner] {
+            if lending.isHolding, usesLoans(index), let loan = lending.loans[owner] {
                 loan.shard.remember(call.arguments[key], for: client)
             } else {
                 caching.track(call.arguments[key], owner: owner, for: client, on: &shard)
@@ -201,8 +211,8 @@ extension CoreState {
         )
         recipient.isLeaving = connections[index].isLeaving
         recipient.isBusy = flags.contains(anyOf: [.executing, .awaitsReplicas]) || isBeingServed(index)
-        recipient.awaitsReplies = !connections[index].order.isEmpty || flags.contains(.awaitsKeys)
-        recipient.mayWaitForEver = flags.contains(.openEnded) && !flags.contains(.paused)
+        recipient.awaitsReplies = !connections[index].order.isEmpty || connections[index].wait == .keys
+        recipient.mayWaitForEver = connections[index].waitsOpenEnded && !connections[index].isPaused
         return recipient
     }
 

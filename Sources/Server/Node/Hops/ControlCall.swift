@@ -124,7 +124,7 @@ extension CoreState {
     }
 
     /// Another core asks.
-    mutating func perform(_ call: ControlCall) {
+    mutating func serve(_ call: ControlCall) {
         let began = Cycles.now()
         precondition(call.core == id, "a control call runs on the core that it names")
         call.answer = .some(call.body(&self))

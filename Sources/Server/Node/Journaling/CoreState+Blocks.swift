@@ -76,7 +76,7 @@ extension CoreState {
         }
         for (database, key, field) in removals {
             let holder = ordering.locks.holder(of: Locks.Key(hash: shard.hash(key.span.raw).rawValue))
-            if let holder, holder.work.pairs != nil {
+            if let holder, holder.work.relay != nil {
                 holder.part(of: id).expired.append((database, key, field))
             } else if let holder, !holder.part(of: id).audience.isEmpty {
                 journaling.spare.remove(key, field: field, in: database, at: now)
@@ -111,20 +111,7 @@ extension CoreState {
         guard step.parent == nil else { return }
         publishEffects()
         step.block.publish(to: node.journal, for: step.audience)
-        if case .run(let run) = step.work, isDone {
-            record(run.recordedCommands(step.parts), of: run.contents.divided, for: step)
-        }
+        if case .wave(let wave) = step.work, isDone { record(wave, of: step) }
         if step.audience.contains(.aof) { journaling.mustWakeAOF = true }
-    }
-
-    /// Appends the MSETs or DELs of a run as they came. They are separate commands, not a transaction.
-    private mutating func record(_ numbers: [Int], of divided: borrowing HopBatch.Body, for step: Step) {
-        guard !numbers.isEmpty else { return }
-        for number in numbers {
-            journaling.spare.repeatCall(divided.call(of: divided.requests[number], at: step.now, tuning))
-        }
-        node.journal.append(
-            journaling.spare.writer.buffer.bytes, for: step.audience, databases: journaling.spare.databases)
-        journaling.spare.removeAll()
     }
 }

@@ -21,13 +21,15 @@ extension CoreState {
             sum += min(clientBudget.bytes + clientBudget.backlogBytes, tuning.clientBytesMax)
             return memory.setClientBytes(sum, spare: spare, at: instant)
         }
+        // A lent value counts with its key while it has one.
+        sum += shard.orphanedLentBytes
         var arriving = ArrivingRequests(limit: tuning.maxMemory)
         for index in connections.indices
         where connections[index].flags.intersection([.open, .closing]) == .open {
             // A large value counts on the core that stores it, a moment before this copy is freed.
             sum +=
                 connections[index].bufferBytes - connections[index].order.largeRequestBytes
-                + stateBytes(of: index)
+                - connections[index].loans.byteCount + stateBytes(of: index)
             arriving.add(
                 connections[index].carry.residentBytes, awaiting: connections[index].parser.awaitedLength)
             if let request = connections[index].memcached?.session.arrivingRequest {
@@ -44,7 +46,7 @@ extension CoreState {
             ?? 0
         let (flags, socket) = (connections[index].flags, connections[index].socket)
         if flags.contains(.subscribed) { bytes += pubsub.subscriptions.memoryBytes(of: index) }
-        if flags.contains(.awaitsKeys) { bytes += blocking.waiters[socket]?.byteCount ?? 0 }
+        if connections[index].wait == .keys { bytes += blocking.waiters[socket]?.byteCount ?? 0 }
         if flags.contains(.tracking) {
             // Every shard has an entry for each prefix, with a log and its tables of listeners.
             for prefix in caching.trackers[socket]?.options.prefixes ?? [] {
@@ -60,7 +62,7 @@ extension Connection {
     var inputCapacity: Int {
         carry.residentBytes + (transaction?.bytes ?? 0) + (memcached?.session.capacity ?? 0)
     }
-    /// Bytes of buffers for what it is answered. A lent value counts too: its shard stops counting it when the key goes.
+    /// Bytes of buffers for what it is answered. Lent values count too.
     var outputCapacity: Int { reply.buffer.capacity + inFlight.capacity + loans.byteCount }
     /// Bytes of all that it has asked and is answered, also on the way to other cores.
     var bufferBytes: Int { inputCapacity + outputCapacity + order.bytesKept }

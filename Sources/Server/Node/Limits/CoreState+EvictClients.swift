@@ -89,20 +89,20 @@ extension Connection {
             flags.contains(.shared)
             ? flags.contains(anyOf: .waiting)
             : flags.contains(anyOf: [.blocked, .resuming])
-                && !flags.contains(anyOf: [.throttled, .openEnded])
+                && !flags.contains(.throttled) && !waitsOpenEnded
         return isHeldByNode ? carry.count : 0
     }
 
     /// The replies that a shared connection is busy reading.
     fileprivate var sharedBacklogBytes: Int {
         guard flags.contains(.throttled) || outputBytes >= OutputSize.throttled else { return 0 }
-        return queuedBytes + sendingBytes + order.parkedBytes
+        return queuedBytes + sendingBytes + order.parkedBytes + loans.parkedBytes
     }
 
     /// Bytes in use, not capacities: a client is not to blame for the size of a buffer that the pool has lent it.
     fileprivate var usedBytes: Int {
         MemoryLayout<Connection>.stride + carry.count + (transaction?.usedBytes ?? 0) + queuedBytes
-            + sendingBytes + order.parkedBytes + (memcached?.session.pendingBytes ?? 0)
-            + (flags.contains(.openEnded) ? Int(order.awaitedBytes) : 0)
+            + sendingBytes + order.parkedBytes + loans.parkedBytes + (memcached?.session.pendingBytes ?? 0)
+            + (waitsOpenEnded ? Int(order.awaitedBytes) : 0)
     }
 }

@@ -46,9 +46,8 @@ extension CoreState {
     )
         -> Progress?
     {
-        guard command == .mcstore, arguments.count == 5, arguments[0].spells("mcstore"),
-            !connections[index].flags.contains(.inTransaction), let verb = ItemVerb(arguments[2]),
-            (try? ItemRequest(verb, options: arguments[3]))?.removesOnFailure == true
+        guard !connections[index].flags.contains(.inTransaction),
+            Self.removesItemOnFailure(command, arguments)
         else { return nil }
         let profile = commands.profile(of: .mcalter)
         if conditions.contains(.synchronous), let progress = holdReplyForReplicas(index) { return progress }
@@ -57,6 +56,13 @@ extension CoreState {
             now: now,
             flags: callFlags(index))
         return route(index, call, profile)
+    }
+
+    static func removesItemOnFailure(_ command: CommandID, _ arguments: Arguments) -> Bool {
+        guard command == .mcstore, arguments.count == 5, arguments[0].spells("mcstore"),
+            let verb = ItemVerb(arguments[2])
+        else { return false }
+        return (try? ItemRequest(verb, options: arguments[3]))?.removesOnFailure == true
     }
 
     /// Appends the commands for received bytes to the connection's query buffer.

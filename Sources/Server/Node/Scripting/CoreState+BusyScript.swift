@@ -12,11 +12,11 @@ extension CoreState {
         if !run.isLong, let copy = run.arguments {
             run.isLong = true
             let command = (0..<copy.ranges.count).map { copy.arguments[$0].copied() }
-            node.scripting.running.add(
-                LongScripts.Entry(
-                    run.request.script, command: command, startedMillis: run.time.rawValue,
-                    hasWritten: run.hasWritten),
-                on: id.index)
+            var entry = LongScripts.Entry(
+                run.request.script, command: command, startedMillis: run.time.rawValue,
+                hasWritten: run.hasWritten)
+            entry.caller = (run.request.origin, run.request.caller)
+            node.scripting.running.add(entry, on: id.index)
             followBusyScripts()
             if coreCount > 1, run.request.script.reach == .declared { narrowLocks(of: run, copy.arguments) }
         }
@@ -77,10 +77,22 @@ extension CoreState {
         }
         // Their requests are admitted again.
         while let client = exclusive.dequeue() { unblock(client) }
+        // A request behind its own client's script is not kept waiting by somebody else.
+        let callers = node.scripting.running.callers
+        func isCaller(_ client: SocketID?, on core: CoreID) -> Bool {
+            callers.contains { $0.core == core && $0.socket == client }
+        }
         for visitor in ordering.locks.visitors {
             switch visitor {
-            case .call(let step): refuse(step, with: error)
-            case .request(let batch): refuse(batch, with: error)
+            case .call(let step):
+                guard step.part(of: id).state == .waiting else { continue }
+                if !step.clients.contains(where: { isCaller($0, on: step.origin) }) {
+                    refuse(step, with: error)
+                }
+            case .request(let batch):
+                if !isCaller(batch.body.requests.first?.asker.client, on: batch.origin) {
+                    refuse(batch, with: error)
+                }
             }
         }
         deliverToSelf()
@@ -88,32 +100,23 @@ extension CoreState {
 
     private mutating func refuse(_ step: Step, with error: String) {
         let part = step.part(of: id)
-        guard part.state == .waiting, step.isRefusable else { return }
-        // A DEL that has removed keys on another core has to finish.
+        guard step.isRefusable else { return }
+        // What has written on another core has to finish.
         let earlier = step.settle(.isRefused)
         guard earlier != .runs else { return }
         part.state = .refused
         // A pair batch has one answer.
-        guard earlier == nil || step.work.pairs == nil else { return }
+        guard earlier == nil || step.work.relay == nil else { return }
         part.error = error
         outbox.post(.step(.answer(.busy), step), to: step.origin)
     }
 
     private mutating func refuse(_ waiting: HopBatch, with error: String) {
-        guard let request = waiting.body.requests.first,
-            !waiting.body.requests.contains(where: \.isRefusalExempt)
-        else { return }
+        guard !waiting.body.isEmpty, !waiting.body.requests.contains(where: \.isRefusalExempt) else { return }
+        if let time = waiting.waveTime.take() { ordering.resumeExpiry(stoppedAt: time) }
         let batch = HopBatch(origin: waiting.origin)
         swap(&batch.body, &waiting.body)
-        if case .exec(_, let watched) = batch.body.attachments.first { _ = hasChanged(watched) }
-        batch.body.replies.error(request.command == .exec ? Refusal.discarded(error) : error)
-        if request.asker.isWholeCall {
-            noteRefusal(of: request.command, reply: batch.body.replies.buffer.bytes)
-        }
-        for index in batch.body.requests.indices {
-            if index > 0 { batch.body.requests[index].asker = .nobody }
-            batch.body.replyEnds.append(batch.body.replies.buffer.count)
-        }
+        refuseAll(&batch.body, with: error)
         outbox.post(.replies(batch), to: batch.origin)
     }
 
@@ -134,18 +137,31 @@ extension CoreState {
         fulfil(client, ticket: ticket, with: reply.buffer.bytes)
     }
 
-    private mutating func noteRefusal(of command: CommandID?, reply: RawSpan) {
+    mutating func noteRefusal(of command: CommandID?, reply: RawSpan) {
         if let command { statistics.byCommand[Int(StatIndex(command).rawValue)].rejected += 1 }
         statistics.noteError(reply: reply)
     }
 }
 
 extension HopRequest {
-    /// A primary's commands and WATCH are never refused, and the repeat of a waiting read has no place for an error.
+    /// A primary's commands and WATCH are never refused, and the repeat of a waiting read has no place for an error. Other shards
+    /// run their shares of a write.
     fileprivate var isRefusalExempt: Bool {
         switch asker {
         case .watching, .waitingRead: true
+        case .share where writes: true
         default: flags.contains(.replays)
+        }
+    }
+}
+
+extension Step {
+    /// Those who wait for its replies, on its origin.
+    fileprivate var clients: [SocketID] {
+        switch work {
+        case .wave(let wave): wave.clients
+        case .relay(let relay): relay.askers.map(\.client)
+        default: [client.socket]
         }
     }
 }

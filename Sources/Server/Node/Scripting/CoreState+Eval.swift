@@ -34,7 +34,7 @@ extension CoreState {
             if goesAlone { return stopUntilAnswered(index) }
             let staysBehind =
                 request.script.reach == .declared
-                ? !hasDependencies(index, call, isWrite: true)
+                ? !hasDependencies(index, call)
                 : !connections[index].flags.contains(.hasDependencies)
             guard staysBehind else { return stopUntilAnswered(index) }
             requestFence()
@@ -57,7 +57,8 @@ extension CoreState {
             showMonitors(call.command, arguments, in: call.database, from: peerAddress(index))
         }
         if !caching.copies.table.isEmpty { prepareCopies(index, forScript: request, arguments, on: core) }
-        if holder != nil || core == id && !request.isExclusive && mayRunWithoutLock(request, arguments) {
+        let runsHere = core == id && !request.isExclusive && !connections[index].flags.contains(.inWave)
+        if holder != nil || runsHere && mayRunWithoutLock(request, arguments) {
             holdPushes(of: index)
             defer { releasePushes(of: index) }
             if runScript(consume request, arguments, under: holder, replying: .atOnce) { return .goOn }
@@ -70,22 +71,27 @@ extension CoreState {
                 request.ownedRoute = self.request(index, slot, isWrite: !request.isReadOnly)
             }
             request.ticket = awaitPlace(index, for: call)
-            send(request, call, to: core)
+            send(request, call, to: core, of: index)
         }
         guard goesAlone else { return .goOn }
         _ = stopUntilAnswered(index)
         return .stopAfter
     }
 
-    private mutating func send(_ request: ScriptRequest, _ call: borrowing Call, to core: CoreID) {
+    private mutating func send(
+        _ request: ScriptRequest, _ call: borrowing Call, to core: CoreID, of index: ConnectionIndex
+    ) {
         if request.isExclusive {
             launch(holdShards(for: (request, RequestCopy(call.arguments)), on: core, shards: .all))
-        } else if core == id {
+        } else if core == id, !connections[index].flags.contains(.inWave) {
             runLocalScript(request, call.arguments, replying: .later)
         } else {
-            statistics.counters.hops &+= 1
+            if core != id { statistics.counters.hops &+= 1 }
+            let lane = lane(to: core, of: index)
+            let needsMemory =
+                judgesMemory(of: index) && !request.isReadOnly && !request.script.flags.contains(.allowOOM)
             // The recipient works off fenced mail in one go anyway.
-            outbox.request(call, request, from: core, sharesBatch: office.needsFence)
+            outbox.request(call, request, in: lane, sharesBatch: office.needsFence, needsMemory: needsMemory)
         }
     }
 
@@ -204,7 +210,9 @@ extension CoreState {
             demand.groups = memory.groups.limitedGroups(of: keys, in: call.arguments, on: shard)
         }
         let isInTransaction = call.flags.contains(.holdsKeys)
-        switch admit(demand) {
+        let admission = admit(demand)
+        if dependsOnEarlierRequests(admission, of: index) { return stopUntilAnswered(index) }
+        switch admission {
         // Its first write to a full group is refused, if it gets there.
         case .admitted, .groupIsFull: return nil
         case .refused(let error): throw ScriptError(error)

@@ -128,7 +128,7 @@ extension CoreState {
         connections[client].flags.remove([.readOnly, .asking])
         connections[client].database = run.request.database
         connections[client].hold = holder
-        handOver.isAllowed = coreCount > 1 && run.request.isExclusive && run.request.mayBorrowShards
+        lending.isAllowed = coreCount > 1 && run.request.isExclusive && run.request.mayBorrowShards
         scripting.reply.buffer.removeAll(keepingCapacity: scripting.reply.buffer.capacity <= 64 << 10)
         if cluster.isOn, run.request.keyCount > 0 {
             let slot = Slot.of(key: arguments[3])
@@ -178,12 +178,12 @@ extension CoreState {
     }
 
     /// The suspended script waits neither for a reply nor for shards.
-    var mayContinueScript: Bool { connections[scriptClient].order.isEmpty && !handOver.isAsking }
+    var mayContinueScript: Bool { connections[scriptClient].order.isEmpty && !lending.isAsking }
 
     /// Once a turn, while a script is suspended.
     @inline(never)
     mutating func continueScript() {
-        if handOver.borrower == .answered { takeShards() }
+        if lending.borrower == .answered { takeShards() }
         let mayContinue = mayContinueScript
         guard var run = scripting.suspended.take(), let copy = run.arguments else { return }
         var hasEnded = false
@@ -276,7 +276,7 @@ extension CoreState {
     private mutating func release(_ run: RunningScript) {
         let client = scriptClient
         connections[client].hold = nil
-        if !handOver.loans.declined.isEmpty { handOver.loans.declined = [] }
+        if !lending.loans.declined.isEmpty { lending.loans.declined = [] }
         if run.request.flags.contains(.holdsKeys) {
             guard run.hasPublished, let messages = pubsub.deferredCommands.removeValue(forKey: client) else {
                 return

@@ -110,7 +110,7 @@ extension CoreState {
             database: connections[client].database, now: now, flags: run.request.flags.union(.holdsKeys),
             stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
             random: statistics.chance, maxMemory: tuning.maxMemory)
-        if handOver.isAllowed, let holder = run.holder, mustAwaitShards(holder.shards, for: call, profile) {
+        if lending.isAllowed, let holder = run.holder, mustAwaitShards(holder.shards, for: call, profile) {
             return .stopBefore
         }
         if run.isInMovingSlot, !hasKeys(for: command, words, of: &run) {

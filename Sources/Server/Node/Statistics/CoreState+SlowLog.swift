@@ -29,6 +29,9 @@ extension CoreState {
     @inline(never)
     mutating func noteSlow(_ cycles: UInt64, _ call: borrowing Call, for index: ConnectionIndex) {
         followTime(to: statistics.cyclesMark)
+        if slice.isLagging, !connections[index].flags.contains(anyOf: [.waiting, .executing, .primaryLink]) {
+            putOff(index)
+        }
         noteLatency(cycles, call.command)
         guard belongsInSlowLog(cycles, call.command) else { return }
         logSlow(cycles, call.command, call.arguments, of: connections[index].socket)
@@ -44,34 +47,20 @@ extension CoreState {
         followTime(to: statistics.cyclesMark)
         noteLatency(cycles, request.command)
         guard belongsInSlowLog(cycles, request.command), !request.asker.isInSlowLog else { return }
-        if case .share(let client, _, let command, let isFirst) = request.asker {
-            return body.requests[index].asker = .share(
-                client, slowCycles: max(1, cycles), command: command, isFirst: isFirst)
+        if case .share(_, _, let command, _) = request.asker {
+            if command >= 0 { body.slowCommands.append((command, max(1, cycles))) }
+            return
         }
         body.requests[index].asker.isInSlowLog = true
         let arguments = body.arguments(of: request)
         let words = SlowRequest(request.command, arguments)
-        let asker = request.asker
-        tell(origin) { state in
-            if case .gathering(let id, _, _, _) = asker { return state.logSlowGathering(id, cycles) }
-            state.logSlow(cycles, words, of: state.socket(of: asker))
-        }
-    }
-
-    /// A part of a request took long enough: the whole one is logged, once, with the time of this part.
-    private mutating func logSlowGathering(_ id: UInt32, _ cycles: UInt64) {
-        guard let gathering = gatherings.underWay[id], !gathering.isInSlowLog else { return }
-        gathering.isInSlowLog = true
-        logSlow(cycles, gathering.request, of: gathering.asker)
-    }
-
-    private mutating func logSlow(_ cycles: UInt64, _ copy: borrowing HopBatch.Body, of socket: SocketID) {
-        logSlow(cycles, copy.requests[0].command, copy.arguments(of: copy.requests[0]), of: socket)
+        let client = request.asker.client
+        tell(origin) { $0.logSlow(cycles, words, of: client) }
     }
 
     /// A step is done. Its time is what all its cores have spent.
     mutating func note(_ step: Step, reply: RawSpan) {
-        guard let command = step.work.command, !command.isRepeat else { return }
+        guard let command = step.work.command else { return }
         let (cycles, request) = (step.parts.reduce(0) { $0 &+ $1.cycles }, step.request)
         noteShared(StatIndex(command.id), cycles: cycles, reply: reply)
         noteDone(cycles, command.id, request.arguments, reply.byteCount, of: step.client.socket)
@@ -111,12 +100,8 @@ extension CoreState {
         on origin: CoreID
     ) {
         guard arguments.bytes.byteCount &+ replyBytes >= tuning.noteworthyBytes else { return }
-        let isPart =
-            switch asker {
-            case .gathering, .share: true
-            default: false
-            }
-        let traffic = Traffic(command, arguments, cycles: cycles, replyBytes: replyBytes, isPart: isPart)
+        let traffic = Traffic(
+            command, arguments, cycles: cycles, replyBytes: replyBytes, isPart: asker.isShare)
         note(traffic, arguments, asker, origin)
     }
 
@@ -127,7 +112,7 @@ extension CoreState {
         tuning.noteworthyBytes = admin.noteworthyBytes(tuning.traffic)
         guard let large = LargeCommand(traffic, arguments, settings: tuning.traffic) else { return }
         let log: CoreTask<Void> = { state in
-            let (address, name) = state.sender(state.socket(of: asker))
+            let (address, name) = state.sender(asker.client)
             state.admin.log(large, address: address, name: name, at: state.now)
         }
         if origin == id { log(&self) } else { tell(origin, log) }
@@ -136,16 +121,5 @@ extension CoreState {
     private func sender(_ socket: SocketID?) -> (address: String, name: [UInt8]) {
         guard let socket, isCurrent(socket) else { return ("", []) }
         return (peerAddress(socket.index), connections[socket.index].identity?.name ?? [])
-    }
-
-    /// Which connection of this core asked.
-    private func socket(of asker: Asker) -> SocketID? {
-        switch asker {
-        case .connection(let socket, _), .scanning(let socket, _, _, _, _), .drawing(let socket, _, _, _, _):
-            socket
-        case .gathering(let id, _, _, _): gatherings.underWay[id]?.asker
-        case .waitingRead(let socket, _), .watching(let socket, _), .share(let socket, _, _, _): socket
-        case .nobody: nil
-        }
     }
 }

@@ -56,23 +56,23 @@ extension CoreState {
     }
 
     /// Adds a command to the open `PairBatch`, or returns false.
-    mutating func joinPairBatch(
+    mutating func joinRelay(
         _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile,
         _ verdict: Dependencies.Verdict
     ) -> Bool {
         guard profile.route == .multiKey, sharesSteps, !call.flags.contains(.holdsKeys) else { return false }
-        if verdict != .now { launchRun() }
+        if verdict != .now { launchLockingWave() }
         let (version, width) = (connections[index].reply.version, cluster.stripeWidth)
-        while !ordering.pairs.append(
+        while !ordering.relay.append(
             call, version: version, on: shard, coreCount: coreCount, stripeWidth: width)
         {
-            guard !ordering.pairs.isEmpty else { return false }
-            launchPairs()
+            guard !ordering.relay.isEmpty else { return false }
+            launchRelay()
         }
-        if !ordering.pairs.isEmpty { statistics.counters.multiShardCalls += 1 }
-        if let account = replyAccount(index) { ordering.pairs.chargeLast(to: account) }
+        if !ordering.relay.isEmpty { statistics.counters.multiShardCalls += 1 }
+        if let account = replyAccount(index) { ordering.relay.chargeLast(to: account) }
         let ticket = awaitPlace(index, for: call)
-        ordering.pairs.noteAsker(connections[index].socket, ticket: ticket)
+        ordering.relay.noteAsker(connections[index].socket, ticket: ticket)
         withKeys(of: call) { $0.noteStep(of: index, on: $1, ticket: ticket) }
         if profile.flags.contains(.write) { node.multiWrites.begin(on: id) }
         return true
@@ -83,20 +83,20 @@ extension CoreState {
         coreCount > 1 && tuning.ordersMultiShardCalls && !cluster.isOn && !conditions.contains(.region)
     }
 
-    mutating func launchPairs() {
-        guard let pairs = ordering.pairs.take() else { return }
-        let parts = pairs.cores.map { Part(core: $0, keyIndices: []) }
+    mutating func launchRelay() {
+        guard let relay = ordering.relay.take() else { return }
+        let parts = relay.cores.map { Part(core: $0, keyIndices: []) }
         send(
             Step(
-                .pairs(pairs), flags: ordering.pairs.isReplayed ? .replays : [], parts: parts,
-                isWrite: pairs.batch.isWrite, origin: id, at: now))
+                .relay(relay), flags: ordering.relay.isReplayed ? .replays : [], parts: parts,
+                isWrite: relay.batch.isWrite, origin: id, at: now))
     }
 
     /// At the end of the turn, and before a step that may depend on them.
     @inline(never)
     mutating func launchOpenSteps() {
-        launchRun()
-        launchPairs()
+        launchLockingWave()
+        launchRelay()
     }
 
     var allShards: [Part] { (0..<coreCount).map { Part(core: CoreID($0)) } }
@@ -128,7 +128,7 @@ extension CoreState {
         send(step, isDirect: isDirect)
     }
 
-    /// Sends a step on its way, ahead of the run and the pairs that are still open.
+    /// Sends a step on its way, ahead of the locking wave and the relay that are still open.
     /// - Parameter isDirect: it involves one shard only, and need not stay behind steps that involve more.
     mutating func send(_ step: Step, isDirect: Bool = false) {
         statistics.counters.multiShardCalls += 1

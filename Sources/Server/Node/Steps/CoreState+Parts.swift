@@ -8,19 +8,19 @@ import Wire
 // What a round of a step does to one shard, and how the origin makes the reply of the parts' results.
 extension CoreState {
     /// On the shard's owner, or on the core that has borrowed the shard.
-    mutating func perform(_ round: Round, _ part: Part, of step: Step) -> Outcome {
+    mutating func run(_ round: Round, _ part: Part, of step: Step) -> Outcome {
         chooseExpiryView(for: step.flags)
         beginCollecting(for: part)
         defer { endCollecting(for: step) }
         switch step.work {
-        case .split(let command): return perform(round, part, command, of: step)
-        case .planned(let command, let planning): return perform(round, part, command, planning, of: step)
-        case .run(let run): return perform(round, part, run, of: step)
+        case .split(let command): return run(round, part, command, of: step)
+        case .planned(let command, let planning): return run(round, part, command, planning, of: step)
+        case .wave(let wave): return run(round, part, wave, of: step)
         case .round: applyShares(of: part)
         case .hold(let hold):
             if let transaction = hold.transaction, isAborted(transaction) { return .aborted }
         case .task(let task, _): if round == .lock { performTask(StepTask.of(task).body) }
-        case .pairs: preconditionFailure("a pair batch has visits, not rounds")
+        case .relay: preconditionFailure("a pair batch has visits, not rounds")
         }
         return .done
     }
@@ -42,7 +42,7 @@ extension CoreState {
 
     // MARK: Split commands
 
-    private mutating func perform(_ round: Round, _ part: Part, _ command: StepCommand, of step: Step)
+    private mutating func run(_ round: Round, _ part: Part, _ command: StepCommand, of step: Step)
         -> Outcome
     {
         switch round {
@@ -56,7 +56,7 @@ extension CoreState {
                 MultiKey.takeBackPairs(exchange(&part.replaced, with: []), of: mine, on: &state.shard)
             }
             part.announced = []
-        case .store: preconditionFailure("only a planned command or a run stores in a round of its own")
+        case .store: preconditionFailure("only a planned command stores in a round of its own")
         }
         return .done
     }
@@ -83,23 +83,17 @@ extension CoreState {
 
     private mutating func storeForNow(_ part: Part, _ command: StepCommand, of step: Step) -> Outcome {
         withShare(part, command, of: step) { state, mine in
-            guard state.storeForNow(mine, as: part, appendingTo: &part.replaced) else { return .noRoom }
+            guard MultiKey.storePairsForNow(mine, on: &state.shard, appendingTo: &part.replaced) else {
+                return .noRoom
+            }
+            state.reportPairs(of: mine)
+            if state.shard.eventClasses.rawValue != 0 {
+                part.announced.append((RequestCopy(mine.arguments), mine.database))
+            }
             part.needsVerbatimRecord = true
             state.regions.writer?.stampPart(mine, on: &state.shard, effects: &state.effects)
             return .done
         }
-    }
-
-    /// Stores a shard's share of an MSET. False if there is no room, and then nothing has changed.
-    mutating func storeForNow(_ share: borrowing Call, as part: Part, appendingTo replaced: inout [Replaced])
-        -> Bool
-    {
-        guard MultiKey.storePairsForNow(share, on: &shard, appendingTo: &replaced) else { return false }
-        reportPairs(of: share)
-        if shard.eventClasses.rawValue != 0 {
-            part.announced.append((RequestCopy(share.arguments), share.database))
-        }
-        return true
     }
 
     /// All shards had room: what the part's MSETs have stored stays.
@@ -136,14 +130,14 @@ extension CoreState {
         }
         // One exchange, however many shards take part.
         if command.id == .swapdb, id != step.origin, shard.changes != changes { shard.joinChanges() }
-        part.takeDeadlines(&shard.deletedDeadlines, of: 0)
+        part.deadlines = shard.deletedDeadlines ?? []
         part.charge?.end(&reply, since: 0)
         part.reply = reply.buffer.bytes.copied()
     }
 
     // MARK: Planned commands
 
-    private mutating func perform(
+    private mutating func run(
         _ round: Round, _ part: Part, _ command: StepCommand, _ planning: Planning, of step: Step
     ) -> Outcome {
         let request = step.request
@@ -159,7 +153,7 @@ extension CoreState {
         case .store:
             let before = shard.usedBytes
             let outcome = storeWrites(part, of: whole)
-            if command.id.isRename, !handOver.isHolding {
+            if command.id.isRename, !lending.isHolding {
                 part.bytesMoved = max(0, shard.usedBytes - before)
                 noteMove(of: part.bytesMoved)
             }
@@ -240,15 +234,15 @@ extension CoreState {
         switch step.work {
         case .task(let task, _): return StepTask.of(task).finish(&self)
         case .hold: preconditionFailure("what runs under a hold replies by itself")
-        case .pairs(let pairs):
-            pairs.releaseCharges()
+        case .relay(let relay):
+            relay.releaseCharges()
             guard let error = step.busyError else {
-                replyToMembers(of: pairs.batch, pairs.askers)
-                return ordering.pairs.recycle(pairs)
+                replyToMembers(of: relay.batch, relay.askers)
+                return ordering.relay.recycle(relay)
             }
             // A side may still have it in its queues, so it is not reused.
-            return refuseMembers(of: pairs, with: error)
-        case .run(let run): return replyToMembers(of: run, step, using: &reply)
+            return refuseMembers(of: relay, with: error)
+        case .wave(let wave): return answer(wave, of: step)
         case .round(let round): return conclude(round, step)
         case .split(let command):
             if !refuses(command, of: step, &reply) { mergeReplies(of: step, command, into: &reply) }
@@ -281,9 +275,9 @@ extension CoreState {
         return true
     }
 
-    private mutating func refuseMembers(of pairs: PairWork, with error: String) {
-        for (index, asker) in pairs.askers.enumerated() {
-            let command = pairs.batch.command(at: index)
+    private mutating func refuseMembers(of relay: RelayWork, with error: String) {
+        for (index, asker) in relay.askers.enumerated() {
+            let command = relay.batch.command(at: index)
             if commands.profile(of: command).flags.contains(.write) { node.multiWrites.end(on: id) }
             refuseWaiting(command, of: asker.client, ticket: asker.ticket, with: error)
         }
@@ -314,8 +308,12 @@ extension CoreState {
             ordering.merge.add(bytes.span.raw, of: number)
         }
         // A DEL does not count the keys that had expired at the step's time.
-        let expired = step.parts.reduce(0) { sum, part in sum + part.deadlines.count { $0.time < step.now } }
-        if expired > 0 { ordering.merge.subtract(expired, after: step.parts.count) }
+        let expired = step.parts.reduce(0) { sum, part in sum + part.deadlines.count { $0 < step.now } }
+        if expired > 0 {
+            let correction = Array(":-\(expired)\r\n".utf8)
+            ordering.merge.begin(partCount: 1)
+            ordering.merge.add(correction.span.raw, of: step.parts.count)
+        }
         if case .gather = command.route.merge {
             // Each argument behind the name is a key.
             ordering.merge.partOfKey += repeatElement(0, count: step.request.ranges.count - 1)

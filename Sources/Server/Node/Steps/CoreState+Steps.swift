@@ -47,16 +47,12 @@ extension CoreState {
     private mutating func follow(_ next: Stage.Next, of step: Step) {
         switch next {
         case .wait: break
-        case .run(let round):
-            if round == .store, case .run(let run) = step.work {
-                for part in step.parts { run.refused.formUnion(part.lacksRoomFor) }
-            }
-            tell(step, .run(round))
+        case .run(let round): tell(step, .run(round))
         case .decide: follow(step.handle(.decided(writers: decide(step)), on: id), of: step)
         case .hold: if let hold = step.work.hold { begin(hold, of: step) } else { reply(to: step) }
         case .reply, .replyAndRelease:
             finish(step)
-            let isRefusedPair = step.stage.outcome == .busy && step.work.pairs != nil
+            let isRefusedPair = step.stage.outcome == .busy && step.work.relay != nil
             if next == .replyAndRelease || step.hasBlock || isRefusedPair { tell(step, .release) }
         case .release: tell(step, .release)
         }
@@ -86,6 +82,7 @@ extension CoreState {
         let part = step.part(of: id)
         precondition(part.state == .waiting && part.place == nil, "a part asks for its keys once")
         if case .round(let round) = step.work { takeShares(of: round, for: part, step) }
+        if step.runsAtWaveTime { ordering.stopExpiry(for: part, at: now) }
         guard takesLocks(step) else { return arrive(step) }
         var list = ordering.borrowKeys()
         let hasKeys = listLockKeys(of: part, step, in: &list)
@@ -105,10 +102,11 @@ extension CoreState {
     /// Lists the step's keys on this shard. Returns false when it takes the whole shard.
     private func listLockKeys(of part: Part, _ step: Step, in list: inout [Locks.Key]) -> Bool {
         if let batch = part.commands {
-            return listLockKeys(of: batch, step.work.transaction?.watched ?? WatchList(), in: &list)
+            let watched = step.work.transaction?.watched ?? WatchList()
+            return listLockKeys(of: batch.body.requests.indices, in: batch.body, watched, to: &list)
         }
         guard let indices = part.keyIndices else { return false }
-        step.work.pairs?.batch.forEachKey(on: part === step.parts[0] ? 0 : 1) {
+        step.work.relay?.batch.forEachKey(on: part === step.parts[0] ? 0 : 1) {
             list.append(.init(hash: $0.rawValue))
         }
         let request = step.request
@@ -122,7 +120,7 @@ extension CoreState {
         precondition(part.state == .waiting, "a part gets its keys once")
         part.state = .holding
         readClock(for: part, of: step)
-        if case .pairs = step.work { return announceSide(of: step) }
+        if case .relay = step.work { return announceSide(of: step) }
         joinBlock(of: step, part)
         run(.lock, of: step)
     }
@@ -132,8 +130,8 @@ extension CoreState {
         precondition(part.state == .holding, "a part runs while it holds its keys")
         attributeWrites(to: step.client.socket, on: step.origin)
         let began = Cycles.now()
-        let isRefused = round == .lock && step.work.deletesAtOnce && step.settle(.runs) == .isRefused
-        let outcome = isRefused ? .busy : perform(round, part, of: step)
+        let isRefused = round == .lock && step.work.writesAtOnce && step.settle(.runs) == .isRefused
+        let outcome = isRefused ? .busy : run(round, part, of: step)
         part.cycles &+= Cycles.now() &- began
         endAttribution()
         outbox.post(.step(.answer(outcome), step), to: step.origin)
@@ -153,11 +151,7 @@ extension CoreState {
             ordering.resumeExpiry(after: part)
             keepStores(of: part, step)
             guard let place = part.place.take() else { continue }
-            if case .pairs = step.work { recordExpired(of: part) }
-            // Where a task has kept everybody away, all may have changed.
-            if step.isWrite || step.dependence == .held && step.work.hold == nil {
-                ordering.releases.note(ordering.locks.keys(of: place), at: node.multiWrites.tick(on: id))
-            }
+            if case .relay = step.work { recordExpired(of: part) }
             if ordering.locks.keys(of: place) == nil {
                 // Both have waited, and the next step may take the whole shard again.
                 if effects.isOn { expireBetweenCalls() }
@@ -186,7 +180,6 @@ extension CoreState {
         guard let place = step.part(of: id).place else { return }
         var ended: [Step] = []
         scripting.narrowed = step.part(of: id)
-        ordering.releases.note(nil, at: node.multiWrites.tick(on: id))
         serve(ordering.locks.narrow(place, to: keys), ended: &ended)
         for step in ended { release(step) }
         serveDeferredWaiters()
@@ -212,7 +205,7 @@ extension CoreState {
     /// One side holds its keys. The batch starts on the core that learns of the last.
     private mutating func noteReady(_ step: Step) {
         guard
-            step.work.pairs?.readySides.add(1, ordering: .acquiringAndReleasing).newValue == step.parts.count
+            step.work.relay?.readySides.add(1, ordering: .acquiringAndReleasing).newValue == step.parts.count
         else { return }
         settleTime(of: step)
         visit(step)
@@ -220,7 +213,7 @@ extension CoreState {
 
     /// Runs what the batch can do here, and sends it on. The caller releases the keys if the part `isLast`.
     private mutating func visit(_ step: Step) {
-        guard let pairs = step.work.pairs else {
+        guard let relay = step.work.relay else {
             preconditionFailure("only a pair batch travels between its shards")
         }
         let side = step.parts[0].core == id ? 0 : 1
@@ -233,9 +226,9 @@ extension CoreState {
         while next == .serveWaiters {
             recordExpired(of: part)
             chooseExpiryView(for: step.flags)
-            next = pairs.batch.visit(
+            next = relay.batch.visit(
                 terms, on: &shard, effects: &effects, spare: &journaling.spare, clock: Cycles.now)
-            let moved = pairs.batch.takeMovedBytes()
+            let moved = relay.batch.takeMovedBytes()
             noteMove(of: moved.stored)
             if moved.removed > 0, tuning.maxMemory > 0 { memory.publish(shard) }
             if moved.removed > 0 { node.memory.endMove(of: moved.removed) }

@@ -53,6 +53,7 @@ extension CoreState {
             if !needs.isEmpty, isOverMemory { demand.bytesOverLimit = transaction.commands.body.bytes.count }
         }
         let admission = admit(demand)
+        if dependsOnEarlierRequests(admission, of: index) { return stopUntilAnswered(index) }
         transaction.lacksMemory = if case .lacksMemory = admission { true } else { false }
         // A script without a shebang line runs on a full node, and is refused only when it adds data.
         if transaction.lacksMemory, !needs.contains(.denyOOM) { return nil }
@@ -83,11 +84,10 @@ extension CoreState {
             origin: id, at: now, answering: (connections[index].socket, 0, .v2))
         (hold.step, connections[index].hold) = (step, hold)
         launch(step, isDirect: step.parts.count == 1 && !transaction.runsScripts && !transaction.wantsAllKeys)
-        block(index)
+        block(index, for: transaction.runsScripts ? .shards : .transactionKeys)
         if !transaction.runsScripts {
             // The replies to MULTI and the queued commands leave in one send with that to EXEC.
             transaction.ticket = connections[index].order.await(isWanted: false)
-            connections[index].flags.insert(.awaitsAnswers)
         }
         return .stopAfter
     }

@@ -14,24 +14,8 @@ extension CoreState {
         guard let division = transaction.division, division != .indivisible, monitors.isEmpty else {
             return false
         }
-        guard transaction.storesFirst else { return true }
-        return transaction.watched.isEmpty && sharesSteps && mayStoreFirst(transaction.commands.body)
-    }
-
-    /// Whether no other command touches a key ahead of a divided MSET that writes it.
-    private func mayStoreFirst(_ queued: borrowing HopBatch.Body) -> Bool {
-        var (earlier, keys) = (Set<LockKey>(), [LockKey]())
-        for request in queued.requests {
-            let call = queued.call(of: request, at: now, tuning)
-            keys.removeAll(keepingCapacity: true)
-            _ = listKeys(of: call, in: &keys)
-            if request.command != .mset || division(of: call, commands.profile(of: .mset)) != .byKey {
-                earlier.formUnion(keys)
-            } else if keys.contains(where: earlier.contains) {
-                return false
-            }
-        }
-        return true
+        return !transaction.dividesMSET
+            || mayDivideWrite(of: transaction.commands.body.bytes.count, storesValues: true)
     }
 
     /// Appends the keys of a transaction's commands, in order, and then those that it watches.
@@ -48,7 +32,7 @@ extension CoreState {
         }
     }
 
-    /// When a divisible transaction may leave. It cannot be repeated like a gathering, so it counts as a write.
+    /// When a divisible transaction may leave.
     mutating func verdict(on transaction: Transaction, of index: ConnectionIndex) -> Dependencies.Verdict {
         let flags = connections[index].flags
         guard !connections[index].order.isEmpty else { return .now }
@@ -56,17 +40,10 @@ extension CoreState {
             return .wait
         }
         guard flags.contains(.hasDependencies) else { return .now }
-        // A run that only follows steps stays behind them, so its keys need not be compared.
-        let number = connections[index].dependencies
-        if transaction.soleCore == nil, ordering.pairs.isEmpty, ordering.dependencies[number].hasOnlySteps,
-            tuning.ordersMultiShardCalls
-        {
-            return .behindSteps
-        }
         var keys = ordering.borrowKeys()
         defer { ordering.giveBack(&keys) }
         listKeys(of: transaction, in: &keys)
-        let verdict = verdict(on: transaction.wantsAllKeys ? nil : keys, isWrite: true, of: index)
+        let verdict = verdict(on: transaction.wantsAllKeys ? nil : keys, of: index)
         return verdict == .behindSteps && !tuning.ordersMultiShardCalls ? .wait : verdict
     }
 
@@ -81,16 +58,68 @@ extension CoreState {
         notePlace(index, sole ?? id, isWrite: transaction.writes)
         connections[index].lastCommand = StatIndex(.exec)
         let account = replyAccount(index)?.forTransaction()
-        if verdict == .now, sole == id, !mustWait(transaction) {
+        let isBehindSteps = verdict == .behindSteps
+        let runsHere = sole == id && !isBehindSteps && !connections[index].flags.contains(.inWave)
+        if runsHere, !mustWait(transaction) {
             executeHere(transaction, index, account)
-            enforceLimits(index)
-        } else if verdict == .now, let sole, sole != id, account == nil, transaction.fitsBatch,
-            !isPrimaryLink(index)
-        {
-            hop(index, transaction, to: sole)
-        } else {
-            joinRun(index, transaction, account, verdict)
+            return enforceLimits(index)
         }
+        let isLocking = needsLockingWave(
+            writesAcrossCores: transaction.writes && sole == nil, isBehindSteps: isBehindSteps)
+        let canAbort = !transaction.watched.isEmpty || transaction.routing.check != nil
+        let goesAlone =
+            sole == nil
+            ? canAbort || transaction.commands.body.bytes.count > Self.waveBytesMax
+            : runsHere || coreCount == 1 || account != nil || !transaction.fitsBatch || canAbort && isLocking
+        if goesAlone {
+            let isDirect = sole != nil && (runsHere || sole != id && !isBehindSteps)
+            return launchAlone(index, transaction, account, canAbort: canAbort, isDirect: isDirect)
+        }
+        if isBehindSteps { followSteps(index, isLocking: isLocking) }
+        if isLocking { joinLockingWave(index, transaction) }
+        if let sole {
+            hop(index, transaction, to: sole, in: lane(to: sole, of: index, isLocking: isLocking))
+        } else {
+            divide(index, transaction, account, isLocking: isLocking)
+        }
+        outbox.recycle(transaction.commands)
+        if isLocking, !sharesSteps { launchLockingWave() }
+    }
+
+    /// Sends a transaction as a step of its own.
+    /// - Parameter isDirect: it has one core, and takes its place there like a hop.
+    private mutating func launchAlone(
+        _ index: ConnectionIndex, _ transaction: Transaction, _ account: OutputAccount?, canAbort: Bool,
+        isDirect: Bool
+    ) {
+        launchOpenSteps()
+        joinLockingWave(index, transaction, isDirect: isDirect)
+        if let sole = transaction.soleCore {
+            let (exec, count, lane) = (
+                execRequest(index, transaction), transaction.count, outbox.lockingLane(of: sole)
+            )
+            outbox[lane].adopt(exec: exec, &transaction.commands.body)
+            outbox[lane].charge(last: count, to: account)
+        } else {
+            divide(index, transaction, account, isLocking: true)
+            for watch in transaction.watched.watches { _ = outbox.lockingLane(of: watch.core) }
+        }
+        outbox.recycle(transaction.commands)
+        if canAbort { ordering.locking.transaction = transaction }
+        launchLockingWave(isDirect: isDirect)
+    }
+
+    private mutating func joinLockingWave(
+        _ index: ConnectionIndex, _ transaction: Transaction, isDirect: Bool = false
+    ) {
+        let member = LockingWave.Member(
+            commandCount: transaction.count, byteCount: transaction.commands.body.bytes.count,
+            isWrite: transaction.mayWrite, isReplayed: transaction.isReplayed)
+        if isDirect { return ordering.locking.add(member, of: connections[index].socket) }
+        var keys = ordering.borrowKeys()
+        defer { ordering.giveBack(&keys) }
+        listKeys(of: transaction, in: &keys)
+        joinLockingWave(index, member, keys: transaction.wantsAllKeys ? nil : keys)
     }
 
     // MARK: On the connection's core
@@ -98,7 +127,8 @@ extension CoreState {
     private func mustWait(_ transaction: Transaction) -> Bool {
         guard !ordering.locks.isIdle else { return false }
         var keys: [Locks.Key] = []
-        return !listLockKeys(of: transaction.commands, transaction.watched, in: &keys)
+        return !listLockKeys(
+            of: 0..<transaction.count, in: transaction.commands.body, transaction.watched, to: &keys)
             || ordering.locks.areLocked(keys)
     }
 
@@ -110,7 +140,7 @@ extension CoreState {
         if account != nil { batch.body.charge(last: count, to: account) }
         followTime(to: Cycles.now())
         let isAborted = isAborted(transaction)
-        if !isAborted { executeAsOne(at: now) { $0.serveAll(&batch.body, of: batch.origin) } }
+        if !isAborted { executeAsOne(at: now) { $0.serveAll(&batch.body, of: batch.origin, mayWait: false) } }
         if effects.count != before { noteWrite(index) }
         let start = beginReply(index)
         if isAborted {
@@ -124,75 +154,69 @@ extension CoreState {
         endReply(index, since: start)
     }
 
-    /// All of it is on another core: it travels among the turn's requests, and the two cores share no object.
-    private mutating func hop(_ index: ConnectionIndex, _ transaction: Transaction, to owner: CoreID) {
+    /// All of it is on one core: it travels among the turn's requests, and the two cores share no object.
+    private mutating func hop(
+        _ index: ConnectionIndex, _ transaction: Transaction, to owner: CoreID, in lane: Outbox.Lane
+    ) {
+        if owner != id { statistics.counters.hops &+= UInt64(1 + transaction.count) }
+        let exec = execRequest(index, transaction)
+        outbox.request(exec: exec, of: transaction, in: lane)
+    }
+
+    /// Takes the place of the reply to a transaction with one owner.
+    private mutating func execRequest(_ index: ConnectionIndex, _ transaction: Transaction) -> HopRequest {
         let ticket = awaitPlace(index, requestBytes: transaction.usedBytes)
         var exec = HopRequest(
             .exec, of: .connection(connections[index].socket, ticket: ticket),
             version: connections[index].reply.version)
-        exec.writes = transaction.writes
-        statistics.counters.hops &+= UInt64(1 + transaction.count)
-        outbox.request(exec: exec, of: transaction, from: owner)
-        outbox.recycle(transaction.commands)
+        (exec.writes, exec.needsMemory) = (
+            transaction.writes, transaction.needsMemory && judgesMemory(of: index)
+        )
+        return exec
     }
 
     // MARK: On the cores that own the keys
 
-    /// An EXEC among the requests of another core. If a key is locked, it waits with its commands in a batch of their own.
+    /// An EXEC among the requests of a batch, or this shard's share of one.
     mutating func serveExec(
-        at index: Int, count: Int, _ watched: WatchList, _ body: inout HopBatch.Body, of origin: CoreID,
-        mayWait: Bool
+        at index: Int, count: Int, _ watched: WatchList, _ body: inout HopBatch.Body, of origin: CoreID
     ) {
         let exec = body.requests[index]
         let queued = index + 1..<index + 1 + count
         defer { for index in queued { body.requests[index].asker = .nobody } }
-        if mayWait, !ordering.locks.isIdle {
-            var list: [Locks.Key] = []
-            let keys = listLockKeys(of: queued, in: body, watched, to: &list) ? list : nil
-            if ordering.locks.areLocked(keys) {
-                let single = HopBatch(origin: origin)
-                single.body.append(exec: exec, queued, of: body, watched)
-                body.requests[index].asker = .nobody
-                return setAside(single, keys)
-            }
-        }
         followTime(to: statistics.cyclesMark)
         body.replies.version = exec.version
-        if hasChanged(watched) {
+        body.requests[index].firstAnswer = UInt32(body.answerLengths.count)
+        if !watched.isEmpty, hasChanged(watched) {
             body.replies.nullArray()
         } else {
-            body.replies.array(count)
-            let mayLend = exchange(&body.loans.areAllowed, with: false)
-            executeAsOne(at: now) {
-                for index in queued { $0.serveOne(body.requests[index], at: index, &body, of: origin) }
+            if !exec.asker.isShare { body.replies.array(count) }
+            executeAsOne(at: now) { state in
+                for index in queued {
+                    let (request, start) = (body.requests[index], body.replies.buffer.count)
+                    state.serveOne(request, at: index, &body, of: origin)
+                    guard exec.asker.isShare, !request.asker.isShare else { continue }
+                    body.answerLengths.append(body.replies.buffer.count - start)
+                }
             }
-            body.loans.areAllowed = mayLend
         }
-        _ = statistics.noteCall(StatIndex(.exec), tracksLatency: tuning.tracksLatency)
-        if shard.awaited.hasWritten { serveWaiters() }
+        if exec.asker.isWholeCall {
+            _ = statistics.noteCall(StatIndex(.exec), tracksLatency: tuning.tracksLatency)
+        }
+        if shard.awaited.hasWritten, !exec.flags.contains(.holdsKeys) { serveWaiters() }
     }
 
-    /// Lists the keys of the commands that are here, and those watched. False if one of the commands concerns all there are.
-    func listLockKeys(of batch: HopBatch, _ watched: WatchList, in list: inout [Locks.Key]) -> Bool {
-        list += batch.body.lockKeys
-        let unlisted = batch.body.lockKeys.isEmpty ? batch.body.requests.indices : 0..<0
-        return listLockKeys(of: unlisted, in: batch.body, watched, to: &list)
-    }
-
-    private func listLockKeys(
-        of queued: Range<Int>, in body: borrowing HopBatch.Body, _ watched: WatchList,
-        to list: inout [Locks.Key]
-    ) -> Bool {
-        for watch in watched.watches where watch.core == id {
-            for key in watch.keys { list.append(.init(hash: key.hash.rawValue)) }
+    /// Runs commands at one time, and as one transaction of the journal.
+    @inline(__always)
+    mutating func executeAsOne(at time: UnixMillis, _ commands: (inout CoreState) -> Void) {
+        let realTime = stopTime(at: time)
+        let isWholeBlock = effects.isOn && !journaling.isCollecting
+        if isWholeBlock {
+            effects.noteRemovals(of: &shard, at: now)
+            effects.beginTransaction()
         }
-        for request in body.requests[queued] {
-            if case .firstKey = commands.profile(of: request.command).route {
-                list.append(.init(hash: request.hash.rawValue))
-                continue
-            }
-            guard listKeys(of: body.call(of: request, at: now, tuning), in: &list) else { return false }
-        }
-        return true
+        commands(&self)
+        if isWholeBlock { effects.endTransaction() }
+        letTimePass(from: realTime)
     }
 }

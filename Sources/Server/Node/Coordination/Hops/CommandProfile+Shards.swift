@@ -2,8 +2,8 @@ import Commands
 import Hooks
 
 extension CommandProfile {
-    /// Over several shards it runs as a step, not as a gathering.
-    var needsStep: Bool { flags.contains(.write) || route == .multiKey }
+    /// Whether it is a read whose shards need nothing from each other.
+    var readsByShard: Bool { !flags.contains(.write) && route != .multiKey }
 
     var isForEveryShard: Bool { if case .everyShard = route { true } else { false } }
 

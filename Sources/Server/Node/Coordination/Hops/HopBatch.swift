@@ -7,7 +7,7 @@ import Reactor
 import Scripting
 import Wire
 
-/// A turn's requests from one core to another, and later their replies: one message each way.
+/// One core's part of a wave: a turn's requests for it, and later their replies. That is one message each way.
 ///
 /// Owned by one core at a time: the origin fills it and posts it, the owner of the keys executes it and posts it
 /// back, the origin takes the replies out and puts it into its pool. Request bytes are copied (some 100 bytes
@@ -26,6 +26,8 @@ final class HopBatch: @unchecked Sendable {
     var body = Body()
     /// Its requests belong to transactions that hold their keys, and for which it is this time until they end.
     var timeOfHolders: UnixMillis?
+    /// Of a share that waits for a lock: the time of its wave.
+    var waveTime: UnixMillis?
 
     init(origin: CoreID) {
         self.origin = origin
@@ -55,8 +57,12 @@ final class HopBatch: @unchecked Sendable {
         var attachments: [Attachment] = []
         /// In place of their replies: what blocking requests wait for, by request.
         var waits: [(request: Int, wait: Wait)] = []
-        /// Of a run's shares: their keys, if the origin has hashed them.
-        var lockKeys: [LockKey] = []
+        /// The number of the origin's `Wave` that its shares belong to; negative if it has none.
+        var wave: Int32 = -1
+        /// The reply to a share is a row of answers: one for each key of an MGET, and one for any other command. These are their lengths.
+        var answerLengths: [Int] = []
+        /// The divided commands that took long enough here for the slow log.
+        var slowCommands: [(command: Int32, cycles: UInt64)] = []
         /// Its one request lies in a connection's buffer, which becomes `bytes` before the batch is posted.
         var isAdopting = false
 
@@ -100,6 +106,35 @@ extension HopBatch.Body {
             var request = other.requests[index]
             request.isServedApart = true
             append(request, of: other)
+        }
+    }
+
+    /// Takes over the commands of a transaction without a copy, behind their EXEC. The batch must be empty.
+    mutating func adopt(exec: HopRequest, _ queued: inout HopBatch.Body) {
+        swap(&self, &queued)
+        for index in requests.indices { requests[index].isServedApart = true }
+        attachments.append(.exec(count: requests.count, watched: WatchList()))
+        requests.insert(exec, at: 0)
+        requests[0].attachment = 0
+    }
+
+    /// The request at `index`, and the commands behind it if it is an EXEC.
+    func group(at index: Int) -> Range<Int> {
+        guard let place = requests[index].attachment, case .exec(let count, _) = attachments[Int(place)]
+        else {
+            return index..<index + 1
+        }
+        return index..<index + 1 + count
+    }
+
+    /// Moves a request, or an EXEC with its commands, from another batch into this empty one. The other has no reply for it.
+    mutating func take(_ index: Int, from other: inout HopBatch.Body) {
+        wave = other.wave
+        for index in other.group(at: index) {
+            append(other.requests[index], of: other)
+            charge(to: other.charge(at: index)?.account)
+            if let place = other.requests[index].attachment { attach(other.attachments[Int(place)]) }
+            other.requests[index].asker = .nobody
         }
     }
 
@@ -191,18 +226,16 @@ extension HopBatch.Body {
         return replies.buffer.bytes.extracting(start..<replyEnds[index])
     }
 
-    /// Copies the reply to request `index`.
-    borrowing func writeReply(_ index: Int, to writer: inout ReplyWriter) { writer.raw(reply(index)) }
-
     /// Copies all replies.
     borrowing func writeReplies(to writer: inout ReplyWriter) { writer.raw(replies.buffer.bytes) }
 
     /// Makes it ready to be filled again; memory is kept up to a bound.
     mutating func reset() {
         loans.reset()
-        isAdopting = false
+        (isAdopting, wave) = (false, -1)
         if !attachments.isEmpty { attachments.removeAll(keepingCapacity: true) }
-        if !lockKeys.isEmpty { lockKeys.removeAll(keepingCapacity: lockKeys.capacity <= 1 << 12) }
+        if !answerLengths.isEmpty { answerLengths.removeAll(keepingCapacity: answerLengths.count <= 1 << 12) }
+        if !slowCommands.isEmpty { slowCommands = [] }
         if !waits.isEmpty { waits.removeAll(keepingCapacity: true) }
         if !charges.isEmpty { charges.removeAll(keepingCapacity: charges.capacity <= 1 << 12) }
         bytes.removeAll(keepingCapacity: bytes.capacity <= 1 << 18)

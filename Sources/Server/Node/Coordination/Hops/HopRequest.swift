@@ -20,16 +20,20 @@ struct HopRequest: Sendable {
     var flags: CallFlags
     /// A redirect names the port of the transport that the cluster bus does not use.
     var usesOtherPort = false
-    /// Set by the owner on a part of a read that may show half of a multi-shard write. It has no reply.
-    var isTorn = false
-    /// It does not run in its place, where its reply is empty: a command of the EXEC before it, or pairs that a run stores first.
+    /// It has not run, and its reply says why. Of a share, that is the reply to the whole request.
+    var isRefused = false
+    /// The owner decides when it runs whether there is memory for it.
+    var needsMemory = false
+    /// It does not run in its place, where its reply is empty: a command of the EXEC before it.
     var isServedApart = false
     /// A tracked read: the owner enters its keys into the tracking table.
     var isTracked = false
     /// Of EXEC, WATCH and scripts: its place among the batch's `attachments`.
     var attachment: UInt8?
-    /// Of EXEC and scripts, whose profiles do not say it.
+    /// Of EXEC and scripts, whose profiles do not say it, and of shares.
     var writes = false
+    /// Of a share: the first of its answers among the batch's `answerLengths`. The owner sets it.
+    var firstAnswer: UInt32 = 0
 
     /// Where it lies in the batch's `bytes` and `ranges`.
     var bytes: Range<Int> { Int(base)..<Int(base) + Int(length) }
@@ -57,16 +61,14 @@ struct HopRequest: Sendable {
 enum Asker: Sendable {
     /// The place `ticket` in the reply order of a connection.
     case connection(SocketID, ticket: UInt32)
-    /// Part `part` of a gathered command (MGET, DBSIZE, ...) of the origin core, which began at that time of `MultiWrites`.
-    /// All parts read at the origin's time, of which `millis` has the low bits.
-    case gathering(id: UInt32, millis: Int32, began: UInt64, part: UInt16)
-    /// The same for a step of SCAN on shard `shard`: the cursor in the reply is the shard's own. `goesOn`: the step has begun on
+    /// The place of a step of SCAN on shard `shard`: the cursor in the reply is the shard's own. `goesOn`: the step has begun on
     /// the shard before. `isInSlowLog`: and took so long there that the slow log has it.
     case scanning(SocketID, ticket: UInt32, shard: UInt16, goesOn: Bool, isInSlowLog: Bool)
     /// The same for RANDOMKEY, which asks shard after shard for a key until one has one; so many have none.
     case drawing(SocketID, ticket: UInt32, next: UInt16, empty: UInt16, isInSlowLog: Bool)
-    /// A shard's share of a command of a `Run`, by its place among the divided ones. The shard sets `slowCycles` for the slow log.
-    case share(SocketID, slowCycles: UInt64, command: Int32, isFirst: Bool)
+    /// One shard's share of a divided command or transaction, by its `number` in the batch's `Wave`. `command` is the divided command
+    /// there. A transaction has no `command`, and the commands inside its share have no `number`: those are negative.
+    case share(SocketID, number: Int32, command: Int32, isFirst: Bool)
     /// The repeat of a read that waits under `stampede-prefix`.
     case waitingRead(SocketID, number: UInt32)
     /// An empty place for a WATCH, which has no reply of its own.
@@ -80,7 +82,6 @@ extension Asker {
     @inline(__always)
     var isWholeCall: Bool {
         switch self {
-        case .gathering(_, _, _, let part): part == 0
         case .scanning(_, _, _, let goesOn, _): !goesOn
         case .drawing(_, _, _, let empty, _): empty == 0
         case .share(_, _, _, let isFirst): isFirst
@@ -89,14 +90,22 @@ extension Asker {
         }
     }
 
-    /// The time at which a core whose clock says `now` runs the request.
-    @inline(__always)
-    func time(at now: UnixMillis) -> UnixMillis {
-        guard case .gathering(_, let millis, _, _) = self else { return now }
-        return UnixMillis(rawValue: now.rawValue &+ Int64(millis &- Int32(truncatingIfNeeded: now.rawValue)))
+    var isShare: Bool { if case .share = self { true } else { false } }
+
+    /// Whether the reply goes straight to a connection, which can end its loans.
+    var takesLoans: Bool { if case .connection = self { true } else { isShare } }
+
+    /// The connection that has asked.
+    var client: SocketID? {
+        switch self {
+        case .connection(let socket, _), .scanning(let socket, _, _, _, _), .drawing(let socket, _, _, _, _),
+            .waitingRead(let socket, _), .watching(let socket, _), .share(let socket, _, _, _):
+            socket
+        case .nobody: nil
+        }
     }
 
-    /// The slow log has the call, because of an earlier shard. A gathering knows that by itself.
+    /// The slow log has the call, because of an earlier shard.
     var isInSlowLog: Bool {
         get {
             switch self {

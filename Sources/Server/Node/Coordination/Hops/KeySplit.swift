@@ -44,12 +44,6 @@ struct KeySplit: ~Copyable {
         for core in 0..<coreCount { cores.append(CoreID(core)) }
     }
 
-    /// One core gets the command as it is.
-    mutating func assignWhole(to core: CoreID) {
-        reset(keyCount: 0)
-        cores.append(core)
-    }
-
     /// The command has these keys.
     /// - Parameter owner: the core of the key at a position among the arguments.
     @inline(__always)

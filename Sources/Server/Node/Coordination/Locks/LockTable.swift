@@ -1,5 +1,10 @@
 import Hooks
 
+/// A key of a shard: its hash stands for it, whatever its database (COPY touches two). Keys with one hash share a lock, which is safe.
+struct LockKey: Hashable, Sendable {
+    var hash: UInt64
+}
+
 /// Decides in which order the steps and the ordinary requests of one core may touch the keys of its
 /// shard. A pure machine: it is told what arrives and what has finished, and answers what may run now.
 ///

@@ -1,13 +1,8 @@
 import Hooks
 import Synchronization
 
-/// The multi-shard writes of the whole node: how many are under way, and how often each shard has let go of their keys. Shared;
-/// each core writes only its own cache line.
-///
-/// A read that gathers from several shards without holding its keys may see half of a write: one key before it, another one
-/// after it. The shards' counts, noted before it asks, tell: a write that let go of a key after that may have been
-/// between the two, and a key that was held when the read came has made it wait. So if none of its keys was released since
-/// it began (`ReleaseTimes`), what it gathered is whole. Otherwise it asks again, in order.
+/// The multi-shard writes of the whole node: how many are under way, and whether all shards have room for them. Shared; each core
+/// counts its writes on its own cache line.
 ///
 /// Unchecked because it holds a pointer, for the alignment; only atomics lie behind it.
 @safe
@@ -16,8 +11,9 @@ final class MultiWrites: @unchecked Sendable {
     private static let stride = 16
 
     private let coreCount: Int
-    /// Per core: its releases, then the writes that it has begun minus those that it has ended.
+    /// Per core: the writes that it has begun minus those that it has ended.
     private let counters: UnsafeMutablePointer<Atomic<UInt64>>
+    private let nearlyFullShards = Atomic<Int>(0)
 
     init(coreCount: Int) {
         self.coreCount = coreCount
@@ -30,26 +26,22 @@ final class MultiWrites: @unchecked Sendable {
     deinit { unsafe UnsafeMutableRawPointer(counters).deallocate() }
 
     /// A write begins; before the first shard hears of it.
-    func begin(on core: CoreID) { add(1, at: core.index * Self.stride + 1) }
+    func begin(on core: CoreID) { add(1, at: core.index * Self.stride) }
 
     /// A write is done on all shards. It may have begun on another core.
-    func end(on core: CoreID) { add(.max, at: core.index * Self.stride + 1) }
+    func end(on core: CoreID) { add(.max, at: core.index * Self.stride) }
 
     /// None is under way. Certain only while none begins.
-    var areDone: Bool { (0..<coreCount).reduce(0) { $0 &+ load($1 * Self.stride + 1) } == 0 }
+    var areDone: Bool { (0..<coreCount).reduce(0) { $0 &+ load($1 * Self.stride) } == 0 }
 
-    /// The time of a shard's latest release.
-    func now(on core: CoreID) -> UInt64 { load(core.index * Self.stride) }
+    /// No shard is so full that it might refuse its part of an MSET.
+    var haveRoom: Bool { nearlyFullShards.load(ordering: .relaxed) == 0 }
 
-    /// A shard releases keys now: later than everything that has read its time before.
-    func tick(on core: CoreID) -> UInt64 { add(1, at: core.index * Self.stride) }
+    func countNearlyFullShards(_ change: Int) { nearlyFullShards.add(change, ordering: .relaxed) }
 
     private func load(_ index: Int) -> UInt64 { unsafe counters[index].load(ordering: .acquiring) }
 
-    @discardableResult
-    private func add(_ amount: UInt64, at index: Int) -> UInt64 {
-        let value = unsafe counters[index].load(ordering: .relaxed) &+ amount
-        unsafe counters[index].store(value, ordering: .releasing)
-        return value
+    private func add(_ amount: UInt64, at index: Int) {
+        unsafe counters[index].store(counters[index].load(ordering: .relaxed) &+ amount, ordering: .releasing)
     }
 }

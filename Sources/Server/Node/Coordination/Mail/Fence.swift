@@ -2,10 +2,12 @@ import Hooks
 import Synchronization
 
 /// Makes the envelopes of one turn arrive everywhere at one logical time (see `PostOffice`). Shared by their sender and recipients.
-/// Unchecked because of `recipients`, which does not change while others may read it.
+/// Unchecked because of `recipients` and `senderMillis`, which do not change while others may read them.
 final class Fence: @unchecked Sendable {
     /// Written by the sender before the fence is complete, and read by others only afterwards.
     var recipients: [CoreID] = []
+    /// The sender's wall clock, if the envelopes have a wave that runs at one time. Written before the first is posted.
+    var senderMillis: Int64?
     /// Twice its time, plus one if it is complete. Until then the time is the earliest that it may get.
     private let state = Atomic<UInt64>(0)
     private let hasRaisedClocks = Atomic<Bool>(false)
@@ -17,6 +19,18 @@ final class Fence: @unchecked Sendable {
         recipients.removeAll(keepingCapacity: true)
         state.store(0, ordering: .relaxed)
         hasRaisedClocks.store(false, ordering: .relaxed)
+    }
+
+    /// The earliest logical time of a millisecond of the wall clock.
+    static func time(atMillis millis: Int64) -> UInt64 { UInt64(max(0, millis)) << counterBits }
+
+    /// The low bits of a logical time count the fences of one millisecond.
+    private static var counterBits: UInt64 { 20 }
+
+    /// The millisecond at which its wave runs; nil if it has none. A clock that has been set back by more than a second is followed.
+    func waveMillis(at time: UInt64) -> Int64? {
+        let millis = Int64(time >> Self.counterBits)
+        return senderMillis.map { millis > $0 + 1000 ? $0 : millis }
     }
 
     /// Nil until it is complete.

@@ -14,6 +14,14 @@ import Wire
 ///
 /// Bound: what the connections of this core may have outstanding.
 struct Outbox: ~Copyable {
+    /// Where requests gather: the batch for a core, the `ownLane`, or a `lockingLane`.
+    struct Lane: Equatable {
+        fileprivate let index: Int
+
+        init(_ core: CoreID) { index = core.index }
+        fileprivate init(index: Int) { self.index = index }
+    }
+
     /// A batch that is being filled. Its body lies here meanwhile, so that a request pays no class access.
     struct OpenBatch: ~Copyable {
         var batch: HopBatch?
@@ -28,8 +36,12 @@ struct Outbox: ~Copyable {
     }
 
     let id: CoreID
-    /// Per core.
+    /// This core's own part of its wave. It takes its place among other cores' fenced mail, so the turn needs a fence.
+    let ownLane: Lane
+    /// By lane. The locking lanes are added when they are first used.
     private var open = UniqueArray<OpenBatch>()
+    /// The cores whose locking lanes are in use.
+    private(set) var lockingCores: [CoreID] = []
     /// Per core: messages to post, oldest first.
     private var queued: [[Message]]
     /// Mail to oneself that has to take its place among other cores' fenced mail.
@@ -48,7 +60,7 @@ struct Outbox: ~Copyable {
 
     /// A large request that need not be copied, and the batch that has taken it.
     var offered: BytesIdentity?
-    private var adopter: (batch: HopBatch, owner: CoreID)?
+    private var adopter: (batch: HopBatch, lane: Lane)?
 
     /// Batches kept for reuse; and small ones, of which each transaction under way has its own, up to the second number.
     static let (pooledMax, smallPooledMax) = (64, 1024)
@@ -61,92 +73,118 @@ struct Outbox: ~Copyable {
         queued = Array(repeating: [], count: coreCount)
         isRecipient = Array(repeating: false, count: coreCount)
         isQuiet = isRecipient
-        for _ in 0..<coreCount { open.append(OpenBatch()) }
+        ownLane = Lane(index: coreCount)
+        for _ in 0...coreCount { open.append(OpenBatch()) }
     }
 
-    var isEmpty: Bool { recipients.isEmpty && ownOrdered.isEmpty }
+    var isEmpty: Bool { recipients.isEmpty && ownOrdered.isEmpty && open[ownLane.index].batch == nil }
 
-    /// Adds a request to the batch for `owner`.
-    mutating func request(
-        _ call: borrowing Call, of asker: Asker, version: RESPVersion, from owner: CoreID
-    ) {
-        guard offered == nil || offered != BytesIdentity(call.arguments.bytes) else {
-            beginBatch(for: owner, timeOfHolders: call.timeOfHolders)
-            (offered, adopter) = (nil, open[owner.index].batch.map { ($0, owner) })
-            return open[owner.index].body.append(adopting: call, from: asker, version: version)
+    /// The open batch of a lane.
+    subscript(lane: Lane) -> HopBatch.Body {
+        _read { yield open[lane.index].body }
+        _modify { yield &open[lane.index].body }
+    }
+
+    /// The lane for a core's part of the `LockingWave`. It has one batch, whatever its size.
+    mutating func lockingLane(of core: CoreID) -> Lane {
+        let lane = Lane(index: ownLane.index + 1 + core.index)
+        while open.count <= lane.index { open.append(OpenBatch()) }
+        if open[lane.index].batch == nil {
+            beginBatch(in: lane, timeOfHolders: nil)
+            lockingCores.append(core)
         }
-        openBatch(for: owner, timeOfHolders: call.timeOfHolders)
-        open[owner.index].body.append(call, from: asker, version: version)
+        return lane
+    }
+
+    /// Empties the locking lanes.
+    mutating func takeLockingParts() -> [Part] {
+        var parts: [Part] = []
+        parts.reserveCapacity(lockingCores.count)
+        for core in lockingCores {
+            parts.append(Part(core: core, commands: close(Lane(index: ownLane.index + 1 + core.index))))
+        }
+        lockingCores.removeAll(keepingCapacity: true)
+        return parts
+    }
+
+    /// Adds a request to the batch of a lane.
+    mutating func request(_ call: borrowing Call, of asker: Asker, version: RESPVersion, in lane: Lane) {
+        guard offered == nil || offered != BytesIdentity(call.arguments.bytes) || lane.index > ownLane.index
+        else {
+            beginBatch(in: lane, timeOfHolders: call.timeOfHolders)
+            (offered, adopter) = (nil, open[lane.index].batch.map { ($0, lane) })
+            return open[lane.index].body.append(adopting: call, from: asker, version: version)
+        }
+        openBatch(in: lane, timeOfHolders: call.timeOfHolders)
+        open[lane.index].body.append(call, from: asker, version: version)
     }
 
     /// If a batch has taken the `offered` request, it gets the buffer in which that lies. What follows the request stays with the caller.
     mutating func endOffer(of request: Range<Int>, in buffer: inout ByteBuffer) -> Bool {
         offered = nil
-        guard let (batch, owner) = adopter.take() else { return false }
-        seal(owner)
+        guard let (batch, lane) = adopter.take() else { return false }
+        seal(lane)
         batch.body.bytes.append(buffer.bytes.from(request.upperBound))
         swap(&buffer, &batch.body.bytes)
         batch.body.requests[0].base = UInt32(request.lowerBound)
         return true
     }
 
-    /// Adds a transaction whose commands all belong to `owner`.
-    mutating func request(exec: HopRequest, of transaction: Transaction, from owner: CoreID) {
-        openBatch(for: owner, timeOfHolders: nil)
-        open[owner.index].body.append(
+    /// Adds a transaction whose commands all belong to the core of a lane.
+    mutating func request(exec: HopRequest, of transaction: Transaction, in lane: Lane) {
+        openBatch(in: lane, timeOfHolders: nil)
+        open[lane.index].body.append(
             exec: exec, 0..<transaction.count, of: transaction.commands.body, transaction.watched)
     }
 
     /// Adds a WATCH for the core of its keys.
     mutating func request(_ watch: Watch, ticket: UInt32, isBehind: Bool) {
-        openBatch(for: watch.core, timeOfHolders: nil)
+        openBatch(in: Lane(watch.core), timeOfHolders: nil)
         open[watch.core.index].body.requests.append(
             HopRequest(.watch, of: .watching(watch.client, ticket: ticket), version: .v2))
         open[watch.core.index].body.attach(.watch(watch, isBehind: isBehind))
     }
 
-    /// Adds a script that needs only the shard of `owner`.
+    /// Adds a script that needs only the shard of a lane.
     /// - Parameter sharesBatch: more requests may follow in its batch. The owner looks at the clock only between batches.
     mutating func request(
-        _ call: borrowing Call, _ script: ScriptRequest, from owner: CoreID, sharesBatch: Bool
+        _ call: borrowing Call, _ script: ScriptRequest, in lane: Lane, sharesBatch: Bool, needsMemory: Bool
     ) {
         request(
-            call, of: .connection(script.caller, ticket: script.ticket), version: script.version, from: owner)
-        open[owner.index].body.attach(.script(script))
-        if !sharesBatch || open[owner.index].body.attachments.count >= 64 { seal(owner) }
-    }
-
-    /// Adds a request with some of its keys only.
-    mutating func request(
-        _ call: borrowing Call, part: Int, of split: borrowing KeySplit, step: Int, hash: KeyHash,
-        of asker: Asker, version: RESPVersion
-    ) {
-        let owner = split.cores[part]
-        openBatch(for: owner, timeOfHolders: call.timeOfHolders)
-        open[owner.index].body.append(
-            call, part: part, of: split, step: step, hash: hash, from: asker, version: version)
+            call, of: .connection(script.caller, ticket: script.ticket), version: script.version, in: lane)
+        open[lane.index].body.attach(.script(script))
+        if needsMemory { changeLast(in: lane) { $0.needsMemory = true } }
+        if !sharesBatch || open[lane.index].body.attachments.count >= 64 { seal(lane) }
     }
 
     /// Adds a request with another first argument.
     mutating func request(
         _ call: borrowing Call, replacingFirst replacement: RawSpan, of asker: Asker, version: RESPVersion,
-        from owner: CoreID
+        in lane: Lane
     ) {
-        openBatch(for: owner, timeOfHolders: call.timeOfHolders)
-        open[owner.index].body.append(
-            call, replacingFirst: replacement, from: asker, version: version)
+        openBatch(in: lane, timeOfHolders: call.timeOfHolders)
+        open[lane.index].body.append(call, replacingFirst: replacement, from: asker, version: version)
     }
 
-    /// The reply to the latest request for `owner` counts against an account.
+    /// Makes sure that the batch of a lane can take a share of a wave, which must be added next.
     @inline(__always)
-    mutating func chargeLast(from owner: CoreID, to account: OutputAccount?) {
-        if account != nil, open[owner.index].isOpen { open[owner.index].body.charge(to: account) }
+    mutating func openBatch(in lane: Lane, forWave number: Int32, timeOfHolders: UnixMillis?) {
+        if open[lane.index].body.wave >= 0, open[lane.index].body.wave != number { seal(lane) }
+        openBatch(in: lane, timeOfHolders: timeOfHolders)
+        open[lane.index].body.wave = number
+    }
+
+    /// The reply to the latest request of a lane counts against an account.
+    @inline(__always)
+    mutating func chargeLast(in lane: Lane, to account: OutputAccount?) {
+        if account != nil, open[lane.index].isOpen { open[lane.index].body.charge(to: account) }
     }
 
     /// Changes the request that was added last.
-    mutating func changeLast(from owner: CoreID, _ change: (inout HopRequest) -> Void) {
-        guard let last = open[owner.index].body.requests.indices.last else { return }
-        change(&open[owner.index].body.requests[last])
+    @inline(__always)
+    mutating func changeLast(in lane: Lane, _ change: (inout HopRequest) -> Void) {
+        guard let last = open[lane.index].body.requests.indices.last else { return }
+        change(&open[lane.index].body.requests[last])
     }
 
     /// A batch to fill.
@@ -156,29 +194,29 @@ struct Outbox: ~Copyable {
         return batch
     }
 
-    /// Makes sure that the batch for `owner` can take a request, which must be added next.
+    /// Makes sure that the batch of a lane can take a request, which must be added next.
     @inline(__always)
-    private mutating func openBatch(for owner: CoreID, timeOfHolders: UnixMillis?) {
+    private mutating func openBatch(in lane: Lane, timeOfHolders: UnixMillis?) {
         let fits =
-            open[owner.index].isOpen && open[owner.index].timeOfHolders == timeOfHolders
-            && open[owner.index].hasRoom
-        if !fits { beginBatch(for: owner, timeOfHolders: timeOfHolders) }
+            open[lane.index].isOpen && open[lane.index].timeOfHolders == timeOfHolders
+            && open[lane.index].hasRoom
+        if !fits, lane.index <= ownLane.index { beginBatch(in: lane, timeOfHolders: timeOfHolders) }
     }
 
     @inline(never)
-    private mutating func beginBatch(for owner: CoreID, timeOfHolders: UnixMillis?) {
-        seal(owner)
+    private mutating func beginBatch(in lane: Lane, timeOfHolders: UnixMillis?) {
+        seal(lane)
         let batch = emptyBatch()
         batch.timeOfHolders = timeOfHolders
-        swap(&batch.body, &open[owner.index].body)
-        open[owner.index].batch = batch
-        open[owner.index].timeOfHolders = timeOfHolders
-        address(owner)
+        swap(&batch.body, &open[lane.index].body)
+        open[lane.index].batch = batch
+        open[lane.index].timeOfHolders = timeOfHolders
+        if lane.index < ownLane.index { address(CoreID(lane.index)) }
     }
 
     /// Queues a message behind what was said to `recipient` before.
     mutating func post(_ message: Message, to recipient: CoreID) {
-        seal(recipient)
+        seal(Lane(recipient))
         queued[recipient.index].append(message)
         address(recipient)
     }
@@ -196,21 +234,33 @@ struct Outbox: ~Copyable {
         address(recipient)
     }
 
-    /// Closes the open batch for a core: what follows travels behind it.
-    mutating func seal(_ recipient: CoreID) {
-        guard let batch = open[recipient.index].batch.take() else { return }
-        swap(&batch.body, &open[recipient.index].body)
-        queued[recipient.index].append(.requests(batch))
+    /// Closes the open batch of a lane: what follows travels behind it.
+    private mutating func seal(_ lane: Lane) {
+        guard let batch = close(lane) else { return }
+        if lane == ownLane {
+            ownOrdered.append(.requests(batch))
+        } else {
+            queued[lane.index].append(.requests(batch))
+        }
+    }
+
+    @inline(__always)
+    private mutating func close(_ lane: Lane) -> HopBatch? {
+        guard let batch = open[lane.index].batch.take() else { return nil }
+        swap(&batch.body, &open[lane.index].body)
+        return batch
     }
 
     /// Queues a message that all cores must see in one order with its like. The turn needs a fence.
     mutating func postInOrder(_ message: Message, to recipient: CoreID) {
-        if recipient == id { ownOrdered.append(message) } else { post(message, to: recipient) }
+        guard recipient == id else { return post(message, to: recipient) }
+        seal(ownLane)
+        ownOrdered.append(message)
     }
 
     /// Exchanges this core's mail to itself for an empty list.
     mutating func takeOwn(into messages: inout [Message]) {
-        seal(id)
+        seal(Lane(id))
         swap(&messages, &queued[id.index])
     }
 
@@ -225,13 +275,14 @@ struct Outbox: ~Copyable {
         precondition(adopter == nil, "a batch has its bytes before it is posted")
         var count = 0
         for recipient in recipients where recipient != id {
-            seal(recipient)
+            seal(Lane(recipient))
             count += queued[recipient.index].count
             office.post(&queued[recipient.index], to: recipient)
         }
+        seal(ownLane)
         if !ownOrdered.isEmpty {
             // It must not overtake what this core has told itself before.
-            seal(id)
+            seal(Lane(id))
             queued[id.index] += ownOrdered
             ownOrdered.removeAll(keepingCapacity: true)
             office.post(&queued[id.index], to: id)
@@ -255,6 +306,7 @@ struct Outbox: ~Copyable {
 
     /// A batch has come back and is of no more use: keeps it for the next turn.
     mutating func recycle(_ batch: HopBatch) {
+        batch.waveTime = nil
         guard pool.count < Self.pooledMax || pool.count < Self.smallPooledMax && batch.body.capacity <= 1024
         else { return }
         batch.body.reset()
@@ -272,5 +324,5 @@ struct Outbox: ~Copyable {
 }
 
 extension Call {
-    fileprivate var timeOfHolders: UnixMillis? { flags.contains(.holdsKeys) ? now : nil }
+    var timeOfHolders: UnixMillis? { flags.contains(.holdsKeys) ? now : nil }
 }

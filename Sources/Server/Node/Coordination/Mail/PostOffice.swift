@@ -20,12 +20,17 @@ import Reactor
 ///    an effect of an incomplete one.
 ///
 /// No core waits for another, and a fence touches only the cores that it concerns.
+///
+/// The logical time is a hybrid clock (Kulkarni and others, 2014): its high bits are milliseconds of the wall clock. A core raises its
+/// clock before it uses a new millisecond (`advance`), and then looks for fences. So a fence names one millisecond at which no recipient
+/// has expired a key yet, and all shards run their parts of a wave at that millisecond.
 struct PostOffice: ~Copyable {
     /// A fenced envelope whose place in the order is certain.
     private struct Due {
         let time: UInt64
         let sender: CoreID
         let arrival: UInt64
+        let waveMillis: Int64?
     }
 
     /// An envelope that has left the inbox. Its facts lie here, because each access to a field of a class is checked at run time.
@@ -45,6 +50,10 @@ struct PostOffice: ~Copyable {
     let id: CoreID
     /// Whether this turn ends with a fence.
     var needsFence = false
+    /// Whether that fence has a wave that runs at one time.
+    var hasTimedWave = false
+    /// The latest millisecond that this core has announced.
+    private var millis: Int64 = 0
     private let inboxes: [Inbox]
     private let doorbells: [Doorbell]
     /// Keeps those two alive.
@@ -111,9 +120,9 @@ struct PostOffice: ~Copyable {
             var nothing: [Message] = []
             if isUnfenced[core.index] { post(&nothing, to: core) }
         }
-        needsFence = false
+        (needsFence, hasTimedWave) = (false, false)
         guard let fence = fence.take() else { return }
-        var latest = lastFenceTime
+        var latest = max(lastFenceTime, Fence.time(atMillis: millis))
         for core in fence.recipients { latest = max(latest, inboxes[core.index].clock) }
         lastFenceTime = fence.complete(notBefore: latest + 1)
         fence.raiseClocks { inboxes[$0.index].raiseClock(to: lastFenceTime) }
@@ -126,6 +135,7 @@ struct PostOffice: ~Copyable {
         while index < earlierFences.count, !isKnownUniquelyReferenced(&earlierFences[index]) { index += 1 }
         let opened = index < earlierFences.count ? earlierFences.remove(at: index) : Fence()
         opened.reset()
+        opened.senderMillis = hasTimedWave ? millis : nil
         fence = opened
         return opened
     }
@@ -144,6 +154,31 @@ struct PostOffice: ~Copyable {
         if !fenced.isEmpty { orderFenced() }
         return true
     }
+
+    /// Announces that this core wants to go on to a millisecond. False if a wave that it has not run yet has an earlier one.
+    @inline(__always) @discardableResult
+    mutating func advance(toMillis wanted: Int64) -> Bool {
+        if wanted != millis {
+            millis = wanted
+            inboxes[id.index].raiseClock(to: Fence.time(atMillis: wanted))
+        }
+        return isEmpty || !hasWave(before: wanted)
+    }
+
+    private mutating func hasWave(before wanted: Int64) -> Bool {
+        fetch()
+        var isFound = dueWaveMillis ?? wanted < wanted
+        for envelope in fenced {
+            guard let fence = envelope.fence,
+                let time = fence.time(orPostponePast: Fence.time(atMillis: wanted))
+            else { continue }
+            if fence.waveMillis(at: time) ?? wanted < wanted { isFound = true }
+        }
+        return isFound
+    }
+
+    /// The millisecond of the wave that is being opened, or of the next one that is due.
+    var dueWaveMillis: Int64? { due.last { $0.waveMillis != nil }?.waveMillis }
 
     /// The next message that must be handled before all others, and before the requests of this core's clients.
     mutating func takeDue() -> Message? {
@@ -212,7 +247,10 @@ struct PostOffice: ~Copyable {
             let envelope = fenced[index]
             if let fence = envelope.fence, let time = fence.time(orPostponePast: limit), time <= limit {
                 fence.raiseClocks { inboxes[$0.index].raiseClock(to: time) }
-                due.append(Due(time: time, sender: envelope.sender, arrival: envelope.arrival))
+                due.append(
+                    Due(
+                        time: time, sender: envelope.sender, arrival: envelope.arrival,
+                        waveMillis: fence.waveMillis(at: time)))
             } else {
                 fenced.swapAt(kept, index)
                 kept += 1

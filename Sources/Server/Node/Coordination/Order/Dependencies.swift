@@ -1,36 +1,23 @@
 /// Decides whether the next request of a connection may leave, from what the connection has in flight. A pure type.
 ///
-/// Hops need no entry here: mail to one core keeps its order, and so do the queues of its lock table. Whatever follows a hop
-/// therefore stays behind it. Three things can be overtaken:
+/// What travels in a wave needs no entry here: mail to one core keeps its order, and so do the queues of its lock table. Two things can be
+/// overtaken:
 ///
-/// - A **step** is queued for its keys only after its turn has ended, even on its origin. Other steps stay behind it.
-/// - A **gathering** may have to be repeated. Later gatherings are then repeated too, but a write cannot be taken back.
-/// - A **scan** (SCAN, RANDOMKEY) asks one shard after the other.
+/// - A **step** is queued for its keys only after its turn has ended, even on its origin. What shares a key with it follows it.
+/// - A **scan** (SCAN, RANDOMKEY) asks one shard after the other. Everything else waits for it.
 ///
-/// | The next request shares keys with | A read | A write |
-/// |---|---|---|
-/// | nothing | now | now |
-/// | steps | behind them | behind them |
-/// | gatherings | behind them | waits |
-/// | both, or a scan | waits | waits |
-///
-/// A false match costs at most a wait. Waiting empties the filters, so a crowded one makes its matches wait.
+/// A false match costs only the way behind the steps.
 struct Dependencies {
     enum Verdict: Equatable {
         case now
-        /// It leaves now, as a step or as a member of one.
+        /// It leaves now, in a step or a wave that is ordered behind the steps.
         case behindSteps
-        /// It leaves now, as a gathering.
-        case behindGatherings
         /// It waits until all earlier requests are answered.
         case wait
     }
 
     private var steps = KeyFilter()
-    private var gatherings = KeyFilter()
     private(set) var isScanning = false
-    /// The latest gathering, which leads to the earlier ones. Their keys are entered only when something else follows them.
-    private(set) var lastGathering: UInt32?
     /// The ticket behind the latest request that is noted here.
     private var end: UInt32 = 0
     /// PUBLISH commands that enter the replicas' stream when all tickets before theirs are answered, oldest first.
@@ -38,19 +25,9 @@ struct Dependencies {
 
     init() {}
 
-    var hasOnlySteps: Bool { hasSteps && lastGathering == nil && !isScanning }
-    var hasOnlyGatherings: Bool { lastGathering != nil && !hasSteps && !isScanning }
-    private var hasSteps: Bool { !steps.isEmpty }
-
     /// - Parameter keys: nil if it uses a whole shard, or keys that it does not name.
-    func verdict(on keys: [LockKey]?, isWrite: Bool) -> Verdict {
-        guard !isScanning else { return .wait }
-        return switch (steps.overlaps(keys), gatherings.overlaps(keys)) {
-        case (false, false): .now
-        case (true, false): steps.isCrowded ? .wait : .behindSteps
-        case (false, true): isWrite || gatherings.isCrowded ? .wait : .behindGatherings
-        case (true, true): .wait
-        }
+    func verdict(on keys: [LockKey]?) -> Verdict {
+        isScanning ? .wait : steps.overlaps(keys) ? .behindSteps : .now
     }
 
     // MARK: What has left
@@ -59,13 +36,6 @@ struct Dependencies {
         steps.insert(keys)
         keep(until: ticket &+ 1)
     }
-
-    mutating func noteGathering(_ number: UInt32, ticket: UInt32) {
-        lastGathering = number
-        keep(until: ticket &+ 1)
-    }
-
-    mutating func noteGathered(_ keys: [LockKey]?) { gatherings.insert(keys) }
 
     mutating func noteScan(ticket: UInt32) {
         isScanning = true
@@ -99,8 +69,7 @@ struct Dependencies {
     /// Makes it ready for a connection whose first unanswered ticket is `head`.
     mutating func reset(at head: UInt32) {
         steps.removeAll()
-        gatherings.removeAll()
-        (isScanning, lastGathering, end) = (false, nil, head)
+        (isScanning, end) = (false, head)
     }
 }
 

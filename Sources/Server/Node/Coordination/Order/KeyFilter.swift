@@ -12,7 +12,6 @@ struct KeyFilter {
     init() {}
 
     var isEmpty: Bool { count == 0 && !hasAllKeys }
-    var isCrowded: Bool { count > Self.keysMax }
 
     /// - Parameter keys: nil for all there are.
     mutating func insert(_ keys: [LockKey]?) {

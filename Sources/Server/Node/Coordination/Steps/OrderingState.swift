@@ -14,16 +14,21 @@ struct OrderingState: ~Copyable {
 
     /// Who may touch this shard's keys, and in which order.
     var locks = Locks()
-    /// When the keys of earlier steps became free.
-    var releases = ReleaseTimes()
-    /// Since when steps hold keys here. For them nothing expires that had not then.
+    /// Writes that wait for other cores to evict, oldest first. A hold keeps the keys of each.
+    var roomWaits: [Hold] = []
+    /// This shard is counted in `MultiWrites` as nearly full.
+    var isNearlyFull = false
+    /// Since when steps hold keys here, or shares of waves wait for them. For them nothing expires that had not then.
     private(set) var heldSince: [UnixMillis] = []
     /// The step of a DEBUG RELOAD, which keeps all shards until the file is loaded. On the first core.
     var reloadStep: Step?
 
+    var waves = WaveTable()
     /// The commands that have been dispatched and not launched yet. No connection has commands in both that share a key.
-    var run = OpenRun()
-    var pairs = OpenPairBatch()
+    var locking = LockingWave()
+    /// The keys of `locking`, while clients are blocked.
+    var lockingKeys = KeyFilter()
+    var relay = OpenRelay()
     /// By `Connection.dependencies`.
     var dependencies = DependencyTable()
 
@@ -34,6 +39,7 @@ struct OrderingState: ~Copyable {
 
     // The rest is memory that every step needs for a moment. What is lent out is missing here meanwhile, so steps may nest.
     var split = KeySplit()
+    var execShares = ExecShares()
     var merge = ReplyMerge()
     private var keys: [Locks.Key] = []
     private var ranges: [ArgumentRange] = []
@@ -43,13 +49,18 @@ struct OrderingState: ~Copyable {
 
     mutating func stopExpiry(for part: Part, at time: UnixMillis) {
         (part.looked, part.stopsExpiry) = (time, true)
-        heldSince.append(time)
+        stopExpiry(at: time)
     }
 
+    mutating func stopExpiry(at time: UnixMillis) { heldSince.append(time) }
+
     mutating func resumeExpiry(after part: Part) {
-        guard exchange(&part.stopsExpiry, with: false) else { return }
-        guard let index = heldSince.firstIndex(of: part.looked) else {
-            preconditionFailure("a part that stops expiry is not listed on its core")
+        if exchange(&part.stopsExpiry, with: false) { resumeExpiry(stoppedAt: part.looked) }
+    }
+
+    mutating func resumeExpiry(stoppedAt time: UnixMillis) {
+        guard let index = heldSince.firstIndex(of: time) else {
+            preconditionFailure("what stops expiry is not listed on its core")
         }
         heldSince.remove(at: index)
     }

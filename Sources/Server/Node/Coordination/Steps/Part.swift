@@ -20,15 +20,14 @@ final class Part: @unchecked Sendable {
     /// Where the step stands among those that want its keys. Only this part's core touches these two.
     var place: Locks.Place?
     var state = State.waiting
-    /// This shard's shares of a run or of a replica's round, and their replies. The origin takes them back when it replies.
+    /// This shard's batch of a locking wave or of a replica's round, and their replies. The origin takes them back when it replies.
     var commands: HopBatch?
     /// When it got its keys, by its own clock.
     var looked = UnixMillis(rawValue: 0)
     /// `looked` is in `OrderingState.heldSince`.
     var stopsExpiry = false
-    /// Of a DEL: the deadlines of the keys that it has removed, each with the divided command of the run that named it.
-    private(set) var deadlines: [(command: Int, time: UnixMillis)] = []
-    private(set) var earliestDeadline = UnixMillis(rawValue: .max)
+    /// Of a DEL: the deadlines of the keys that it has removed.
+    var deadlines: [UnixMillis] = []
     /// What a planned command has read, by the index of a key.
     var images: [(index: Int, image: KeyImage)] = []
     /// What it has to write.
@@ -37,8 +36,7 @@ final class Part: @unchecked Sendable {
     var reply: [UInt8] = []
     /// The error that it was refused with, or the first one of a replica's round.
     var error: String?
-    /// Of a run: the MSETs that it had no room for, and the DELs that have changed the shard, among the divided commands.
-    var lacksRoomFor: [Int32] = []
+    /// Of a locking wave: the divided commands that have changed the shard.
     var changedBy: [Int] = []
     /// What it counts against.
     private(set) var charge: ReplyCharge?
@@ -65,15 +63,6 @@ final class Part: @unchecked Sendable {
         self.core = core
         self.keyIndices = keyIndices
         self.commands = commands
-    }
-
-    func takeDeadlines(_ noted: inout [UnixMillis]?, of command: Int) {
-        guard noted?.isEmpty == false else { return }
-        for time in noted ?? [] {
-            deadlines.append((command, time))
-            earliestDeadline = min(earliestDeadline, time)
-        }
-        noted?.removeAll(keepingCapacity: true)
     }
 
     /// The part's replies count against an account.

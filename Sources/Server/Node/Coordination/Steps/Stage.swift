@@ -17,8 +17,6 @@ enum Outcome: Comparable, CaseIterable {
     case done
     /// The part has to be read at the step's time, which it did not know.
     case needsTime
-    /// One MSET of a run has found no memory. All parts store again without it.
-    case needsRetry
     /// A write has found no memory.
     case noRoom
     /// A watched key has changed, or the keys have moved to another node.
@@ -33,9 +31,9 @@ enum Outcome: Comparable, CaseIterable {
 enum Dependence: CaseIterable {
     /// There is one part. It is done when it has its keys, which are free again at once.
     case alone
-    /// Each part is done when it has its keys, and keeps them until all are: DEL, MSET, a read.
+    /// Each part is done when it has its keys, and keeps them until all are: DEL, MSET, a locking wave.
     case independent
-    /// The parts write when all have their keys: FLUSHALL, a mixed run, a task.
+    /// The parts write when all have their keys: FLUSHALL, a transaction that can abort, a task.
     case together
     /// The origin decides what to write from what the parts have read: RENAME, SINTERSTORE.
     case planned
@@ -103,7 +101,6 @@ enum Stage: Equatable {
                 case (_, .unwanted, _): (.over(outcome), .release)
                 case (_, _, .held): (.holding(outcome), .hold)
                 case (_, .noRoom, _), (_, .busy, _): run(.undo, outcome)
-                case (_, .needsRetry, _): run(.store)
                 case (_, .needsTime, _): run(.read)
                 case (_, .aborted, _), (_, _, .independent): (.over(outcome), .replyAndRelease)
                 case (.store, _, _), (_, _, .together): run(.apply)

@@ -31,8 +31,8 @@ enum StepMessage {
 /// While the journal has a consumer, the shards keep their keys until the origin has appended the step's block.
 ///
 /// **A step has one time:** the latest at which a part got its keys. From then until the release, the part's shard expires nothing that
-/// was alive. Parts that are done in the first round cannot know that time yet. A read uses the origin's, and is repeated if a shard has
-/// expired something since. A DEL reports the deadlines of its keys, and the origin does not count those that have passed. MSET needs no time.
+/// was alive. Parts that are done in the first round cannot know that time yet. A locking wave has the time of its fence.
+/// A DEL reports the deadlines of its keys, and the origin does not count those that have passed. MSET needs no time.
 final class Step: @unchecked Sendable {
     /// A client, the place of the reply among its others, and its dialect.
     typealias Client = (socket: SocketID, ticket: UInt32, version: RESPVersion)
@@ -43,7 +43,7 @@ final class Step: @unchecked Sendable {
     let flags: CallFlags
     let parts: [Part]
     let dependence: Dependence
-    /// It changes something, which reads without locks must notice.
+    /// It may change something.
     let isWrite: Bool
     /// While it waits behind an overdue script, its clients get BUSY.
     let isRefusable: Bool
@@ -77,7 +77,7 @@ final class Step: @unchecked Sendable {
         isRefusable = !flags.contains(.replays) && work.isRefusable
         // The sides of a pair start by themselves, and only the last one answers.
         stage =
-            if case .pairs = work { .running(.apply, awaited: 1, .done) } else {
+            if case .relay = work { .running(.apply, awaited: 1, .done) } else {
                 .running(.lock, awaited: parts.count, .done)
             }
         isTimed = if case .task = work { true } else { !flags.isDisjoint(with: [.holdsKeys, .replays]) }
@@ -90,6 +90,8 @@ final class Step: @unchecked Sendable {
 
     var hasBlock: Bool { !audience.isEmpty }
     var isDoneInFirstRound: Bool { dependence == .alone || dependence == .independent }
+    /// Each part runs when it has its keys, at the time of the fence that has brought it.
+    var runsAtWaveTime: Bool { if case .wave = work { dependence == .independent } else { false } }
     /// It will read after its first round, so nothing may expire in between.
     var stopsExpiry: Bool {
         !isTimed && dependence != .alone && !(dependence == .independent && isWrite)

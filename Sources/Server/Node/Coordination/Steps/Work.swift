@@ -6,22 +6,22 @@ import Scripting
 
 /// What a step does with its keys.
 enum Work {
-    /// Each shard runs the command on its own keys: MSET, DEL, FLUSHALL, a read that needs locks.
+    /// Each shard runs the command on its own keys: FLUSHALL, or an MSET or DEL that cannot travel in a wave.
     case split(StepCommand)
     /// Data flows between the keys, by way of the origin: SINTERSTORE, SORT.
     case planned(StepCommand, Planning)
     /// Such commands with keys on two shards, which travel from one to the other: LMOVE, RENAME.
-    case pairs(PairWork)
-    /// Each shard runs its shares of several commands and transactions (`Part.commands`).
-    case run(Run)
-    /// A replica's form of a run: each shard takes its shares out of the primary's frames.
+    case relay(RelayWork)
+    /// Each shard runs its batch of a wave (`Part.commands`), and keeps the keys.
+    case wave(LockingWave)
+    /// A replica's form of such a wave: each shard takes its shares out of the primary's frames.
     case round(ApplyRound)
     /// The origin runs a transaction or scripts while the keys are held.
     case hold(Hold)
     /// Closures of Node: a snapshot point, MIGRATE. With `keepsKeys` the step goes on until the origin lets go.
     case task(AnyObject, keepsKeys: Bool)
 
-    var pairs: PairWork? { if case .pairs(let pairs) = self { pairs } else { nil } }
+    var relay: RelayWork? { if case .relay(let relay) = self { relay } else { nil } }
     var hold: Hold? { if case .hold(let hold) = self { hold } else { nil } }
 
     var command: StepCommand? {
@@ -33,7 +33,7 @@ enum Work {
 
     var transaction: Transaction? {
         switch self {
-        case .run(let run): run.transaction
+        case .wave(let wave): wave.transaction
         case .hold(let hold): hold.transaction
         default: nil
         }
@@ -43,13 +43,11 @@ enum Work {
         let independent = partCount == 1 ? Dependence.alone : .independent
         switch self {
         case .split(let command): if case .eachKey = command.route { return independent }
-        case .run(let run):
-            if partCount == 1, run.contents.divided.isEmpty { return .alone }
-            if run.contents.kind != .mixed || run.contents.isReplayed { return .independent }
+        case .wave(let wave): if partCount == 1 || wave.transaction == nil { return independent }
         case .round: return independent
         case .planned: return .planned
         case .hold, .task(_, keepsKeys: true): return .held
-        case .pairs, .task: break
+        case .relay, .task: break
         }
         return .together
     }
@@ -57,7 +55,7 @@ enum Work {
     /// A client has asked for it, who can be given BUSY instead.
     var isRefusable: Bool {
         switch self {
-        case .split, .pairs, .run: true
+        case .split, .relay, .wave: true
         case .planned(_, let planning): planning.retried == nil
         case .hold(let hold):
             hold.transaction.map { !$0.isReplayed && !$0.changesNode } ?? (hold.script != nil)
@@ -65,11 +63,11 @@ enum Work {
         }
     }
 
-    /// Its parts remove keys as soon as they have them, which cannot be taken back.
-    var deletesAtOnce: Bool {
+    /// Its parts write as soon as they have their keys, in a way that cannot be taken back.
+    var writesAtOnce: Bool {
         switch self {
         case .split(let command): command.id == .del || command.id == .unlink
-        case .run(let run): run.contents.kind == .deletes
+        case .wave(let wave): wave.transaction == nil
         default: false
         }
     }
@@ -82,8 +80,6 @@ struct StepCommand {
     let database: DatabaseIndex
     /// Arguments from one key to the next.
     let keyStride: Int
-    /// A read by hops has run it before, and counted it.
-    var isRepeat = false
 
     init(_ id: CommandID, _ profile: CommandProfile, in database: DatabaseIndex) {
         (self.id, route, self.database, keyStride) = (id, profile.route, database, Int(profile.keys.step))

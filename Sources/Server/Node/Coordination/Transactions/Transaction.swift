@@ -17,8 +17,8 @@ final class Transaction: @unchecked Sendable {
     let commands: HopBatch
     /// How they divide, taken together: `whole` if one core runs them all. Nil while there is none.
     private(set) var division: Division?
-    /// One of them is an MSET that divides, and that a run would store first.
-    private(set) var storesFirst = false
+    /// One of them is an MSET that divides, of which no shard may refuse its part.
+    private(set) var dividesMSET = false
     /// One was refused: EXEC runs none.
     var hasErrors = false
     var routing = TransactionRouting()
@@ -112,7 +112,7 @@ final class Transaction: @unchecked Sendable {
         {
             changesNode = true
         }
-        if division == .byKey, call.command == .mset, !call.flags.contains(.replays) { storesFirst = true }
+        if division == .byKey, call.command == .mset, !call.flags.contains(.replays) { dividesMSET = true }
         let before = self.division ?? division
         self.division =
             before == division

@@ -13,7 +13,7 @@ import Reactor
 /// **Why nobody waits for long.** The runner asks only when it holds all its locks, so no earlier call still needs an owner. It keeps the
 /// shards for one turn, or until an owner needs its own (`ExclusiveState`). And an owner withdraws a shard that is not taken within `patienceMillis`, because a third core is slow.
 /// Where the runner lacks a shard, it sends the command to the owner as usual.
-struct HandOverState {
+struct LendingState {
     enum Borrower: Equatable {
         case idle
         /// So many owners have not answered.

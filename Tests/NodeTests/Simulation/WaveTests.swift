@@ -3,8 +3,8 @@ import Testing
 
 @testable import Node
 
-/// Commands and transactions that several clients send in one turn share a step, and each client sees only its own.
-@Suite struct RunTests {
+/// Commands and transactions that several clients send in one turn share a wave, and each client sees only its own.
+@Suite struct WaveTests {
     private let harness: NodeHarness
     private let clients: [SimulatedPeer]
 
@@ -42,7 +42,7 @@ import Testing
             askAtOnce { _ in ["DEL"] + keys(0) }.replies.sorted() == [":0\r\n", ":0\r\n", ":0\r\n", ":2\r\n"])
     }
 
-    @Test func transactionsShareAStepWithCommands() {
+    @Test func transactionsShareAWaveWithCommands() {
         let before = harness.sum { $0.statistics.counters.messagesSent }
         for (number, client) in clients.enumerated() {
             let (own, next) = (keys(number), keys(number + 4))
@@ -57,8 +57,40 @@ import Testing
             "+OK", "+QUEUED", "+QUEUED", "+QUEUED", "*3", "+OK", ":3", "*2", "$1", "1", "$1", "3", ":1", "_",
         ]
         #expect(clients.allSatisfy { $0.lines == replies })
-        #expect(harness.sum { $0.statistics.counters.messagesSent } - before == 4)
+        #expect(harness.sum { $0.statistics.counters.messagesSent } - before == 2)
         #expect(harness.leftOvers == [] && harness.node.multiWrites.areDone)
+    }
+
+    @Test func aSlowCoreDelaysOnlyThoseWhoHaveAskedIt() throws {
+        let harness = try NodeHarness(seed: 1, cores: 3, bufferSize: 4096, cutsStreams: false)
+        let (slow, quick) = (harness.connect(core: 0), harness.connect(core: 0))
+        harness.settle()
+        let keys = (0..<3).map { harness.tag(of: $0) }
+        slow.send(RequestText.bytes(["MGET"] + keys))
+        quick.send(
+            [["MSET", keys[0], "1", keys[1], "2"], ["EXISTS"] + keys.prefix(2)].flatMap(RequestText.bytes))
+        for _ in 0..<20 { harness.step(except: 2) }
+        #expect(quick.lines == ["+OK", ":2"] && slow.read() == [])
+        #expect(harness.ask(slow).hasPrefix("*3\r\n") && harness.leftOvers == [])
+    }
+
+    /// Only that share waits, and with it what follows on its keys.
+    @Test func aShareWaitsForAKeyThatAStepHolds() throws {
+        let harness = try NodeHarness(seed: 1, cores: 3, bufferSize: 4096, cutsStreams: false)
+        let (locker, writer, reader) = (
+            harness.connect(core: 0), harness.connect(core: 0), harness.connect(core: 1)
+        )
+        harness.settle()
+        let (free, held, late) = (harness.tag(of: 0), harness.tag(of: 1), harness.tag(of: 2))
+        locker.send(RequestText.bytes(["MSETNX", held, "step", late, "step", free + "other", "step"]))
+        for _ in 0..<20 { harness.step(except: 2) }
+        writer.send(RequestText.bytes(["MSET", free, "wave", held, "wave"]))
+        for _ in 0..<20 { harness.step(except: 2) }
+        reader.send(RequestText.bytes(["MGET", free, held]))
+        for _ in 0..<20 { harness.step(except: 2) }
+        #expect(writer.read() == [] && reader.read() == [])
+        #expect(harness.ask(reader) == "*2\r\n$4\r\nwave\r\n$4\r\nwave\r\n")
+        #expect(locker.lines == [":1"] && writer.lines == ["+OK"] && harness.leftOvers == [])
     }
 
     /// As in Redis, the element is gone before the next transaction looks.

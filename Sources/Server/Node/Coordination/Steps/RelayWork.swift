@@ -6,7 +6,7 @@ import Synchronization
 import Wire
 
 /// A `PairBatch` with the places of its replies. It travels in a step, and belongs to one core at a time.
-final class PairWork {
+final class RelayWork {
     var batch = PairBatch()
     /// How many sides hold their keys. Both change it.
     let readySides = Atomic<Int>(0)
@@ -28,15 +28,15 @@ final class PairWork {
 }
 
 /// The batch that a core is collecting, and those that it keeps for reuse. Lives on that core.
-struct OpenPairBatch: ~Copyable {
+struct OpenRelay: ~Copyable {
     /// So many are kept; and small ones, up to the second number.
     private static var pooledMax: (any: Int, small: Int) { (4, 256) }
 
     private(set) var isEmpty = true
     /// Its commands come from a primary.
     private(set) var isReplayed = false
-    private var next = PairWork()
-    private var pool: [PairWork] = []
+    private var next = RelayWork()
+    private var pool: [RelayWork] = []
 
     init() {}
 
@@ -64,14 +64,14 @@ struct OpenPairBatch: ~Copyable {
     }
 
     /// Ends the batch; nil if there is none.
-    mutating func take() -> PairWork? {
+    mutating func take() -> RelayWork? {
         guard !isEmpty else { return nil }
         isEmpty = true
-        return exchange(&next, with: pool.popLast() ?? PairWork())
+        return exchange(&next, with: pool.popLast() ?? RelayWork())
     }
 
     /// A batch has been answered.
-    mutating func recycle(_ call: PairWork) {
+    mutating func recycle(_ call: RelayWork) {
         let isSmall = call.batch.capacity <= 2048
         guard pool.count < (isSmall ? Self.pooledMax.small : Self.pooledMax.any) else { return }
         call.batch.reset()

@@ -7,7 +7,7 @@ import Service
 import Synchronization
 import Wire
 
-// Handing shards over: see `HandOverState`.
+// Lending shards: see `LendingState`.
 extension CoreState {
     // MARK: The runner
 
@@ -15,10 +15,10 @@ extension CoreState {
     mutating func mustAwaitShards(_ held: ShardSet, for call: borrowing Call, _ profile: CommandProfile)
         -> Bool
     {
-        guard handOver.borrower == .idle, call.usesOnlyItsKeys(profile) else { return false }
+        guard lending.borrower == .idle, call.usesOnlyItsKeys(profile) else { return false }
         let keys = call.keyIndices
         guard keys.contains(where: { owner(of: call.arguments[$0]) != id }),
-            !keys.contains(where: { handOver.loans.declined.contains(owner(of: call.arguments[$0])) })
+            !keys.contains(where: { lending.loans.declined.contains(owner(of: call.arguments[$0])) })
         else { return false }
         askForShards(held)
         return true
@@ -26,21 +26,21 @@ extension CoreState {
 
     mutating func askForShards(_ held: ShardSet) {
         let runner = id
-        for owner in handOver.ask(for: held, on: id, coreCount: coreCount) {
-            tell(owner) { $0.handOver.owner = .asked(by: runner) }
+        for owner in lending.ask(for: held, on: id, coreCount: coreCount) {
+            tell(owner) { $0.lending.owner = .asked(by: runner) }
         }
     }
 
     mutating func takeShards() {
-        handOver.loans.take()
-        (handOver.borrower, handOver.messagesAtTake) = (.holding, statistics.counters.messagesSent)
-        if handOver.loans.count > 0 { statistics.counters.handOvers += 1 }
+        lending.loans.take()
+        (lending.borrower, lending.messagesAtTake) = (.holding, statistics.counters.messagesSent)
+        if lending.loans.count > 0 { statistics.counters.handOvers += 1 }
     }
 
     /// Runs a command of a script on another core's shard. False if that shard is not here.
     @inline(never)
     mutating func executeOnLoan(_ index: ConnectionIndex, _ call: borrowing Call, of core: CoreID) -> Bool {
-        guard usesLoans(index), let loan = handOver.loans[core] else { return false }
+        guard usesLoans(index), let loan = lending.loans[core] else { return false }
         if shard.observation.isActive { loan.shard.observation.author = shard.observation.author }
         if effects.isOn {
             withShard(of: core) { $0.executeHere(index, call) }
@@ -65,13 +65,13 @@ extension CoreState {
 
     func usesLoans(_ index: ConnectionIndex) -> Bool {
         index == scripting.client
-            ? handOver.isAllowed : index == exclusive.activeClient && exclusive.activeClientHasShards
+            ? lending.isAllowed : index == exclusive.activeClient && exclusive.activeClientHasShards
     }
 
     /// Runs `body` with a borrowed shard in the place of this core's own.
     mutating func withShard<Result>(of core: CoreID, _ body: (inout CoreState) -> Result) -> Result {
         guard core != id else { return body(&self) }
-        guard let loan = handOver.loans[core] else {
+        guard let loan = lending.loans[core] else {
             preconditionFailure("a shard is used only by its owner or borrower")
         }
         if shard.observation.isActive { loan.shard.observation.author = shard.observation.author }
@@ -85,7 +85,7 @@ extension CoreState {
     /// Whether a key that is watched here or on a borrowed shard has changed. That ends the watches.
     mutating func hasChangedOnLoans(_ watched: WatchList) -> Bool {
         var isChanged = hasChanged(watched)
-        for watch in watched.watches where handOver.loans[watch.core] != nil {
+        for watch in watched.watches where lending.loans[watch.core] != nil {
             withShard(of: watch.core) {
                 $0.chooseExpiryView(for: [])
                 if watch.hasChanged(on: &$0.shard, at: $0.now) { isChanged = true }
@@ -110,12 +110,12 @@ extension CoreState {
 
     /// Whether a command is a script's or the active client's, and the shards of all its keys are here.
     func hasShards(_ index: ConnectionIndex, for call: borrowing Call, _ profile: CommandProfile) -> Bool {
-        guard handOver.isHolding, usesLoans(index) else { return false }
-        if call.command.readsUndeclaredKeys(call.arguments) { return handOver.loans.count == coreCount - 1 }
+        guard lending.isHolding, usesLoans(index) else { return false }
+        if call.command.readsUndeclaredKeys(call.arguments) { return lending.loans.count == coreCount - 1 }
         return call.usesOnlyItsKeys(profile)
             && call.keyIndices.allSatisfy {
                 let owner = owner(of: call.arguments[$0])
-                return owner == id || handOver.loans[owner] != nil
+                return owner == id || lending.loans[owner] != nil
             }
     }
 
@@ -128,7 +128,7 @@ extension CoreState {
         var next = Stage.Next.run(.lock)
         while case .run(let round) = next {
             for part in step.parts {
-                let outcome = withShard(of: part.core) { $0.perform(round, part, of: step) }
+                let outcome = withShard(of: part.core) { $0.run(round, part, of: step) }
                 next = step.handle(.answered(outcome), on: id)
             }
             if next == .decide { next = step.handle(.decided(writers: decide(step)), on: id) }
@@ -148,7 +148,7 @@ extension CoreState {
 
     /// Whether nothing on this core suffers if the shard stays locked for `absenceMillis`.
     var canSpareShard: Bool {
-        handOver.absenceMillis > 0 && !ordering.locks.hasWaitingAtGate && postponed.isEmpty && mayLendShard
+        lending.absenceMillis > 0 && !ordering.locks.hasWaitingAtGate && postponed.isEmpty && mayLendShard
             && conditions.isEmpty && !snapshots.isWalking && !active.contains(.migration)
             && !background.isBehind && !shard.isDue(at: now) && slice.standstillMicros == 0
             && !keyGroups.isScanning && !memory.hasGroupWork && !(tuning.maxMemory > 0 && pressure.isEvicting)
@@ -159,24 +159,24 @@ extension CoreState {
     private mutating func lendShard(to runner: CoreID) -> ShardLoan? {
         // Also revokes the read copies of the locked keys.
         prepareMail()
-        handOver.owner = .home
-        if handOver.ownLoan == nil, mayLendShard { handOver.ownLoan = ShardLoan.make() }
-        guard mayLendShard, let loan = handOver.ownLoan else { return nil }
+        lending.owner = .home
+        if lending.ownLoan == nil, mayLendShard { lending.ownLoan = ShardLoan.make() }
+        guard mayLendShard, let loan = lending.ownLoan else { return nil }
         // Every core gets this one's events before those that the runner sends for the same keys.
         if shard.eventClasses.rawValue != 0 { office.needsFence = true }
-        let end = instant.advanced(byMillis: handOver.absenceMillis)
+        let end = instant.advanced(byMillis: lending.absenceMillis)
         let until = canSpareShard ? min(deadlineOfSleep(), end) : .past
         office.wokeUp()
         loan.offer(&shard, isRecalled: until <= instant)
-        handOver.owner = until <= instant ? .waiting(looks: 0) : .asleep(until: until, runner: runner)
+        lending.owner = until <= instant ? .waiting(looks: 0) : .asleep(until: until, runner: runner)
         return loan
     }
 
     /// Answers the core that waits for the shard. False if none does.
     fileprivate mutating func answerRunner() -> Bool {
-        guard case .asked(let runner) = handOver.owner else { return false }
+        guard case .asked(let runner) = lending.owner else { return false }
         let (loan, owner) = (lendShard(to: runner), id)
-        tell(runner) { $0.handOver.receive(loan, from: owner) }
+        tell(runner) { $0.lending.receive(loan, from: owner) }
         return true
     }
 }
@@ -187,21 +187,21 @@ extension Core where Ring: ~Copyable {
     mutating func waitForShard() -> Bool {
         if state.answerRunner() {
             postMail()
-            if !state.handOver.isAsleep { ring.turn(until: .past, into: &events) }
+            if !state.lending.isAsleep { ring.turn(until: .past, into: &events) }
         }
-        while case .asleep(let until, let runner) = state.handOver.owner {
+        while case .asleep(let until, let runner) = state.lending.owner {
             ring.turn(until: state.deadlineOfSleep(), into: &events)
             guard events.count > 0 || !state.office.isEmpty || ring.now() >= until else {
-                if state.handOver.mayBlock { continue } else { return false }
+                if state.lending.mayBlock { continue } else { return false }
             }
             state.office.wokeUp()
-            state.handOver.owner = .waiting(looks: 0)
-            guard state.handOver.ownLoan?.recall() == true else { break }
+            state.lending.owner = .waiting(looks: 0)
+            guard state.lending.ownLoan?.recall() == true else { break }
             // The end of its next turn sees the recall.
             state.tell(runner) { _ in }
             postMail()
             ring.submit()
         }
-        return state.handOver.restore(&state.shard)
+        return state.lending.restore(&state.shard)
     }
 }

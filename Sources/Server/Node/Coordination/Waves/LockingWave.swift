@@ -1,0 +1,42 @@
+import Reactor
+
+/// A wave that travels as a step, and keeps its keys locked until the origin has all answers.
+///
+/// With an AOF or a replica, a write across cores has to reach the journal as one block, ahead of all later writes to its keys. So such
+/// writes, and the requests that depend on them, share one step at the end of their turn. A transaction that can abort takes one alone.
+struct LockingWave {
+    /// It holds all its keys at once, so it is short.
+    private static var commandsMax: Int { 128 }
+    private static var bytesMax: Int { 32 << 10 }
+
+    private(set) var clients: [SocketID] = []
+    private(set) var isWrite = false
+    private(set) var isReplayed = false
+    /// It has only divided MSETs and DELs, which the origin records as they came. Otherwise the shards record their shares.
+    private(set) var isVerbatim = true
+    private var (commandCount, byteCount) = (0, 0)
+    /// Its only request, if its watches or its slot can abort that.
+    var transaction: Transaction?
+    /// The `Wave` of its divided requests, if it has any.
+    var number: Int32?
+
+    var isEmpty: Bool { clients.isEmpty }
+    var isFull: Bool { commandCount >= Self.commandsMax || byteCount >= Self.bytesMax }
+
+    /// A request of a connection, as far as the wave has to know it.
+    struct Member {
+        var commandCount = 1
+        var byteCount: Int
+        var isWrite: Bool
+        var isReplayed: Bool
+        /// It is a divided MSET or DEL outside a transaction.
+        var isVerbatim = false
+    }
+
+    mutating func add(_ member: Member, of client: SocketID) {
+        if clients.last != client { clients.append(client) }
+        (commandCount, byteCount) = (commandCount + member.commandCount, byteCount + member.byteCount)
+        (isWrite, isReplayed) = (isWrite || member.isWrite, isReplayed || member.isReplayed)
+        isVerbatim = isVerbatim && member.isVerbatim
+    }
+}

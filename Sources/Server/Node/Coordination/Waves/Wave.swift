@@ -1,0 +1,239 @@
+import BasicContainers
+import Buffers
+import Commands
+import Hooks
+import Wire
+
+/// What the origin keeps of one turn's divided requests, to put their replies together. Lives on that core; flat, and reused.
+///
+///     requests    MGET a b c │ MULTI  INCR b  DEL a b  EXEC
+///     core 0      MGET a c     EXEC { DEL a }                    shares 0 and 3
+///     core 1      MGET b       EXEC { INCR b, DEL b }            shares 1 and 2
+///     pieces      0 1 0      │ 2 │ 3 2
+///
+/// A request has one share for each core that it concerns, among that core's other requests of the turn (`HopBatch`). A share comes back
+/// as a row of answers. A piece names the share whose next answer is due, so nothing is looked up. A reply is written when its own
+/// shares are back, so a slow core delays only those who have asked it.
+///
+/// Bound: each request has a place in its connection's `ReplyOrder`.
+struct Wave: ~Copyable {
+    /// A divided command or transaction.
+    struct Request {
+        let client: Step.Client
+        let isTransaction: Bool
+        let isWrite: Bool
+        let firstShare: Int
+        var commands: Range<Int>
+        var sharesAwaited = 0
+        /// The share that has not run, and has the reply.
+        var refusedShare: Int?
+    }
+
+    struct Command {
+        /// Nil if one core runs it whole.
+        let merge: Merge?
+        let pieces: Range<Int>
+        /// Its place in `copies`, if it is divided.
+        let copy: Int
+        /// What its slowest share took, if that belongs in the slow log; otherwise 0.
+        var slowCycles: UInt64 = 0
+        var replyBytes = 0
+    }
+
+    private struct Share {
+        let request: Int
+        /// What is left of its answers in `bytes`, and the next one's place in `lengths`.
+        var start = 0
+        var end = 0
+        var answer = 0
+    }
+
+    private static var elementsKept: Int { 4096 }
+
+    private(set) var requests = UniqueArray<Request>()
+    private(set) var commands = UniqueArray<Command>()
+    /// The divided commands as they came, for the logs.
+    var copies = HopBatch.Body()
+    private var shares = UniqueArray<Share>()
+    /// Shares, counted from the first of their request.
+    private var pieces: [UInt16] = []
+    private var bytes = ByteBuffer()
+    private var lengths: [Int] = []
+    /// By their offsets in `bytes`.
+    private var loans: [Int: LentValue] = [:]
+    /// Lent values of replies that an error has replaced.
+    private var unused: [LentValue] = []
+    /// Requests that have no reply yet.
+    private(set) var awaited = 0
+    private(set) var hasWrites = false
+
+    // MARK: Dividing
+
+    /// Begins a request. Its shares and commands follow.
+    mutating func begin(for client: Step.Client, isTransaction: Bool, isWrite: Bool) {
+        requests.append(
+            Request(
+                client: client, isTransaction: isTransaction, isWrite: isWrite, firstShare: shares.count,
+                commands: commands.count..<commands.count))
+        awaited += 1
+        if isWrite { hasWrites = true }
+    }
+
+    /// Adds a share to the latest request, and returns its number.
+    mutating func addShare() -> Int32 {
+        requests[requests.count - 1].sharesAwaited += 1
+        shares.append(Share(request: requests.count - 1))
+        return Int32(shares.count - 1)
+    }
+
+    /// Adds a command that one share has whole.
+    mutating func addCommand(inShare share: UInt16) {
+        pieces.append(share)
+        endCommand(merge: nil, pieceCount: 1, copy: -1)
+    }
+
+    /// Adds a command that is divided as `split` says.
+    /// - Parameter shareOfPart: nil if the parts are the request's shares.
+    mutating func addCommand(
+        _ call: borrowing Call, _ split: borrowing KeySplit, merge: Merge, shareOfPart: [UInt16]?
+    ) {
+        let start = pieces.count
+        if merge == .gather {
+            pieces += split.partOfKey
+        } else {
+            for part in split.cores.indices { pieces.append(UInt16(part)) }
+        }
+        if let shareOfPart {
+            for piece in start..<pieces.count { pieces[piece] = shareOfPart[Int(pieces[piece])] }
+        }
+        endCommand(merge: merge, pieceCount: pieces.count - start, copy: copies.requests.count)
+        copies.append(call, from: .nobody, version: .v2)
+    }
+
+    private mutating func endCommand(merge: Merge?, pieceCount: Int, copy: Int) {
+        commands.append(Command(merge: merge, pieces: pieces.count - pieceCount..<pieces.count, copy: copy))
+        let last = requests.count - 1
+        requests[last].commands = requests[last].commands.lowerBound..<commands.count
+    }
+
+    // MARK: Answers
+
+    /// A batch has come back. Returns the number that `take` needs for its shares.
+    mutating func receive(_ batch: borrowing HopBatch.Body) -> Int {
+        for (command, cycles) in batch.slowCommands {
+            commands[Int(command)].slowCycles = max(commands[Int(command)].slowCycles, cycles)
+        }
+        defer { lengths += batch.answerLengths }
+        return lengths.count
+    }
+
+    /// Keeps the answers of one share of that batch. Returns its request if that has all of its shares now.
+    mutating func take(_ share: Int, at index: Int, of batch: borrowing HopBatch.Body, _ firstAnswer: Int)
+        -> Int?
+    {
+        let (start, request) = (bytes.count, shares[share].request)
+        bytes.append(batch.reply(index))
+        (shares[share].start, shares[share].end) = (start, bytes.count)
+        shares[share].answer = firstAnswer + Int(batch.requests[index].firstAnswer)
+        if batch.requests[index].isRefused { requests[request].refusedShare = share }
+        if batch.loans.byteCount > 0 {
+            for value in batch.loans[index] ?? [] { loans[start + value.offset] = value }
+        }
+        requests[request].sharesAwaited -= 1
+        return requests[request].sharesAwaited == 0 ? request : nil
+    }
+
+    /// Writes the reply to a request into an empty writer, and appends the lent values that belong into it.
+    mutating func write(_ number: Int, to reply: inout ReplyWriter, lent: inout [LentValue]) {
+        let request = requests[number]
+        awaited -= 1
+        if let share = request.refusedShare {
+            return reply.buffer.append(bytes.bytes.extracting(shares[share].start..<shares[share].end))
+        }
+        if request.isTransaction { reply.array(request.commands.count) }
+        for command in request.commands {
+            let start = reply.buffer.count
+            write(commands[command], firstShare: request.firstShare, to: &reply, lent: &lent)
+            commands[command].replyBytes = reply.buffer.count - start + lent.byteCount
+        }
+    }
+
+    /// An error of any shard is the reply.
+    @inline(__always)
+    private mutating func write(
+        _ command: Command, firstShare: Int, to reply: inout ReplyWriter, lent: inout [LentValue]
+    ) {
+        let start = reply.buffer.count
+        var (sum, failure) = (0, Range<Int>?.none)
+        if command.merge == .gather { reply.array(command.pieces.count) }
+        for piece in command.pieces {
+            let answer = nextAnswer(of: firstShare + Int(pieces[piece]))
+            if !answer.isEmpty, bytes.bytes.byte(at: answer.lowerBound) == UInt8(ascii: "-") {
+                failure = answer
+            }
+            guard failure == nil else { continue }
+            switch command.merge {
+            case nil, .gather:
+                reply.buffer.append(bytes.bytes.extracting(answer))
+                guard !loans.isEmpty, var value = loans.removeValue(forKey: answer.upperBound - 2) else {
+                    break
+                }
+                value.offset = reply.buffer.count - 2
+                lent.append(value)
+            case .sum, .concatenate:
+                let (count, end) = number(at: answer.lowerBound)
+                sum += count
+                if end < answer.upperBound {
+                    reply.buffer.append(bytes.bytes.extracting(end..<answer.upperBound))
+                }
+            case .ok: break
+            case .draw, .cursor: preconditionFailure("a command for one shard after the other is in no wave")
+            }
+        }
+        if let failure {
+            unused += exchange(&lent, with: [])
+            reply.buffer.truncate(to: start)
+            reply.buffer.append(bytes.bytes.extracting(failure))
+        } else if command.merge == .sum {
+            reply.integer(sum)
+        } else if command.merge == .ok {
+            reply.ok()
+        } else if command.merge == .concatenate {
+            var header = ReplyWriter()
+            header.array(sum)
+            reply.buffer.insert(header.buffer.bytes, at: start)
+        }
+    }
+
+    @inline(__always)
+    private mutating func nextAnswer(of share: Int) -> Range<Int> {
+        let start = shares[share].start
+        let end = start + lengths[shares[share].answer]
+        (shares[share].start, shares[share].answer) = (end, shares[share].answer + 1)
+        return start..<end
+    }
+
+    /// The count in the first line of an answer, and where that line ends.
+    @inline(__always)
+    private func number(at start: Int) -> (count: Int, end: Int) {
+        var (count, position) = (0, start + 1)
+        while case let digit = bytes.bytes.byte(at: position), digit != UInt8(ascii: "\r") {
+            (count, position) = (10 * count + Int(digit) - Int(UInt8(ascii: "0")), position + 1)
+        }
+        return (count, position + 2)
+    }
+
+    /// Makes it ready for another turn. Returns the lent values that no reply has taken.
+    mutating func reset() -> [LentValue] {
+        requests.removeAll(keepingCapacity: requests.count <= Self.elementsKept)
+        commands.removeAll(keepingCapacity: commands.count <= Self.elementsKept)
+        shares.removeAll(keepingCapacity: shares.count <= Self.elementsKept)
+        pieces.removeAll(keepingCapacity: pieces.count <= 4 * Self.elementsKept)
+        lengths.removeAll(keepingCapacity: lengths.count <= 4 * Self.elementsKept)
+        bytes.removeAll(keepingCapacity: bytes.capacity <= 1 << 18)
+        copies.reset()
+        hasWrites = false
+        if !loans.isEmpty { unused += exchange(&loans, with: [:]).values }
+        return exchange(&unused, with: [])
+    }
+}

@@ -1,0 +1,51 @@
+import BasicContainers
+import Buffers
+import Reactor
+
+/// The waves of one core that are being collected or are under way, by number. Lives on that core.
+struct WaveTable: ~Copyable {
+    /// So many idle waves keep their memory.
+    private static var pooledMax: Int { 8 }
+
+    private var waves = UniqueArray<Wave>()
+    private var free: [Int32] = []
+    /// The numbers of the turn's wave and of the open `LockingWave`, from their first divided request on.
+    private var (ordinary, locking) = (Int32?.none, Int32?.none)
+    /// The connections that are `inWave`.
+    var members: [SocketID] = []
+
+    var isEmpty: Bool { free.count == waves.count }
+
+    subscript(number: Int32) -> Wave {
+        _read { yield waves[Int(number)] }
+        _modify { yield &waves[Int(number)] }
+    }
+
+    /// The number of the wave that is being collected.
+    @inline(__always)
+    mutating func open(isLocking: Bool) -> Int32 {
+        if let number = isLocking ? locking : ordinary { return number }
+        let number = free.popLast() ?? Int32(waves.count)
+        if number == waves.count { waves.append(Wave()) }
+        if isLocking { locking = number } else { ordinary = number }
+        return number
+    }
+
+    /// Later requests begin another wave. Returns the number of the one that was being collected.
+    @discardableResult
+    mutating func close(isLocking: Bool) -> Int32? { isLocking ? locking.take() : ordinary.take() }
+
+    /// All requests of a wave have their replies. Returns the lent values that none of them has taken.
+    mutating func recycle(_ number: Int32) -> [LentValue] {
+        // A transaction's read of this core's shard may be answered within its turn.
+        if ordinary == number { ordinary = nil }
+        let unused = waves[Int(number)].reset()
+        if free.count >= Self.pooledMax {
+            waves[Int(number)] = Wave()
+            free.insert(number, at: 0)
+        } else {
+            free.append(number)
+        }
+        return unused
+    }
+}

@@ -1,0 +1,295 @@
+import BasicContainers
+import Buffers
+import Commands
+import Hooks
+import Keyspace
+import Service
+import Synchronization
+import Wire
+
+extension Connection.Flags {
+    /// It has requests for this core's shard in the turn's wave, which run at the start of the next turn. Later ones follow them there.
+    static var inWave: Self { Self(.inWave) }
+}
+
+// A wave on its origin: requests join it, and are divided among the owners of their keys.
+extension CoreState {
+    /// A larger write across cores is a step of its own.
+    static var waveBytesMax: Int { 64 << 10 }
+
+    /// At the start of a turn, when the last one's wave has run here or waits for locks.
+    @inline(__always)
+    mutating func beginWave() {
+        slice.isLagging = false
+        if !ordering.waves.members.isEmpty { releaseWaveMembers() }
+        if !ordering.roomWaits.isEmpty { serveRoomWaits() }
+    }
+
+    private mutating func releaseWaveMembers() {
+        while let member = ordering.waves.members.popLast() {
+            if isCurrent(member) { connections[member.index].flags.remove(.inWave) }
+        }
+    }
+
+    /// From here on the connection's requests for this core's shard travel in the wave too.
+    mutating func enterWave(_ index: ConnectionIndex) {
+        guard tuning.followsDependencies, connections[index].flags.insert(.inWave).inserted else { return }
+        ordering.waves.members.append(connections[index].socket)
+    }
+
+    /// Where a connection's next request for a core gathers.
+    @inline(__always)
+    mutating func lane(to core: CoreID, of index: ConnectionIndex, isLocking: Bool = false) -> Outbox.Lane {
+        if isLocking { return outbox.lockingLane(of: core) }
+        guard core == id, connections[index].flags.contains(.inWave), tuning.ordersMultiShardCalls else {
+            return .init(core)
+        }
+        office.needsFence = true
+        return outbox.ownLane
+    }
+
+    /// Whether the shards can run their shares of a write without asking each other: none of them can refuse its own.
+    func mayDivideWrite(of byteCount: Int, storesValues: Bool) -> Bool {
+        sharesSteps && byteCount <= Self.waveBytesMax
+            && (!storesValues || node.multiWrites.haveRoom && byteCount <= shard.entryBytesSure)
+    }
+
+    /// Whether a request travels in the `LockingWave`. A write does so while a long script runs too: only there it can get BUSY.
+    @inline(__always)
+    func needsLockingWave(writesAcrossCores: Bool, isBehindSteps: Bool) -> Bool {
+        effects.isOn
+            ? writesAcrossCores || isBehindSteps : writesAcrossCores && !node.scripting.running.isEmpty
+    }
+
+    /// What the connection sends next is ordered behind its steps.
+    mutating func followSteps(_ index: ConnectionIndex, isLocking: Bool) {
+        if isLocking { return launchRelay() }
+        launchOpenSteps()
+        enterWave(index)
+    }
+
+    // MARK: Commands
+
+    /// Sends a command that has one owner, or divides by key or by shard, in the turn's wave.
+    mutating func joinWave(
+        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile, owner: CoreID?,
+        isBehindSteps: Bool
+    ) {
+        let isWrite = profile.flags.contains(.write)
+        let isLocking =
+            needsLockingWave(writesAcrossCores: isWrite && owner == nil, isBehindSteps: isBehindSteps)
+            && !call.flags.contains(.holdsKeys)
+        if isBehindSteps { followSteps(index, isLocking: isLocking) }
+        if isLocking {
+            let member = LockingWave.Member(
+                byteCount: call.arguments.bytes.byteCount, isWrite: isWrite,
+                isReplayed: call.flags.contains(.replays), isVerbatim: isWrite && owner == nil)
+            withKeys(of: call) { $0.joinLockingWave(index, member, keys: $1) }
+        } else if call.flags.contains(.holdsKeys) {
+            // Inside a transaction no fence keeps what follows behind it.
+            withKeys(of: call) { $0.noteStep(of: index, on: $1) }
+        }
+        if let owner {
+            forward(index, call, to: owner, in: lane(to: owner, of: index, isLocking: isLocking))
+        } else {
+            divide(index, call, profile, isLocking: isLocking)
+        }
+        if isLocking, !sharesSteps { launchLockingWave() }
+    }
+
+    private mutating func divide(
+        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile, isLocking: Bool
+    ) {
+        let (isWrite, account) = (profile.flags.contains(.write), replyAccount(index))
+        let (client, version) = (connections[index].socket, connections[index].reply.version)
+        let isFenced = !isLocking && !call.flags.contains(.holdsKeys)
+        let wave = beginRequest(
+            (client, awaitPlace(index, for: call), version), isTransaction: false, isWrite: isWrite,
+            isLocking: isLocking, isFenced: isFenced)
+        let command = Int32(ordering.waves[wave].commands.count)
+        splitKeys(of: call, profile)
+        for part in ordering.split.cores.indices {
+            let core = ordering.split.cores[part]
+            if core != id { statistics.counters.hops &+= 1 } else if isFenced { enterWave(index) }
+            let lane = lane(to: core, of: index, isLocking: isLocking)
+            let share = ordering.waves[wave].addShare()
+            outbox.openBatch(in: lane, forWave: wave, timeOfHolders: call.timeOfHolders)
+            append(
+                part: part, of: call, profile,
+                from: .share(client, number: share, command: command, isFirst: part == 0),
+                version: version, in: lane)
+            if isWrite || caching.tracksHop {
+                let isTracked = caching.tracksHop
+                outbox.changeLast(in: lane) { ($0.writes, $0.isTracked) = (isWrite, isTracked) }
+            }
+            if !isWrite { outbox.chargeLast(in: lane, to: account) }
+        }
+        ordering.waves[wave].addCommand(call, ordering.split, merge: profile.route.merge, shareOfPart: nil)
+        ordering.split.trim()
+    }
+
+    /// Appends one part of `ordering.split` to the open batch of a lane.
+    @inline(__always)
+    private mutating func append(
+        part: Int, of call: borrowing Call, _ profile: CommandProfile, from asker: Asker,
+        version: RESPVersion,
+        in lane: Outbox.Lane
+    ) {
+        guard ordering.split.isDivided else {
+            return outbox[lane].append(call, from: asker, version: version)
+        }
+        let first = ordering.split.firstKeyIndex(of: part)
+        let hash = first == Int(profile.keys.first) ? call.hash : shard.hash(call.arguments[first])
+        outbox[lane].append(
+            call, part: part, of: ordering.split, step: Int(profile.keys.step), hash: hash, from: asker,
+            version: version)
+    }
+
+    /// Returns the number of the wave.
+    @inline(__always)
+    private mutating func beginRequest(
+        _ client: Step.Client, isTransaction: Bool, isWrite: Bool, isLocking: Bool, isFenced: Bool
+    ) -> Int32 {
+        let wave = ordering.waves.open(isLocking: isLocking)
+        // It has been admitted, so whoever waits for the node's writes must see it.
+        if isWrite, !ordering.waves[wave].hasWrites { node.multiWrites.begin(on: id) }
+        if isWrite || isTransaction { statistics.counters.multiShardCalls &+= 1 }
+        ordering.waves[wave].begin(for: client, isTransaction: isTransaction, isWrite: isWrite)
+        if isFenced, tuning.ordersMultiShardCalls { (office.needsFence, office.hasTimedWave) = (true, true) }
+        return wave
+    }
+
+    // MARK: Transactions
+
+    /// Gives each core one share of a transaction: an EXEC with the commands, or the parts of them, that it has the keys of.
+    mutating func divide(
+        _ index: ConnectionIndex, _ transaction: Transaction, _ account: OutputAccount?, isLocking: Bool
+    ) {
+        let client: Step.Client = (
+            connections[index].socket, awaitPlace(index, requestBytes: transaction.usedBytes),
+            connections[index].reply.version
+        )
+        let wave = beginRequest(
+            client, isTransaction: true, isWrite: transaction.writes, isLocking: isLocking,
+            isFenced: !isLocking)
+        var division = exchange(&ordering.execShares, with: ExecShares())
+        division.begin(wave: wave, client: client, isWrite: transaction.writes, isLocking: isLocking)
+        divide(transaction.commands.body, index, &division, account)
+        for (_, lane, exec) in division.shares {
+            let count = outbox[lane].requests.count - exec - 1
+            outbox[lane].attachments[outbox[lane].attachments.count - 1] = .exec(
+                count: count, watched: WatchList())
+            outbox[lane].requests[exec].needsMemory = transaction.needsMemory && judgesMemory(of: index)
+        }
+        ordering.execShares = division
+    }
+
+    private mutating func divide(
+        _ queued: borrowing HopBatch.Body, _ index: ConnectionIndex, _ exec: inout ExecShares,
+        _ account: OutputAccount?
+    ) {
+        for request in queued.requests {
+            let call = queued.call(of: request, at: now, tuning)
+            let profile = commands.profile(of: request.command)
+            if case .whole(let core) = division(of: call, profile).orWhole(on: id) {
+                let (share, lane) = share(for: CoreID(core), index, &exec)
+                outbox[lane].append(request, of: queued)
+                outbox.changeLast(in: lane) { $0.isServedApart = true }
+                outbox.chargeLast(in: lane, to: account)
+                ordering.waves[exec.wave].addCommand(inShare: share)
+                continue
+            }
+            let command = Int32(ordering.waves[exec.wave].commands.count)
+            splitKeys(of: call, profile)
+            exec.shareOfPart.removeAll(keepingCapacity: true)
+            for part in ordering.split.cores.indices {
+                let (share, lane) = share(for: ordering.split.cores[part], index, &exec)
+                let asker = Asker.share(exec.client.socket, number: -1, command: command, isFirst: part == 0)
+                append(part: part, of: call, profile, from: asker, version: exec.client.version, in: lane)
+                outbox.changeLast(in: lane) { ($0.isServedApart, $0.isTracked) = (true, request.isTracked) }
+                outbox.chargeLast(in: lane, to: account)
+                exec.shareOfPart.append(share)
+            }
+            ordering.waves[exec.wave].addCommand(
+                call, ordering.split, merge: profile.route.merge, shareOfPart: exec.shareOfPart)
+            ordering.split.trim()
+        }
+    }
+
+    /// The transaction's share for a core, which begins with an EXEC.
+    private mutating func share(for core: CoreID, _ index: ConnectionIndex, _ exec: inout ExecShares)
+        -> (number: UInt16, lane: Outbox.Lane)
+    {
+        if let number = exec.shares.firstIndex(where: { $0.core == core }) {
+            return (UInt16(number), exec.shares[number].lane)
+        }
+        if core != id { statistics.counters.hops &+= 1 } else if !exec.isLocking { enterWave(index) }
+        let lane = lane(to: core, of: index, isLocking: exec.isLocking)
+        let asker = Asker.share(
+            exec.client.socket, number: ordering.waves[exec.wave].addShare(), command: -1,
+            isFirst: exec.shares.isEmpty)
+        var request = HopRequest(.exec, of: asker, version: exec.client.version)
+        request.writes = exec.isWrite
+        outbox.openBatch(in: lane, forWave: exec.wave, timeOfHolders: nil)
+        exec.shares.append((core, lane, outbox[lane].requests.count))
+        outbox[lane].requests.append(request)
+        outbox[lane].attach(.exec(count: 0, watched: WatchList()))
+        return (UInt16(exec.shares.count - 1), lane)
+    }
+
+    // MARK: Replies
+
+    /// A request has all its shares.
+    mutating func answer(request number: Int, of wave: Int32) {
+        let request = ordering.waves[wave].requests[number]
+        let (client, ticket, version) = request.client
+        var reply = ordering.borrowWriter(version: version)
+        var lent: [LentValue] = []
+        ordering.waves[wave].write(number, to: &reply, lent: &lent)
+        for command in request.commands where request.refusedShare == nil {
+            note(ordering.waves[wave].commands[command], of: wave, client)
+        }
+        if request.isWrite { noteWrite(of: client) }
+        // Each share has been within the limit, but all together may not be.
+        if reply.buffer.count >= OutputSize.worthChecking || !lent.isEmpty, !request.isTransaction,
+            isCurrent(client), let account = connections[client.index].account,
+            !ReplyCharge(account).admit(reply.buffer.count + lent.byteCount)
+        {
+            endLoans(of: exchange(&lent, with: []))
+            reply.buffer.removeAll()
+            reply.buffer.append(ReplyCharge.placeholder)
+        }
+        if lent.isEmpty {
+            fulfil(client, ticket: ticket, with: reply.buffer.bytes)
+        } else {
+            fulfil(client, ticket: ticket, with: reply.buffer.bytes, lent: lent, isPlainGet: false)
+        }
+        ordering.giveBack(&reply)
+    }
+
+    /// The shards have counted a divided command and its time. The logs need all of its arguments.
+    @inline(__always)
+    private mutating func note(_ command: Wave.Command, of wave: Int32, _ client: ClientID) {
+        guard command.merge != nil else { return }
+        let copy = ordering.waves[wave].copies.requests[command.copy]
+        guard command.slowCycles > 0 || Int(copy.length) &+ command.replyBytes >= tuning.noteworthyBytes
+        else {
+            return
+        }
+        var copies = HopBatch.Body()
+        swap(&copies, &ordering.waves[wave].copies)
+        noteDone(0, copy.command, copies.arguments(of: copy), command.replyBytes, of: client)
+        if command.slowCycles > 0 {
+            logSlow(command.slowCycles, copy.command, copies.arguments(of: copy), of: client)
+        }
+        swap(&copies, &ordering.waves[wave].copies)
+    }
+
+    /// A batch with shares of a wave has been delivered.
+    mutating func recycleIfAnswered(wave: Int32) {
+        guard ordering.waves[wave].awaited == 0 else { return }
+        if ordering.waves[wave].hasWrites { node.multiWrites.end(on: id) }
+        let unused = ordering.waves.recycle(wave)
+        if !unused.isEmpty { endLoans(of: unused) }
+    }
+}

@@ -1,0 +1,109 @@
+import Buffers
+import Commands
+import Hooks
+import Keyspace
+import Service
+import Synchronization
+import Wire
+
+// The step of a `LockingWave`: on its origin, and on the cores that own its keys.
+extension CoreState {
+    /// Before a request takes its place among the replies and enters the locking lanes.
+    /// - Parameter keys: nil for all there are.
+    mutating func joinLockingWave(_ index: ConnectionIndex, _ member: LockingWave.Member, keys: [LockKey]?) {
+        // A blocked client gets what one request has pushed before the next one can, and is served only between steps.
+        let hasWaiters = !member.isReplayed && node.waiterCount.value.load(ordering: .relaxed) > 0
+        if ordering.locking.isFull || hasWaiters && ordering.lockingKeys.overlaps(keys) {
+            launchLockingWave()
+        }
+        if hasWaiters { ordering.lockingKeys.insert(keys) }
+        ordering.locking.add(member, of: connections[index].socket)
+        noteStep(of: index, on: keys)
+    }
+
+    /// Sends the open locking wave on its way, if there is one.
+    mutating func launchLockingWave(isDirect: Bool = false) {
+        guard !ordering.locking.isEmpty else { return }
+        var wave = exchange(&ordering.locking, with: LockingWave())
+        wave.number = ordering.waves.close(isLocking: true)
+        ordering.lockingKeys.removeAll()
+        let step = Step(
+            .wave(wave), flags: wave.isReplayed ? .replays : [], parts: outbox.takeLockingParts(),
+            isWrite: wave.isWrite, origin: id, at: now)
+        ordering.keepRecent(step)
+        send(step, isDirect: isDirect)
+        if step.runsAtWaveTime, tuning.ordersMultiShardCalls { office.hasTimedWave = true }
+    }
+
+    // MARK: On the cores that own its keys
+
+    mutating func run(_ round: Round, _ part: Part, _ wave: LockingWave, of step: Step) -> Outcome {
+        guard let batch = part.commands else { preconditionFailure("a part of a wave has its batch") }
+        if round == .lock, let transaction = wave.transaction, isAborted(transaction) { return .aborted }
+        guard round == (step.isDoneInFirstRound ? .lock : .apply) else { return .done }
+        let realTime = stopTime(at: step.runsAtWaveTime ? part.looked : round == .apply ? step.now : now)
+        let isRecorded = effects.isOn
+        if wave.isVerbatim { effects.isOn = false }
+        serveUnderLocks(&batch.body, of: step.origin)
+        effects.isOn = isRecorded
+        letTimePass(from: realTime)
+        if wave.isVerbatim, isRecorded { part.changedBy = batch.body.commandsThatChanged }
+        return .done
+    }
+
+    private mutating func serveUnderLocks(_ body: inout HopBatch.Body, of origin: CoreID) {
+        for index in body.requests.indices { body.requests[index].flags.insert(.holdsKeys) }
+        serveAll(&body, of: origin, mayWait: false)
+    }
+
+    // MARK: On the origin, when all parts are done
+
+    /// Appends the MSETs and DELs of a wave that `isVerbatim` to the journal. They are separate commands, not a transaction.
+    mutating func record(_ wave: LockingWave, of step: Step) {
+        guard wave.isVerbatim, let number = wave.number else { return }
+        var copies = HopBatch.Body()
+        swap(&copies, &ordering.waves[number].copies)
+        var previous = -1
+        for command in step.parts.flatMap(\.changedBy).sorted()
+        where exchange(&previous, with: command) != command {
+            journaling.spare.repeatCall(copies.call(of: copies.requests[command], at: step.now, tuning))
+        }
+        swap(&copies, &ordering.waves[number].copies)
+        guard previous >= 0 else { return }
+        node.journal.append(
+            journaling.spare.writer.buffer.bytes, for: step.audience, databases: journaling.spare.databases)
+        journaling.spare.removeAll()
+    }
+
+    mutating func answer(_ wave: LockingWave, of step: Step) {
+        let error = step.busyError
+        if error != nil, let transaction = wave.transaction { endWatches(transaction.watched) }
+        for part in step.parts {
+            guard let batch = part.commands.take() else { continue }
+            if let error {
+                refuseAll(&batch.body, with: error)
+            } else if step.stage.outcome != .done {
+                refuseAll(&batch.body) { state, request, reply in
+                    wave.transaction?.writeAbort(to: &reply)
+                    guard request.asker.isWholeCall else { return }
+                    state.noteShared(StatIndex(.exec), cycles: 0, reply: reply.buffer.bytes)
+                }
+            }
+            deliver(batch)
+        }
+    }
+}
+
+extension HopBatch.Body {
+    /// Of served shares of MSETs and DELs: the divided commands whose replies are neither an error nor 0.
+    fileprivate var commandsThatChanged: [Int] {
+        var changed: [Int] = []
+        for index in requests.indices {
+            guard case .share(_, _, let command, _) = requests[index].asker,
+                reply(index).byte(at: 0) != UInt8(ascii: "-"), reply(index).byte(at: 1) != UInt8(ascii: "0")
+            else { continue }
+            changed.append(Int(command))
+        }
+        return changed
+    }
+}

@@ -1,0 +1,187 @@
+import BasicContainers
+import Buffers
+import Commands
+import Hooks
+import Keyspace
+import Reactor
+import Wire
+
+// A batch on the core that owns its keys.
+extension CoreState {
+    /// Executes requests of another core in their order and sends the batch back.
+    mutating func serve(_ batch: HopBatch) {
+        precondition(batch.body.replyEnds.isEmpty, "a batch is served once")
+        statistics.counters.hopBatchesServed += 1
+        statistics.counters.hopsServed &+= UInt64(batch.body.requests.count)
+        let realTime = batch.timeOfHolders.map { stopTime(at: $0) }
+        batch.body.loans.areAllowed = true
+        serveAll(&batch.body, of: batch.origin, mayWait: true)
+        servedBytes += batch.body.replies.buffer.count
+        if let realTime { letTimePass(from: realTime) }
+        outbox.post(.replies(batch), to: batch.origin)
+    }
+
+    /// Executes all requests of a batch in their order; the replies stand in it then.
+    /// - Parameter mayWait: false if the keys are held for them, or have just become free.
+    mutating func serveAll(_ body: inout HopBatch.Body, of origin: CoreID, mayWait: Bool) {
+        // All buckets, then entries and values while others are served, as for our own requests.
+        for index in body.requests.indices {
+            shard.prefetchBucket(body.requests[index].hash, in: body.requests[index].database)
+        }
+        let (count, ahead) = (body.requests.count, shard.lookahead)
+        for index in 0..<min(ahead.entry, count) { prefetchEntry(of: body.requests[index]) }
+        for index in 0..<min(ahead.value, count) { prefetchValue(of: body.requests[index]) }
+        statistics.cyclesMark = Cycles.now()
+        for index in body.requests.indices {
+            if let next = ahead.entry(behind: index, of: count) { prefetchEntry(of: body.requests[next]) }
+            if let next = ahead.value(behind: index, of: count) { prefetchValue(of: body.requests[next]) }
+            let request = body.requests[index]
+            if request.isServedApart {
+                // It has run with its EXEC.
+            } else if mayWait && !ordering.locks.isIdle && waitsForLock(at: index, &body, of: origin)
+                || request.needsMemory && isOverMemory
+                    && !makeRoom(at: index, &body, of: origin, mayWait: mayWait)
+            {
+                // It is refused, or its reply comes later in a batch of its own.
+            } else if request.attachment != nil {
+                serveAttached(at: index, &body, of: origin, mayWait: mayWait)
+            } else {
+                if request.asker.isShare {
+                    body.requests[index].firstAnswer = UInt32(body.answerLengths.count)
+                }
+                serveOne(body.requests[index], at: index, &body, of: origin)
+            }
+            body.replyEnds.append(body.replies.buffer.count)
+        }
+    }
+
+    /// EXEC, WATCH or a script.
+    @inline(never)
+    private mutating func serveAttached(
+        at index: Int, _ body: inout HopBatch.Body, of origin: CoreID, mayWait: Bool
+    ) {
+        guard let place = body.requests[index].attachment else { return }
+        switch body.attachments[Int(place)] {
+        case .exec(let count, let watched): serveExec(at: index, count: count, watched, &body, of: origin)
+        case .script(let script): serve(script, at: index, &body)
+        case .watch(let watch, let isBehind): serve(watch, at: index, &body, mayWait: mayWait && isBehind)
+        }
+    }
+
+    @inline(__always)
+    private func prefetchEntry(of request: HopRequest) {
+        shard.prefetchEntry(request.hash, in: request.database)
+    }
+
+    @inline(__always)
+    private func prefetchValue(of request: HopRequest) {
+        shard.prefetchValue(request.hash, in: request.database)
+    }
+
+    @inline(__always)
+    mutating func serveOne(
+        _ request: HopRequest, at index: Int, _ body: inout HopBatch.Body, of origin: CoreID
+    ) {
+        let (charge, mayLend, start) = (
+            body.charge(at: index), body.loans.areAllowed, body.replies.buffer.count
+        )
+        let spent = serve(
+            request, &body.bytes, &body.ranges, &body.replies, &body.answerLengths, charge: charge,
+            mayLend: mayLend, of: origin)
+        if request.flags.contains(.mayBlock), let wait = body.replies.takeWait() {
+            body.waits.append((index, wait))
+        }
+        if shard.loans != nil { keepLoans(of: index, since: start, in: &body.loans) }
+        if spent >= tuning.noteworthyCycles { noteSlow(spent, at: index, in: &body, of: origin) }
+        if shard.awaited.hasWritten, !request.flags.contains(.holdsKeys) { serveWaiters() }
+    }
+
+    @inline(__always)
+    private mutating func keepLoans(of request: Int, since start: Int, in kept: inout BatchLoans) {
+        guard let loans = shard.loans.take(), !loans.isEmpty else { return }
+        kept.add(loans.map { LentValue($0, from: id, since: start) }, request: request)
+    }
+
+    /// Returns the cycles spent, and leaves lent values in `shard.loans`.
+    /// Takes the fields of the batch one by one, since a borrow of the request would keep its replies from being written.
+    @inline(__always)
+    private mutating func serve(
+        _ request: HopRequest, _ bytes: inout ByteBuffer, _ ranges: inout UniqueArray<ArgumentRange>,
+        _ replies: inout ReplyWriter, _ answerLengths: inout [Int], charge: ReplyCharge?, mayLend: Bool,
+        of origin: CoreID
+    ) -> UInt64 {
+        chooseExpiryView(for: request.flags)
+        replies.version = request.version
+        let (start, isShare) = (replies.buffer.count, request.asker.isShare)
+        charge?.begin(&replies)
+        let arguments = Arguments(
+            bytes: bytes.bytes.extracting(request.bytes), ranges: ranges.span.extracting(request.ranges))
+        let call = request.call(arguments, at: now, tuning, random: statistics.chance)
+        attribute(request, call, of: origin)
+        if mayLend, call.lendsValues, request.asker.takesLoans { shard.loans = [] }
+        let answersByKey = isShare && call.command == .mget
+        if request.flags.contains(.checksKeys),
+            let error = redirection(of: call, usesOtherPort: request.usesOtherPort)
+        {
+            replies.error(error)
+        } else if call.isPlainGet, mayLend, case .connection = request.asker {
+            if let loan = Executor.get(call, on: &shard, reply: &replies) {
+                shard.loans = [PlacedLoan(loan, frameEnd: replies.buffer.count)]
+            }
+        } else if answersByKey {
+            Executor.getEach(call, on: &shard, reply: &replies, lengths: &answerLengths)
+        } else {
+            // The other shards store their parts whatever happens here.
+            let usesReserve = isShare && call.command == .mset
+            if usesReserve { shard.allowReserve(true) }
+            if effects.isOn {
+                executeJournaled(call, reply: &replies)
+            } else {
+                Executor.execute(call, on: &shard, reply: &replies)
+            }
+            if usesReserve { shard.allowReserve(false) }
+        }
+        endAttribution()
+        let spent = noteServed(call, of: request.asker, replies, since: start)
+        let lentBytes = shard.loans?.reduce(0) { $0 + $1.loan.byteCount } ?? 0
+        noteTraffic(
+            call.command, call.arguments, spent, replies.buffer.count &- start &+ lentBytes,
+            of: request.asker, on: origin)
+        if let charge {
+            let isAbandoned = replies.isOverLimit
+            charge.end(&replies, since: start, lentBytes: lentBytes)
+            if isAbandoned {
+                for placed in shard.loans.take() ?? [] { shard.endLoan(placed.loan) }
+                // The error is the first key's answer.
+                let keyCount = answersByKey ? call.arguments.count - 1 : 0
+                answerLengths.removeLast(keyCount)
+                answerLengths += (0..<keyCount).map { $0 == 0 ? replies.buffer.count - start : 0 }
+            }
+        }
+        if isShare, !answersByKey { answerLengths.append(replies.buffer.count - start) }
+        return spent
+    }
+}
+
+extension HopBatch.Body {
+    /// One of its requests, to be executed at `now`.
+    @_lifetime(borrow self)
+    borrowing func call(of request: HopRequest, at now: UnixMillis, _ tuning: CoreTuning, random: UInt64 = 0)
+        -> Call
+    {
+        request.call(arguments(of: request), at: now, tuning, random: random)
+    }
+}
+
+extension HopRequest {
+    @_lifetime(copy arguments) @inline(__always)
+    fileprivate func call(_ arguments: Arguments, at now: UnixMillis, _ tuning: CoreTuning, random: UInt64)
+        -> Call
+    {
+        Call(
+            command, arguments, hash: hash, database: database, now: now, flags: flags,
+            stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
+            random: random,
+            maxMemory: tuning.maxMemory)
+    }
+}

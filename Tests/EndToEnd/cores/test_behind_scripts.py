@@ -1,0 +1,121 @@
+"""Requests that wait for a script: those of its own client get no BUSY, and each read keeps its own `CLIENT CACHING`."""
+
+import itertools
+
+import pytest
+
+from support import settings
+from support.resp import encode, parse
+from support.slots import keys_on_each_core
+from support.waiting import wait_for
+
+# Each core owns one of A and B, and one of C and D.
+A, B, C, D = keys_on_each_core(2, 2)
+READ_KEYS = "for _, key in ipairs(KEYS) do redis.call('GET', key) end for _, key in ipairs(ARGV) do redis.call('GET', key) end"
+ENDLESS = f"{READ_KEYS} while true do end"
+# Ends by itself, after five times the threshold.
+SLOW = f"""{READ_KEYS} local function now() local time = redis.call('TIME') return time[1] * 1e6 + time[2] end
+    local last = now() + 50000 while now() < last do end return 1"""
+# What follows a script's text: no keys, those of either core, of both, and keys that it does not declare.
+SCRIPT_KEYS = [(0,), (1, A), (1, B), (2, A, B), (0, A, B)]
+
+# Requests and their replies, while every key holds "1". Scripts use A and B, but not C and D.
+FOLLOWERS = {
+    "GET": [(("GET", key), b"1") for key in (A, B, C, D)],
+    "SET": [(("SET", key, 1), b"OK") for key in (A, B, C, D)],
+    "MGET": [(("MGET", A, B), [b"1", b"1"]), (("MGET", C, D), [b"1", b"1"])],
+    "MSET": [(("MSET", A, 1, B, 1), b"OK"), (("MSET", C, 1, D, 1), b"OK")],
+    "transaction": [
+        step for keys in [(A,), (B,), (A, B)]
+        for step in [(("MULTI",), b"OK"), *((("SET", key, 1), b"QUEUED") for key in keys), (("EXEC",), [b"OK"] * len(keys))]],
+    "script": [(("EVAL", "return redis.call('GET', KEYS[1])", 1, key), b"1") for key in (A, B)],
+    "PING": [(("PING",), b"PONG")],
+}
+
+
+def node_with(start, cores, busy_millis):
+    node = start({"busy-reply-threshold": busy_millis, "connection-migration": "no"}, cores=cores)
+    with node.connect() as client:
+        assert client.ask("MSET", A, 1, B, 1, C, 1, D, 1) == b"OK"
+    return node
+
+
+def encoded(commands):
+    return b"".join(encode(*command) for command in commands)
+
+
+def is_busy(client, *command):
+    return client.command(*command).startswith(b"-BUSY")
+
+
+@pytest.mark.parametrize("follower", FOLLOWERS)
+def test_requests_behind_a_slow_script_of_their_client_run_after_it(start, cores, follower):
+    commands, expected = zip(*FOLLOWERS[follower], strict=True)
+    with node_with(start, cores, 10).connect() as client:
+        for keys in SCRIPT_KEYS:
+            assert list(map(parse, client.pipeline([("EVAL", SLOW, *keys), *commands]))) == [1, *expected], keys
+
+
+@pytest.mark.parametrize("follower", FOLLOWERS)
+@pytest.mark.parametrize("sent", ["with the script", "when it is busy"])
+def test_only_other_clients_get_busy(start, cores, sent, follower):
+    node = node_with(start, cores, 10)
+    commands, expected = zip(*FOLLOWERS[follower], strict=True)
+    early, late = (commands, ()) if sent == "with the script" else ((), commands)
+    for keys in SCRIPT_KEYS:
+        with node.connect() as client, node.connect() as other:
+            client.send(encoded([("EVAL", ENDLESS, *keys), *early]))
+            wait_for(lambda: is_busy(other, "PING"), "no BUSY", every=0.005)
+            client.send(encoded(late))
+            assert all(is_busy(other, "GET", key) for key in keys[1:]), keys
+            assert other.ask("SCRIPT", "KILL") == b"OK"
+            assert client.read().startswith(b"-ERR Script killed by user")
+            assert list(map(parse, client.read_many(len(commands)))) == list(expected), keys
+            wait_for(lambda: not is_busy(other, "PING"), "still BUSY")
+
+
+READS = {
+    "GET": lambda key: [("GET", key)],
+    "MGET": lambda key: [("MGET", key, *(b"{%s}absent" % tag for tag in (A, B)))],
+    "transaction": lambda key: [("MULTI",), ("GET", key), ("EXEC",)],
+}
+CACHING = {"OPTOUT": "NO", "OPTIN": "YES"}
+
+
+def invalidated(reader):
+    """The keys that have been pushed. DBSIZE visits every core."""
+    keys = []
+    for _ in range(2):
+        reader.send(encode("DBSIZE"))
+        while (frame := reader.read()).startswith(b">"):
+            keys += parse(frame)[1]
+    return keys
+
+
+@pytest.mark.parametrize("read", READS)
+@pytest.mark.parametrize("marked", ["first", "second"])
+@pytest.mark.parametrize("mode", CACHING)
+@pytest.mark.parametrize("is_held", [False, True], ids=["free", "held"])
+def test_client_caching_covers_exactly_the_next_read(start, is_held, mode, marked, read):
+    """The first of two pipelined reads is of a key that another client's script may hold. CLIENT CACHING precedes one of them."""
+    if is_held and settings.is_redis(settings.CORONET):
+        pytest.skip("Redis answers nobody while a script runs")
+    node = node_with(start, 2, 3_600_000)
+    for first, second in itertools.product((A, B), (C, D)):
+        named, unnamed = (first, second) if marked == "first" else (second, first)
+        commands = [each for key in (first, second) for each in [("CLIENT", "CACHING", CACHING[mode])] * (key == named) + READS[read](key)]
+        with node.connect(protocol=3) as reader, node.connect() as holder, node.connect() as other:
+            identity = reader.ask("CLIENT", "ID")
+            assert reader.ask("CLIENT", "TRACKING", "ON", mode) == b"OK"
+            if is_held:
+                assert other.ask("CONFIG", "RESETSTAT") == b"OK"
+                holder.send(encode("EVAL", f"while true do {READ_KEYS} end", 2, A, B))
+                wait_for(lambda: "cmdstat_get" in node.info("commandstats"), "the script does not start")
+            reader.send(encoded(commands))
+            if is_held:
+                wait_for(lambda who=identity: b"cmd=client|tracking" not in other.ask("CLIENT", "LIST", "ID", who), "nothing is read")
+                assert other.ask("SCRIPT", "KILL") == b"OK"
+                assert b"killed" in holder.read()
+            assert not [reply for reply in reader.read_many(len(commands)) if reply.startswith(b"-")]
+            assert other.ask("MSET", first, 2, second, 2) == b"OK"
+            assert invalidated(reader) == [named if mode == "OPTIN" else unnamed], (first, second)

@@ -1,0 +1,77 @@
+"""`maxmemory` judges a pipelined write when it runs, so it counts what the requests before it have taken and freed."""
+
+import itertools
+
+import pytest
+
+from support.resp import parse
+from support.slots import keys_on_each_core
+from support.waiting import wait_for
+
+MIB = 1 << 20
+LIMIT = 64 * MIB
+# A connection stays on its core, so the keys of one tag are local and those of the other are not.
+TAGS = keys_on_each_core(2, 1)
+BITMAPS = 200
+# The bitmaps by which the data may exceed the limit.
+SPARE = 8
+
+# One command as it is sent. Each has a transaction or script of its own, because Redis does not stop one that has begun to write.
+FORMS = {
+    "plain": lambda *command: [command],
+    "transaction": lambda *command: [("MULTI",), command, ("EXEC",)],
+    "script": lambda name, key, *rest: [("EVAL", "return redis.call(ARGV[1], KEYS[1], unpack(ARGV, 2))", 1, key, name, *rest)],
+    "script with flags": lambda name, key, *rest: [
+        ("EVAL", "#!lua\nreturn redis.call(ARGV[1], KEYS[1], unpack(ARGV, 2))", 1, key, name, *rest)],
+}
+
+
+def node_with(start, cores, **directives):
+    return start({"connection-migration": "no", **directives}, cores=cores)
+
+
+@pytest.mark.parametrize("form", FORMS)
+@pytest.mark.parametrize("policy", ["noeviction", "allkeys-lru"])
+def test_a_pipeline_of_small_requests_for_large_values_stays_near_the_limit(start, cores, policy, form):
+    for tag in TAGS[:cores]:
+        # A node for each tag: what the process keeps of the first pipeline would count against the second.
+        node = node_with(start, cores, **{"maxmemory": LIMIT, "maxmemory-policy": policy})
+        writes = [FORMS[form]("SETBIT", b"{%s}%d" % (tag, number), 8_000_000, 1) for number in range(BITMAPS)]
+        with node.connect() as client:
+            before = node.rss()
+            node.forget_peak()
+            replies = client.pipeline([command for write in writes for command in write])
+            growth, stored = node.peak_rss() - before, client.ask("DBSIZE")
+        node.stop()
+        length = len(writes[0])
+        outcomes = [b"".join(replies[at : at + length]) for at in range(0, len(replies), length)]
+        refused = [outcome for outcome in outcomes if not outcome.endswith(b":0\r\n")]
+        assert all(b"OOM" in outcome for outcome in refused)
+        assert LIMIT // MIB // 2 <= stored <= LIMIT // 1_000_000 + SPARE, tag
+        assert len(refused) == (BITMAPS - stored if policy == "noeviction" else 0), tag
+        assert growth // MIB <= 110, tag
+
+
+REMOVALS = {
+    "DEL": lambda large: ("DEL", large),
+    "DEL across cores": lambda large: ("DEL", large, *TAGS),
+}
+WRITES = {
+    **{name: lambda key, form=form: form("SET", key, "new") for name, form in FORMS.items()},
+    "MSET across cores": lambda key: [("MSET", key, "new", TAGS[0], 1, TAGS[1], 1)],
+}
+
+
+@pytest.mark.parametrize("write", WRITES)
+@pytest.mark.parametrize("removal", REMOVALS)
+def test_a_pipelined_removal_makes_room_for_the_next_write(start, cores, removal, write):
+    node = node_with(start, cores, **{"maxmemory-policy": "noeviction"})
+    with node.connect() as client:
+        for large_tag, small_tag in itertools.product(TAGS[:cores], repeat=2):
+            large, small = b"{%s}large" % large_tag, b"{%s}small" % small_tag
+            assert client.ask("CONFIG", "SET", "maxmemory", 0) == client.ask("FLUSHALL") == b"OK"
+            assert client.ask("SETRANGE", large, 24 * MIB - 1, "x") == 24 * MIB
+            assert client.ask("CONFIG", "SET", "maxmemory", 16 * MIB) == b"OK"
+            wait_for(lambda small=small: client.command("SET", small, "old").startswith(b"-OOM"), "the node is not full")
+            replies = client.pipeline([REMOVALS[removal](large), *WRITES[write](small), ("GET", small)])
+            assert parse(replies[-1]) == b"new", (large, small, replies)
