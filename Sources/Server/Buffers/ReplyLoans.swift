@@ -24,9 +24,9 @@ package struct LentValue: Sendable {
 extension [LentValue] {
     package var byteCount: Int { reduce(0) { $0 + $1.loan.byteCount } }
 
-    /// A copy of the bytes that have the frames of these values, with the values in them.
-    package func fill(_ frames: RawSpan) -> ByteBuffer {
-        var whole = ByteBuffer(capacity: frames.byteCount + byteCount)
+    /// Appends the bytes that have the frames of these values, with the values in them.
+    package func fill(_ frames: RawSpan, into whole: inout ByteBuffer) {
+        whole.reserve(frames.byteCount + byteCount)
         var start = 0
         for value in self {
             let loan = value.loan
@@ -35,7 +35,6 @@ extension [LentValue] {
             start = value.offset
         }
         whole.append(frames.from(start))
-        return whole
     }
 }
 

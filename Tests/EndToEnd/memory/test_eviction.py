@@ -338,7 +338,8 @@ def test_what_clients_hold_counts(start):
         _limit(server, connection, "volatile-lru", mib=4)
         assert connection.ask("DBSIZE") == 24_001
         with server.connect(timeout=30) as lazy:
-            lazy.send(encode("GET", "large"))
+            # GET would send the value from where it is stored.
+            lazy.send(encode("GETRANGE", "large", 0, -1))
             wait_for(lambda: connection.ask("DBSIZE") < 20_000, "no keys make room for the reply")
             assert not _write(connection, range(50_000, 50_200))
 

@@ -29,7 +29,8 @@ extension InfoText {
         field("multi_shard_calls", report.sum(\.counters.multiShardCalls))
         field("hand_overs", report.sum(\.counters.handOvers))
         field("connections_migrated", report.sum(\.counters.connectionsMigrated))
-        field("gatherings_repeated", report.sum(\.counters.gatheringsRepeated))
+        // No read is repeated. The field stays for programs that name it.
+        field("gatherings_repeated", 0)
         field("requests_delayed_by_calls", report.sum(\.counters.requestsDelayedByCalls))
         field("wakes_sent", report.sum(\.counters.wakesSent))
         field("wakes_received", report.sum(\.counters.wakeUps))

@@ -29,7 +29,6 @@ package struct CoreCounters: Sendable {
     /// Turns in which the core ran scripts on the shards of others.
     package var handOvers: UInt64 = 0
     package var connectionsMigrated: UInt64 = 0
-    package var gatheringsRepeated: UInt64 = 0
     package var requestsDelayedByCalls: UInt64 = 0
     /// The most cycles of the processor's clock between a core's hearing of news and its next question for more. What the kernel does
     /// within that question, before it waits, is not in it.

@@ -161,6 +161,10 @@ struct Connection: ~Copyable {
         let copied = reply.buffer.count &+ inFlight.count &+ order.parkedBytes &- Int(takenKiB) &<< 10
         return loans.isEmpty ? copied : copied &+ loans.byteCount
     }
+    /// Whether the output that is not in flight yet is worth a look.
+    @inline(__always) var mayHaveLargeOutput: Bool {
+        reply.buffer.count &+ order.parkedBytes >= OutputSize.worthChecking || !loans.isEmpty
+    }
     @inline(__always) var queuedBytes: Int { reply.buffer.count &+ loans.queuedBytes }
     @inline(__always) var sendingBytes: Int { inFlight.count &+ loans.sendingBytes }
 }

@@ -25,9 +25,7 @@ extension CoreState {
         if !connections[index].order.isEmpty {
             connections[index].park(since: start)
         }
-        if connections[index].queuedBytes &+ connections[index].order.parkedBytes
-            &+ connections[index].loans.parkedBytes >= OutputSize.worthChecking
-        {
+        if connections[index].mayHaveLargeOutput {
             weighOutput(index)
         }
         addToFlushList(index)
@@ -42,6 +40,7 @@ extension CoreState {
     }
 
     /// Takes the place of the reply to a request that others keep until they have answered it.
+    @inline(__always)
     mutating func awaitPlace(_ index: ConnectionIndex, for call: borrowing Call) -> UInt32 {
         connections[index].lastCommand = StatIndex(call)
         return awaitPlace(index, requestBytes: call.arguments.bytes.byteCount)
@@ -96,8 +95,12 @@ extension CoreState {
     /// what is held back would begin to wait when they have come.
     @inline(__always)
     mutating func holdsBack(_ index: ConnectionIndex) -> Bool {
-        let awaitsExec = connections[index].awaitsExec
-        guard !connections[index].order.isEmpty || awaitsExec, !holdsReadsForAOF,
+        (!connections[index].order.isEmpty || connections[index].awaitsExec) && mayHoldBack(index)
+    }
+
+    @inline(never)
+    private mutating func mayHoldBack(_ index: ConnectionIndex) -> Bool {
+        guard !holdsReadsForAOF,
             connections[index].queuedBytes < CoreTuning.heldBackMax,
             connections[index].flags.isDisjoint(with: [.resuming, .waitingForSend]),
             connections[index].wait?.endsWithinTurns != false

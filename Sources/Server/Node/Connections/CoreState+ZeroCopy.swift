@@ -22,8 +22,15 @@ extension CoreState {
         return attach(loans, to: index, since: start, isPlainGet: false)
     }
 
+    /// The reply since `start` ends with the frame of a value that this shard has lent. Returns the bytes not copied.
+    @inline(never) mutating func attach(_ loan: ValueLoan, to index: ConnectionIndex, since start: Int) -> Int
+    {
+        let placed = PlacedLoan(loan, frameEnd: connections[index].reply.buffer.count)
+        return attach([placed], to: index, since: start, isPlainGet: true)
+    }
+
     /// The reply since `start` has the frames of values that this shard has lent. Returns the bytes not copied.
-    @inline(never) mutating func attach(
+    private mutating func attach(
         _ loans: [PlacedLoan], to index: ConnectionIndex, since start: Int, isPlainGet: Bool
     ) -> Int {
         let (lent, isNext) = (
@@ -38,7 +45,8 @@ extension CoreState {
                 }
                 return lent.byteCount
             }
-            let whole = lent.fill(connections[index].reply.buffer.bytes.from(start))
+            var whole = ByteBuffer()
+            lent.fill(connections[index].reply.buffer.bytes.from(start), into: &whole)
             connections[index].reply.buffer.truncate(to: start)
             connections[index].reply.buffer.append(whole.bytes)
         }
@@ -56,7 +64,8 @@ extension CoreState {
             return endLoans(of: lent)
         }
         guard mayAttach(to: index, isSimple: isPlainGet && connections[index].order.isNext(ticket)) else {
-            let whole = lent.fill(frames)
+            var whole = ByteBuffer()
+            lent.fill(frames, into: &whole)
             fulfil(socket, ticket: ticket, with: whole.bytes)
             return endLoans(of: lent)
         }
@@ -76,21 +85,36 @@ extension CoreState {
             && lending.borrower != .holding && (isSimple || !caching.stampedePrefixes.isOn)
     }
 
-    /// Begins a send of at most `count` bytes for a connection that `copiesLoans`. It ends behind the first lent value.
-    @inline(never) mutating func beginSendOfOneLoan(_ index: ConnectionIndex, atMost count: Int) {
-        let end = min(count, connections[index].loans.firstFrameEnd ?? count)
-        if connections[index].heldCount > 0 { connections[index].heldCount += count - end }
-        connections[index].beginSend(end)
+    /// Puts as much of a connection's output into flight as may leave. False if that is nothing.
+    /// - Parameter copiesLoans: it has lent values, and the flags of that name. The send then ends behind the first.
+    @inline(never) mutating func beginPartialSend(_ index: ConnectionIndex, copiesLoans: Bool) -> Bool {
+        if connections[index].flags.contains(.hasWaitingReads) {
+            guard beginSendAheadOfWaitingReads(index) else { return false }
+        } else {
+            let count = feedsAOF ? releasable(index) : connections[index].reply.buffer.count
+            guard count > 0 else { return false }
+            let end = copiesLoans ? min(count, connections[index].loans.firstFrameEnd ?? count) : count
+            if connections[index].heldCount > 0 { connections[index].heldCount += count - end }
+            connections[index].beginSend(end)
+        }
+        if copiesLoans { copyLoansInFlight(index) }
+        return true
     }
 
     /// Copies the lent values into the replies that are about to be encrypted or translated.
-    @inline(never) mutating func copyLoansInFlight(_ index: ConnectionIndex) {
+    private mutating func copyLoansInFlight(_ index: ConnectionIndex) {
         let lent = connections[index].loans.take(before: connections[index].inFlight.count)
         guard !lent.isEmpty else { return }
-        var whole = lent.fill(connections[index].inFlight.bytes)
+        var whole = lendBuffer(holding: connections[index].inFlight.count + lent.byteCount)
+        lent.fill(connections[index].inFlight.bytes, into: &whole)
         swap(&whole, &connections[index].inFlight)
         bufferPool.takeBack(whole, bytesMax: tuning.pooledBytesMax)
         endLoans(of: lent)
+    }
+
+    /// An empty buffer for a large reply. A new one has room to spare, so that it fits the next value of that size too.
+    mutating func lendBuffer(holding byteCount: Int) -> ByteBuffer {
+        bufferPool.lend(holding: byteCount) ?? ByteBuffer(capacity: byteCount + (4 << 10))
     }
 
     @inline(never) mutating func endLoans(_ index: ConnectionIndex, isClosed: Bool) {

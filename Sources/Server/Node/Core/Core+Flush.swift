@@ -48,20 +48,11 @@ extension Core where Ring: ~Copyable {
         if state.effects.isOn, flags.contains(.executing) { return }
         let hasLoans = state.connections[index].loans.queuedBytes > 0
         let copiesLoans = hasLoans && flags.contains(anyOf: .copiesLoans)
-        if flags.contains(.hasWaitingReads) {
-            guard state.beginSendAheadOfWaitingReads(index) else { return }
-        } else if state.feedsAOF || copiesLoans {
-            let count = state.feedsAOF ? state.releasable(index) : state.connections[index].reply.buffer.count
-            guard count > 0 else { return }
-            if copiesLoans {
-                state.beginSendOfOneLoan(index, atMost: count)
-            } else {
-                state.connections[index].beginSend(count)
-            }
+        if flags.contains(.hasWaitingReads) || state.feedsAOF || copiesLoans {
+            guard state.beginPartialSend(index, copiesLoans: copiesLoans) else { return }
         } else {
             state.connections[index].beginSend()
         }
-        if copiesLoans { state.copyLoansInFlight(index) }
         if flags.contains(.memcached), !state.translateMemcachedReplies(index) { return }
         state.statistics.counters.sends &+= 1
         if hasLoans, !copiesLoans, let parts = unsafe state.connections[index].parts() {

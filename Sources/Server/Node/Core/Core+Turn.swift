@@ -38,7 +38,7 @@ extension Core where Ring: ~Copyable {
 
         state.takeUpPostponed()
         if state.coreCount > 1 {
-            state.office.advance(toMillis: state.now.rawValue)
+            state.office.beginTurn(atMillis: state.now.rawValue)
             state.drainOlderMail()
             state.drainMail()
         }

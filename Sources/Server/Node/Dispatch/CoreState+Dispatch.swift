@@ -1,7 +1,6 @@
 import Buffers
 import Commands
 import Hooks
-import Keyspace
 import Service
 import Wire
 
@@ -161,10 +160,7 @@ extension CoreState {
         var lentBytes = 0
         if call.isPlainGet {
             let loan = Executor.get(call, on: &shard, reply: &connections[connection].reply)
-            if let loan {
-                let placed = PlacedLoan(loan, frameEnd: connections[connection].reply.buffer.count)
-                lentBytes = attach([placed], to: connection, since: start, isPlainGet: true)
-            }
+            if let loan { lentBytes = attach(loan, to: connection, since: start) }
         } else if call.lendsValues {
             lentBytes = executeLending(connection, call, since: start)
         } else if effects.isOn {

@@ -90,7 +90,9 @@ extension CoreState {
     @inline(never)
     mutating func translateMemcachedReplies(_ index: ConnectionIndex) -> Bool {
         guard let client = connections[index].memcached else { return true }
-        var buffer = bufferPool.lend() ?? ByteBuffer()
+        let count = connections[index].inFlight.count
+        var buffer =
+            count < OutputSize.worthChecking ? bufferPool.lend() ?? ByteBuffer() : lendBuffer(holding: count)
         client.session.translateReplies(connections[index].inFlight.bytes, into: &buffer)
         swap(&buffer, &connections[index].inFlight)
         bufferPool.takeBack(buffer, bytesMax: tuning.pooledBytesMax)

@@ -26,6 +26,7 @@ extension CoreState {
         guard !ordering.locking.isEmpty else { return }
         var wave = exchange(&ordering.locking, with: LockingWave())
         wave.number = ordering.waves.close(isLocking: true)
+        wave.awaitsAllLocks = wave.transaction != nil || !wave.isReplayed && !node.scripting.running.isEmpty
         ordering.lockingKeys.removeAll()
         let step = Step(
             .wave(wave), flags: wave.isReplayed ? .replays : [], parts: outbox.takeLockingParts(),
@@ -63,13 +64,13 @@ extension CoreState {
         guard wave.isVerbatim, let number = wave.number else { return }
         var copies = HopBatch.Body()
         swap(&copies, &ordering.waves[number].copies)
-        var previous = -1
-        for command in step.parts.flatMap(\.changedBy).sorted()
-        where exchange(&previous, with: command) != command {
+        var hasChanged = [Bool](repeating: false, count: copies.requests.count)
+        for part in step.parts { for command in part.changedBy { hasChanged[command] = true } }
+        for command in hasChanged.indices where hasChanged[command] {
             journaling.spare.repeatCall(copies.call(of: copies.requests[command], at: step.now, tuning))
         }
         swap(&copies, &ordering.waves[number].copies)
-        guard previous >= 0 else { return }
+        guard journaling.spare.count > 0 else { return }
         node.journal.append(
             journaling.spare.writer.buffer.bytes, for: step.audience, databases: journaling.spare.databases)
         journaling.spare.removeAll()
@@ -98,6 +99,7 @@ extension HopBatch.Body {
     /// Of served shares of MSETs and DELs: the divided commands whose replies are neither an error nor 0.
     fileprivate var commandsThatChanged: [Int] {
         var changed: [Int] = []
+        changed.reserveCapacity(requests.count)
         for index in requests.indices {
             guard case .share(_, _, let command, _) = requests[index].asker,
                 reply(index).byte(at: 0) != UInt8(ascii: "-"), reply(index).byte(at: 1) != UInt8(ascii: "0")

@@ -36,23 +36,28 @@ extension CoreState {
             if let next = ahead.entry(behind: index, of: count) { prefetchEntry(of: body.requests[next]) }
             if let next = ahead.value(behind: index, of: count) { prefetchValue(of: body.requests[next]) }
             let request = body.requests[index]
-            if request.isServedApart {
-                // It has run with its EXEC.
-            } else if mayWait && !ordering.locks.isIdle && waitsForLock(at: index, &body, of: origin)
-                || request.needsMemory && isOverMemory
-                    && !makeRoom(at: index, &body, of: origin, mayWait: mayWait)
+            if !request.isServedApart,
+                ordering.locks.isIdle && !request.needsMemory
+                    || mayRun(at: index, &body, of: origin, mayWait: mayWait)
             {
-                // It is refused, or its reply comes later in a batch of its own.
-            } else if request.attachment != nil {
-                serveAttached(at: index, &body, of: origin, mayWait: mayWait)
-            } else {
-                if request.asker.isShare {
-                    body.requests[index].firstAnswer = UInt32(body.answerLengths.count)
+                if request.attachment == nil {
+                    serveOne(request, at: index, &body, of: origin)
+                } else {
+                    serveAttached(at: index, &body, of: origin, mayWait: mayWait)
                 }
-                serveOne(body.requests[index], at: index, &body, of: origin)
             }
             body.replyEnds.append(body.replies.buffer.count)
         }
+    }
+
+    /// False if a request is refused, or is set aside: then its reply comes later, in a batch of its own.
+    @inline(__always)
+    private mutating func mayRun(at index: Int, _ body: inout HopBatch.Body, of origin: CoreID, mayWait: Bool)
+        -> Bool
+    {
+        if mayWait, !ordering.locks.isIdle, waitsForLock(at: index, &body, of: origin) { return false }
+        return !body.requests[index].needsMemory || !isOverMemory
+            || makeRoom(at: index, &body, of: origin, mayWait: mayWait)
     }
 
     /// EXEC, WATCH or a script.
@@ -85,6 +90,9 @@ extension CoreState {
         let (charge, mayLend, start) = (
             body.charge(at: index), body.loans.areAllowed, body.replies.buffer.count
         )
+        if request.asker.isShare {
+            body.requests[index].firstAnswer = UInt32(truncatingIfNeeded: body.answerLengths.count)
+        }
         let spent = serve(
             request, &body.bytes, &body.ranges, &body.replies, &body.answerLengths, charge: charge,
             mayLend: mayLend, of: origin)
@@ -96,7 +104,11 @@ extension CoreState {
         if shard.awaited.hasWritten, !request.flags.contains(.holdsKeys) { serveWaiters() }
     }
 
-    @inline(__always)
+    private var bytesOfLoans: Int {
+        @inline(never) get { shard.loans?.reduce(0) { $0 + $1.loan.byteCount } ?? 0 }
+    }
+
+    @inline(never)
     private mutating func keepLoans(of request: Int, since start: Int, in kept: inout BatchLoans) {
         guard let loans = shard.loans.take(), !loans.isEmpty else { return }
         kept.add(loans.map { LentValue($0, from: id, since: start) }, request: request)
@@ -143,23 +155,32 @@ extension CoreState {
         }
         endAttribution()
         let spent = noteServed(call, of: request.asker, replies, since: start)
-        let lentBytes = shard.loans?.reduce(0) { $0 + $1.loan.byteCount } ?? 0
+        let lentBytes = shard.loans == nil ? 0 : bytesOfLoans
         noteTraffic(
             call.command, call.arguments, spent, replies.buffer.count &- start &+ lentBytes,
             of: request.asker, on: origin)
         if let charge {
-            let isAbandoned = replies.isOverLimit
-            charge.end(&replies, since: start, lentBytes: lentBytes)
-            if isAbandoned {
-                for placed in shard.loans.take() ?? [] { shard.endLoan(placed.loan) }
-                // The error is the first key's answer.
-                let keyCount = answersByKey ? call.arguments.count - 1 : 0
-                answerLengths.removeLast(keyCount)
-                answerLengths += (0..<keyCount).map { $0 == 0 ? replies.buffer.count - start : 0 }
-            }
+            let keyCount = answersByKey ? call.arguments.count - 1 : 0
+            end(charge, of: &replies, since: start, lentBytes: lentBytes, &answerLengths, keyCount: keyCount)
         }
         if isShare, !answersByKey { answerLengths.append(replies.buffer.count - start) }
         return spent
+    }
+
+    /// Counts a reply against its client's limit, or abandons it.
+    /// - Parameter keyCount: the reply has an answer for each of so many keys.
+    @inline(never)
+    private mutating func end(
+        _ charge: ReplyCharge, of replies: inout ReplyWriter, since start: Int, lentBytes: Int,
+        _ answerLengths: inout [Int], keyCount: Int
+    ) {
+        let isAbandoned = replies.isOverLimit
+        charge.end(&replies, since: start, lentBytes: lentBytes)
+        guard isAbandoned else { return }
+        for placed in shard.loans.take() ?? [] { shard.endLoan(placed.loan) }
+        // The error is the first key's answer.
+        answerLengths.removeLast(keyCount)
+        answerLengths += (0..<keyCount).map { $0 == 0 ? replies.buffer.count - start : 0 }
     }
 }
 

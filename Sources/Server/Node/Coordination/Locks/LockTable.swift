@@ -93,7 +93,7 @@ struct LockTable<Call, Request> {
 
     /// An idle table keeps so many entries and lines, and an entry room for so many keys.
     static var entriesKept: Int { 1024 }
-    static var keysKept: Int { 64 }
+    static var keysKept: Int { 512 }
 
     var held = HeldKeys()
     var entries: [Entry] = []

@@ -81,8 +81,8 @@ struct Outbox: ~Copyable {
 
     /// The open batch of a lane.
     subscript(lane: Lane) -> HopBatch.Body {
-        _read { yield open[lane.index].body }
-        _modify { yield &open[lane.index].body }
+        @inline(__always) _read { yield open[lane.index].body }
+        @inline(__always) _modify { yield &open[lane.index].body }
     }
 
     /// The lane for a core's part of the `LockingWave`. It has one batch, whatever its size.

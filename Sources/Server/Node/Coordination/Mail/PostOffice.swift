@@ -156,13 +156,16 @@ struct PostOffice: ~Copyable {
     }
 
     /// Announces that this core wants to go on to a millisecond. False if a wave that it has not run yet has an earlier one.
-    @inline(__always) @discardableResult
     mutating func advance(toMillis wanted: Int64) -> Bool {
-        if wanted != millis {
-            millis = wanted
-            inboxes[id.index].raiseClock(to: Fence.time(atMillis: wanted))
-        }
+        millis = wanted
+        inboxes[id.index].raiseClock(to: Fence.time(atMillis: wanted))
         return isEmpty || !hasWave(before: wanted)
+    }
+
+    /// A turn begins in a millisecond. The waves with an earlier one are the first mail that it opens.
+    @inline(__always)
+    mutating func beginTurn(atMillis now: Int64) {
+        if now != millis { _ = advance(toMillis: now) }
     }
 
     private mutating func hasWave(before wanted: Int64) -> Bool {
@@ -178,7 +181,9 @@ struct PostOffice: ~Copyable {
     }
 
     /// The millisecond of the wave that is being opened, or of the next one that is due.
-    var dueWaveMillis: Int64? { due.last { $0.waveMillis != nil }?.waveMillis }
+    @inline(__always) var dueWaveMillis: Int64? {
+        due.isEmpty ? nil : due.last { $0.waveMillis != nil }?.waveMillis
+    }
 
     /// The next message that must be handled before all others, and before the requests of this core's clients.
     mutating func takeDue() -> Message? {

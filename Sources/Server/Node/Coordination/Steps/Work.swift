@@ -43,7 +43,7 @@ enum Work {
         let independent = partCount == 1 ? Dependence.alone : .independent
         switch self {
         case .split(let command): if case .eachKey = command.route { return independent }
-        case .wave(let wave): if partCount == 1 || wave.transaction == nil { return independent }
+        case .wave(let wave): if partCount == 1 || !wave.awaitsAllLocks { return independent }
         case .round: return independent
         case .planned: return .planned
         case .hold, .task(_, keepsKeys: true): return .held
@@ -67,7 +67,7 @@ enum Work {
     var writesAtOnce: Bool {
         switch self {
         case .split(let command): command.id == .del || command.id == .unlink
-        case .wave(let wave): wave.transaction == nil
+        case .wave(let wave): !wave.awaitsAllLocks
         default: false
         }
     }

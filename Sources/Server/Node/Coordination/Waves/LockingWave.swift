@@ -17,6 +17,8 @@ struct LockingWave {
     private var (commandCount, byteCount) = (0, 0)
     /// Its only request, if its watches or its slot can abort that.
     var transaction: Transaction?
+    /// No shard runs its batch before all have their keys, so that each of them can still refuse it.
+    var awaitsAllLocks = false
     /// The `Wave` of its divided requests, if it has any.
     var number: Int32?
 
@@ -34,6 +36,7 @@ struct LockingWave {
     }
 
     mutating func add(_ member: Member, of client: SocketID) {
+        if clients.isEmpty { clients.reserveCapacity(16) }
         if clients.last != client { clients.append(client) }
         (commandCount, byteCount) = (commandCount + member.commandCount, byteCount + member.byteCount)
         (isWrite, isReplayed) = (isWrite || member.isWrite, isReplayed || member.isReplayed)

@@ -158,51 +158,85 @@ struct Wave: ~Copyable {
         }
     }
 
-    /// An error of any shard is the reply.
     @inline(__always)
     private mutating func write(
         _ command: Command, firstShare: Int, to reply: inout ReplyWriter, lent: inout [LentValue]
     ) {
         let start = reply.buffer.count
+        let failure: Range<Int>?
+        switch command.merge {
+        case nil:
+            let answer = nextAnswer(of: firstShare + Int(pieces[command.pieces.lowerBound]))
+            return reply.buffer.append(bytes.bytes.extracting(answer))
+        case .gather: failure = gather(command.pieces, firstShare: firstShare, to: &reply, lent: &lent)
+        case let merge?: failure = add(command.pieces, as: merge, firstShare: firstShare, to: &reply)
+        }
+        // An error of any shard is the reply.
+        guard let failure else { return }
+        unused += exchange(&lent, with: [])
+        reply.buffer.truncate(to: start)
+        reply.buffer.append(bytes.bytes.extracting(failure))
+    }
+
+    /// Writes an array of the answers. Returns the error among them.
+    private mutating func gather(
+        _ range: Range<Int>, firstShare: Int, to reply: inout ReplyWriter, lent: inout [LentValue]
+    ) -> Range<Int>? {
+        reply.array(range.count)
+        var (piece, failure) = (range.lowerBound, Range<Int>?.none)
+        while piece < range.upperBound {
+            let number = pieces[piece]
+            var share = shares[firstShare &+ Int(number)]
+            let start = share.start
+            // Neighbours from one share are copied together, up to a lent value.
+            repeat {
+                (share.start, share.answer, piece) = (
+                    share.start &+ lengths[share.answer], share.answer &+ 1, piece &+ 1
+                )
+            } while piece < range.upperBound && pieces[piece] == number && loans.isEmpty
+            shares[firstShare &+ Int(number)] = share
+            if isError(start..<share.start) { failure = start..<share.start }
+            reply.buffer.append(bytes.bytes.extracting(start..<share.start))
+            guard !loans.isEmpty, var value = loans.removeValue(forKey: share.start - 2) else { continue }
+            value.offset = reply.buffer.count - 2
+            lent.append(value)
+        }
+        return failure
+    }
+
+    /// Writes the sum of the answers, one array of their elements, or OK. Returns the error among them.
+    private mutating func add(
+        _ range: Range<Int>, as merge: Merge, firstShare: Int, to reply: inout ReplyWriter
+    )
+        -> Range<Int>?
+    {
+        let start = reply.buffer.count
         var (sum, failure) = (0, Range<Int>?.none)
-        if command.merge == .gather { reply.array(command.pieces.count) }
-        for piece in command.pieces {
+        for piece in range {
             let answer = nextAnswer(of: firstShare + Int(pieces[piece]))
-            if !answer.isEmpty, bytes.bytes.byte(at: answer.lowerBound) == UInt8(ascii: "-") {
-                failure = answer
-            }
-            guard failure == nil else { continue }
-            switch command.merge {
-            case nil, .gather:
-                reply.buffer.append(bytes.bytes.extracting(answer))
-                guard !loans.isEmpty, var value = loans.removeValue(forKey: answer.upperBound - 2) else {
-                    break
-                }
-                value.offset = reply.buffer.count - 2
-                lent.append(value)
-            case .sum, .concatenate:
-                let (count, end) = number(at: answer.lowerBound)
-                sum += count
-                if end < answer.upperBound {
-                    reply.buffer.append(bytes.bytes.extracting(end..<answer.upperBound))
-                }
-            case .ok: break
-            case .draw, .cursor: preconditionFailure("a command for one shard after the other is in no wave")
+            if isError(answer) { failure = answer }
+            guard merge != .ok, failure == nil else { continue }
+            let (count, end) = number(at: answer.lowerBound)
+            sum += count
+            if end < answer.upperBound {
+                reply.buffer.append(bytes.bytes.extracting(end..<answer.upperBound))
             }
         }
-        if let failure {
-            unused += exchange(&lent, with: [])
-            reply.buffer.truncate(to: start)
-            reply.buffer.append(bytes.bytes.extracting(failure))
-        } else if command.merge == .sum {
-            reply.integer(sum)
-        } else if command.merge == .ok {
-            reply.ok()
-        } else if command.merge == .concatenate {
+        switch merge {
+        case .sum: reply.integer(sum)
+        case .ok: reply.ok()
+        case .concatenate:
             var header = ReplyWriter()
             header.array(sum)
             reply.buffer.insert(header.buffer.bytes, at: start)
+        case .gather, .draw, .cursor: preconditionFailure("answers of this kind are not added up")
         }
+        return failure
+    }
+
+    @inline(__always)
+    private func isError(_ answer: Range<Int>) -> Bool {
+        !answer.isEmpty && bytes.bytes.byte(at: answer.lowerBound) == UInt8(ascii: "-")
     }
 
     @inline(__always)

@@ -17,8 +17,8 @@ struct WaveTable: ~Copyable {
     var isEmpty: Bool { free.count == waves.count }
 
     subscript(number: Int32) -> Wave {
-        _read { yield waves[Int(number)] }
-        _modify { yield &waves[Int(number)] }
+        @inline(__always) _read { yield waves[Int(number)] }
+        @inline(__always) _modify { yield &waves[Int(number)] }
     }
 
     /// The number of the wave that is being collected.
