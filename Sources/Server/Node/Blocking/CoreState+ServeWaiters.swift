@@ -36,6 +36,7 @@ extension CoreState {
         while shard.awaited.hasWritten {
             for hash in shard.awaited.takeWritten() { serveOrDefer(hash, after: holder) }
         }
+        if blocking.deferred.isEmpty { blocking.followsShare = false }
     }
 
     /// The same, also for the keys that were in the way before.
@@ -143,11 +144,12 @@ extension CoreState {
     /// take the first of them, and a read of streams all.
     private func needsAllKeys(_ waiter: Waiter, wokenBy key: Int, after holder: Step?) -> Bool {
         if waiter.wait.needsAllKeys { return true }
-        guard let holder, holder.work.relay == nil else { return false }
+        let parts = holder?.work.relay == nil ? holder?.parts ?? [] : []
+        guard blocking.followsShare || !parts.isEmpty else { return false }
         let request = waiter.request
         for other in waiter.wait.keys where other < key || waiter.wait.kind == .stream {
             let core = owner(of: request.arguments[other])
-            if core != id, holder.parts.contains(where: { $0.core == core }) { return true }
+            if core != id, blocking.followsShare || parts.contains(where: { $0.core == core }) { return true }
         }
         return false
     }

@@ -203,7 +203,9 @@ extension CoreState {
         if exec.asker.isWholeCall {
             _ = statistics.noteCall(StatIndex(.exec), tracksLatency: tuning.tracksLatency)
         }
-        if shard.awaited.hasWritten, !exec.flags.contains(.holdsKeys) { serveWaiters() }
+        guard shard.awaited.hasWritten, !exec.flags.contains(.holdsKeys) else { return }
+        if exec.asker.isShare { blocking.followsShare = true }
+        serveWaiters()
     }
 
     /// Runs commands at one time, and as one transaction of the journal.

@@ -30,6 +30,8 @@ struct BlockingState {
     var queued = FlatMap<UInt64, Waiter>()
     /// Written keys whose waiters could not be served yet: a lock, a pause or a slot migration is in the way.
     var deferred: Set<KeyHash> = []
+    /// A share of a transaction has written keys whose waiters are not served yet. It may have filled their keys on other cores too.
+    var followsShare = false
     /// When all waiters are tried again, for keys that expired or were evicted or loaded.
     var nextSweep = Instant(nanoseconds: 0)
 
