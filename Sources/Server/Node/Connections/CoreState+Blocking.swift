@@ -101,8 +101,13 @@ extension CoreState {
     }
 
     /// Unblocks the connections whose earlier requests have all been answered by now.
+    @inline(__always)
     mutating func unblockAnswered() {
-        guard !resumeWhenAnswered.isEmpty else { return }
+        if !resumeWhenAnswered.isEmpty { unblockAnsweredNow() }
+    }
+
+    @inline(never)
+    private mutating func unblockAnsweredNow() {
         var waiting: [SocketID] = []
         for socket in resumeWhenAnswered where isCurrent(socket) {
             if connections[socket.index].order.isEmpty { unblock(socket) } else { waiting.append(socket) }

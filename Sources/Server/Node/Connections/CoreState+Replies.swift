@@ -103,7 +103,7 @@ extension CoreState {
         guard !holdsReadsForAOF,
             connections[index].queuedBytes < CoreTuning.heldBackMax,
             connections[index].flags.isDisjoint(with: [.resuming, .waitingForSend]),
-            connections[index].wait?.endsWithinTurns != false
+            !connections[index].waitsLong
         else { return false }
         return connections[index].order.isEmpty || connections[index].order.holdsBack()
     }

@@ -53,6 +53,8 @@ enum WaitReason: UInt8, CaseIterable {
 
 extension Connection {
     var waitsOpenEnded: Bool { wait?.isOpenEnded == true }
+    /// It waits for more than other cores' answers.
+    var waitsLong: Bool { wait?.endsWithinTurns == false }
     var isPaused: Bool { wait == .pause || wait == .briefPause }
     /// Its EXEC is about to run.
     var awaitsExec: Bool { flags.contains(.inTransaction) && wait?.endsWithinTurns == true }

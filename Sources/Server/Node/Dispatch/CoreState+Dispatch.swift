@@ -132,13 +132,14 @@ extension CoreState {
         if coreCount > 1, Int(profile.keys.first) < call.arguments.count {
             let owner = knownOwner ?? owner(of: call.arguments[Int(profile.keys.first)])
             notePlace(index, owner, isWrite: profile.flags.contains(.write))
-            return route(index, call, to: owner)
+            if owner != id || connections[index].flags.contains(.inWave) {
+                return hop(index, call, to: owner)
+            }
         }
         return executeInTurn(index, call)
     }
 
     /// Runs a command that needs one shard: at once if that is this core's, and nothing of its connection is ahead of it in the wave.
-    @inline(__always)
     mutating func route(_ index: ConnectionIndex, _ call: borrowing Call, to owner: CoreID) -> Progress {
         owner == id && !connections[index].flags.contains(.inWave)
             ? executeInTurn(index, call) : hop(index, call, to: owner)
