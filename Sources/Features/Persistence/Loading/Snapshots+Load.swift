@@ -24,6 +24,8 @@ extension Snapshots {
     /// Items between two looks at the clock: to store, and to find the owners of.
     private static var itemsPerStore: Int { 128 }
     private static var itemsPerSplit: Int { 4096 }
+    /// Items to store between two looks at a ceiling. All cores may pass theirs by that much at once.
+    private static var itemsUnderCeiling: Int { 8 }
 
     /// A slice of loading, which ends early when the shard has `ceiling` bytes. Reading blocks: there is nothing else to do.
     package mutating func continueLoading(
@@ -34,12 +36,15 @@ extension Snapshots {
         let queues = share.job.queues
         var end = Cycles.now() &+ Cycles.ticks(micros: Self.loadSliceMicros)
         var hasInput = true
+        let countMax = ceiling == .max ? Self.itemsPerStore : Self.itemsUnderCeiling
         share.isStarved = false
         // A growing arena has an eighth of its size ready in advance, which is too much extra memory for a full sync.
         if limitsPagesAhead(for: share) { shard.limitPagesAhead(to: max(8 << 20, shard.usedBytes / 32)) }
         repeat {
             if let batch = share.batch {
-                do throws(RDBReader.Failure) { try store(batch, for: share, into: &shard, at: now) } catch {
+                do throws(RDBReader.Failure) {
+                    try store(countMax, of: batch, for: share, into: &shard, at: now)
+                } catch {
                     share.job.fail(error)
                     wakeForLoading(queues.close())
                     return endLoading(share, on: &shard)
@@ -71,10 +76,12 @@ extension Snapshots {
         for core in cores { actions.append(.send(.wakeLoader, to: core)) }
     }
 
-    private func store(_ batch: RDBBatch, for share: LoadShare, into shard: inout Shard, at now: UnixMillis)
+    private func store(
+        _ countMax: Int, of batch: RDBBatch, for share: LoadShare, into shard: inout Shard, at now: UnixMillis
+    )
         throws(RDBReader.Failure)
     {
-        let items = batch.step(from: share.itemsDone, countMax: Self.itemsPerStore)
+        let items = batch.step(from: share.itemsDone, countMax: countMax)
         try share.store.store(items, of: batch, into: &shard, at: now)
         share.itemsDone = items.upperBound
         if items.upperBound == batch.count { share.batch = nil }
