@@ -212,6 +212,14 @@ package struct CoreMemory {
         if groups.isInUse { followStrain(on: &shard) }
     }
 
+    /// Between the writes of one turn. Cores that all grow fast would otherwise each take the room that was free at its start.
+    @inline(__always)
+    package mutating func followGrowth(of shard: borrowing Shard) {
+        guard shard.usedBytes + clientBytes > publishedBytes + Self.growthWorthNoting else { return }
+        publish(shard)
+        readTotals()
+    }
+
     /// A value has come from another shard, which still has it: the node holds no more than before, and nothing has to be evicted.
     package mutating func beginMove(of bytes: Int) {
         node.eviction.movingBytes.add(bytes, ordering: .relaxed)

@@ -119,3 +119,35 @@ def test_client_caching_covers_exactly_the_next_read(start, is_held, mode, marke
             assert not [reply for reply in reader.read_many(len(commands)) if reply.startswith(b"-")]
             assert other.ask("MSET", first, 2, second, 2) == b"OK"
             assert invalidated(reader) == [named if mode == "OPTIN" else unnamed], (first, second)
+
+
+UNTIL = """local function now() local time = redis.call('TIME') return time[1] * 1e3 + time[2] / 1e3 end
+    while now() < tonumber(ARGV[1]) do end return 1"""
+# Each reads one key. The last reply is its value.
+LEADERS = {
+    "GET": lambda key: [("GET", key)],
+    "script": lambda key: [("EVAL", "return redis.call('GET', KEYS[1])", 1, key)],
+    "transaction": lambda key: [("MULTI",), ("GET", key), ("EXEC",)],
+}
+# Requests for all keys, and their last reply if the keys are alive and if they have expired.
+ACROSS_CORES = {
+    "EXISTS": ([("EXISTS", A, B, C, D)], 4, 0),
+    "MGET": ([("MGET", A, B, C, D)], [b"1"] * 4, [None] * 4),
+    "DEL": ([("DEL", A, B, C, D)], 4, 0),
+    "transaction": ([("MULTI",), *(("INCR", key) for key in (A, B, C, D)), ("EXEC",)], [2] * 4, [1] * 4),
+}
+
+
+@pytest.mark.parametrize("appendonly", ["no", "yes"])
+@pytest.mark.parametrize("leader", LEADERS)
+def test_keys_with_one_deadline_expire_together_while_requests_wait_for_a_script(start, cores, leader, appendonly):
+    node = start({"connection-migration": "no", "appendonly": appendonly}, cores=cores)
+    with node.connect() as client:
+        for key, (commands, alive, expired) in itertools.product((A, B), ACROSS_CORES.values()):
+            seconds, micros = map(int, client.ask("TIME"))
+            deadline = seconds * 1000 + micros // 1000 + 30
+            client.pipeline([("MULTI",), *(("SET", each, 1, "PXAT", deadline) for each in (A, B, C, D)), ("EXEC",)])
+            first = [("EVAL", UNTIL, 1, key, deadline + 10), *LEADERS[leader](key)]
+            replies = list(map(parse, client.pipeline([*first, *commands])))
+            has_expired = replies[len(first) - 1] in (None, [None])
+            assert replies[-1] in ([expired] if has_expired else [alive, expired]), (key, commands, replies)

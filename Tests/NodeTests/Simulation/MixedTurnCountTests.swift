@@ -56,6 +56,12 @@ import Testing
         }
     }
 
+    @Test(arguments: ["GET a", "MGET a b", "MSET a n b n", "MULTI; INCR a; SET b n; RPUSH l n; EXEC"])
+    func aCountOfAllKeysFlowsAmongWaves(other: String) throws {
+        let node = try NodeHarness(seed: 1, cores: 2, bufferSize: 1 << 16, cutsStreams: false)
+        #expect(growth(["DBSIZE", other], warmClient(of: node), node) < Self.allowance)
+    }
+
     /// An exception that flows does not stay in the list.
     @Test(arguments: RequestKinds.waiting.keys.sorted())
     func theExceptionsWait(kind: String) throws {

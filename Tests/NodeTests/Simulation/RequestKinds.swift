@@ -8,7 +8,7 @@ enum RequestKinds {
         "MSET a n b n", "DEL a b", "UNLINK a b c", "RENAME a b", "LMOVE l m LEFT RIGHT", "SINTERCARD 2 s t",
         "MSETNX a n b n c n", "PUBLISH news n", "PING", "SELECT 0", "MULTI; INCR a; EXEC",
         "MULTI; INCR a; SET b n; RPUSH l n; EXEC", "MULTI; MSET a n b n; MGET a b c; DEL b c; EXEC",
-        "EVAL return(redis.call('incr',KEYS[1])) 1 a", "MULTI; SET a n; MSET a n b n; EXEC", "DBSIZE",
+        "EVAL return(redis.call('incr',KEYS[1])) 1 a", "MULTI; SET a n; MSET a n b n; EXEC",
     ]
 
     /// They make the connection wait, for the reason given.
@@ -19,6 +19,7 @@ enum RequestKinds {
         "WATCH a b; MULTI; SET a n; SET b n; EXEC": "no read may overtake a watch",
         "EVAL return(redis.call('mget',KEYS[1],KEYS[2])) 2 a b": "the script needs whole shards",
         "EVAL return(redis.call('publish','news',1)) 1 a": "the script's messages keep their place",
+        "RENAME a b; DBSIZE": "it concerns every key, so it waits for the client's steps",
         "SCAN 0 MATCH none COUNT 1000": "it asks one shard after the other",
         "CLIENT GETNAME": "it uses the connection's state",
     ]

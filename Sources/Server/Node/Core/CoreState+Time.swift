@@ -28,15 +28,25 @@ extension CoreState {
         followTime(to: Cycles.now())
         // It has had its wave's time since it was queued.
         guard !step.runsAtWaveTime else { return }
+        let stopsExpiry = step.stopsExpiry
+        if step.parts.count == 1, !step.isTimed, let time = ordering.timeOfWave(behind: part.queuedAt) {
+            // It must not expire a key that is alive for that wave on the other shards.
+            fixTime(of: step, at: time)
+        }
         part.looked = step.isTimed ? step.now : shard.earliestTime(from: now)
-        if step.stopsExpiry { ordering.stopExpiry(for: part, at: part.looked) }
+        if stopsExpiry { ordering.stopExpiry(for: part, at: part.looked) }
         if step.parts.count == 1, step.work.hold == nil, part.commands == nil { settleTime(of: step) }
     }
 
     /// All parts have their keys, and no other core is working on the step.
     func settleTime(of step: Step) {
-        guard !exchange(&step.isTimed, with: true) else { return }
-        let asked = exchange(&step.now, with: step.parts.reduce(max(now, step.now)) { max($0, $1.looked) })
+        guard !step.isTimed else { return }
+        fixTime(of: step, at: step.parts.reduce(max(now, step.now)) { max($0, $1.looked) })
+    }
+
+    private func fixTime(of step: Step, at time: UnixMillis) {
+        step.isTimed = true
+        let asked = exchange(&step.now, with: time)
         switch step.work {
         case .relay(let relay): relay.batch.setTime(step.now)
         case .hold(let hold): hold.time = step.now

@@ -33,7 +33,7 @@ extension CoreState {
         let single = HopBatch(origin: origin)
         if body.requests[index].asker.isShare {
             single.waveTime = now
-            ordering.stopExpiry(at: now)
+            ordering.beginWait(ofWaveAt: now)
         }
         single.body.take(index, from: &body)
         setAside(single, keys)
@@ -65,6 +65,7 @@ extension CoreState {
     }
 
     mutating func setAside(_ single: HopBatch, _ keys: [Locks.Key]?) {
+        single.queuedAt = now
         // Waiting for the whole shard, it cannot be overtaken by a later request for another key.
         ordering.locks.wait(single, for: tuning.hasStrictOrder ? nil : keys)
         statistics.counters.requestsDelayedByCalls += 1
@@ -94,12 +95,14 @@ extension CoreState {
         // It has been refused meanwhile.
         guard !batch.body.isEmpty else { return }
         followTime(to: Cycles.now())
-        let realTime = batch.waveTime.map { stopTime(at: $0) }
+        // It must not expire a key that is alive for a wave behind it on the other shards.
+        let time = batch.waveTime ?? ordering.timeOfWave(behind: batch.queuedAt)
+        let realTime = time.map { stopTime(at: $0) }
         batch.body.loans.areAllowed = true
         serveAll(&batch.body, of: batch.origin, mayWait: false)
         if let realTime { letTimePass(from: realTime) }
         if let time = batch.waveTime.take() {
-            ordering.resumeExpiry(stoppedAt: time)
+            ordering.endWait(ofWaveAt: time)
             serveWaiters()
         }
         outbox.post(.replies(batch), to: batch.origin)

@@ -113,7 +113,7 @@ extension CoreState {
 
     private mutating func refuse(_ waiting: HopBatch, with error: String) {
         guard !waiting.body.isEmpty, !waiting.body.requests.contains(where: \.isRefusalExempt) else { return }
-        if let time = waiting.waveTime.take() { ordering.resumeExpiry(stoppedAt: time) }
+        if let time = waiting.waveTime.take() { ordering.endWait(ofWaveAt: time) }
         let batch = HopBatch(origin: waiting.origin)
         swap(&batch.body, &waiting.body)
         refuseAll(&batch.body, with: error)

@@ -82,7 +82,11 @@ extension CoreState {
         let part = step.part(of: id)
         precondition(part.state == .waiting && part.place == nil, "a part asks for its keys once")
         if case .round(let round) = step.work { takeShares(of: round, for: part, step) }
-        if step.runsAtWaveTime { ordering.stopExpiry(for: part, at: now) }
+        part.queuedAt = now
+        if step.runsAtWaveTime {
+            (part.looked, part.waitsAtWaveTime) = (now, true)
+            ordering.beginWait(ofWaveAt: now)
+        }
         guard takesLocks(step) else { return arrive(step) }
         var list = ordering.borrowKeys()
         let hasKeys = listLockKeys(of: part, step, in: &list)
@@ -149,6 +153,7 @@ extension CoreState {
                 "a part releases its keys once, and after it has got them")
             if part.state == .holding { part.state = .released }
             ordering.resumeExpiry(after: part)
+            if exchange(&part.waitsAtWaveTime, with: false) { ordering.endWait(ofWaveAt: part.queuedAt) }
             keepStores(of: part, step)
             guard let place = part.place.take() else { continue }
             if case .relay = step.work { recordExpired(of: part) }

@@ -42,7 +42,8 @@ extension CoreState {
         guard let batch = part.commands else { preconditionFailure("a part of a wave has its batch") }
         if round == .lock, let transaction = wave.transaction, isAborted(transaction) { return .aborted }
         guard round == (step.isDoneInFirstRound ? .lock : .apply) else { return .done }
-        let realTime = stopTime(at: step.runsAtWaveTime ? part.looked : round == .apply ? step.now : now)
+        let hasOwnTime = round == .apply || step.isTimed && !wave.isReplayed
+        let realTime = stopTime(at: step.runsAtWaveTime ? part.looked : hasOwnTime ? step.now : now)
         let isRecorded = effects.isOn
         if wave.isVerbatim { effects.isOn = false }
         serveUnderLocks(&batch.body, of: step.origin)

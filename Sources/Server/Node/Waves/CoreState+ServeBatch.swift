@@ -56,8 +56,9 @@ extension CoreState {
         -> Bool
     {
         if mayWait, !ordering.locks.isIdle, waitsForLock(at: index, &body, of: origin) { return false }
-        return !body.requests[index].needsMemory || !isOverMemory
-            || makeRoom(at: index, &body, of: origin, mayWait: mayWait)
+        guard body.requests[index].needsMemory else { return true }
+        memory.followGrowth(of: shard)
+        return !isOverMemory || makeRoom(at: index, &body, of: origin, mayWait: mayWait)
     }
 
     /// EXEC, WATCH or a script.

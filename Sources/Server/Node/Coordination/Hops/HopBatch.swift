@@ -28,6 +28,8 @@ final class HopBatch: @unchecked Sendable {
     var timeOfHolders: UnixMillis?
     /// Of a share that waits for a lock: the time of its wave.
     var waveTime: UnixMillis?
+    /// Of any request that waits for a lock: since when.
+    var queuedAt = UnixMillis(rawValue: 0)
 
     init(origin: CoreID) {
         self.origin = origin

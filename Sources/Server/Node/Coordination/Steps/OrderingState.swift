@@ -20,6 +20,8 @@ struct OrderingState: ~Copyable {
     var isNearlyFull = false
     /// Since when steps hold keys here, or shares of waves wait for them. For them nothing expires that had not then.
     private(set) var heldSince: [UnixMillis] = []
+    /// Those among them that are the times of waves.
+    private var waveTimes: [UnixMillis] = []
     /// The step of a DEBUG RELOAD, which keeps all shards until the file is loaded. On the first core.
     var reloadStep: Step?
 
@@ -49,16 +51,31 @@ struct OrderingState: ~Copyable {
 
     mutating func stopExpiry(for part: Part, at time: UnixMillis) {
         (part.looked, part.stopsExpiry) = (time, true)
-        stopExpiry(at: time)
+        heldSince.append(time)
     }
-
-    mutating func stopExpiry(at time: UnixMillis) { heldSince.append(time) }
 
     mutating func resumeExpiry(after part: Part) {
         if exchange(&part.stopsExpiry, with: false) { resumeExpiry(stoppedAt: part.looked) }
     }
 
-    mutating func resumeExpiry(stoppedAt time: UnixMillis) {
+    /// A share of a wave begins to wait for its keys. Until it ends, nothing ahead of it runs at a later time.
+    mutating func beginWait(ofWaveAt time: UnixMillis) {
+        heldSince.append(time)
+        waveTimes.append(time)
+    }
+
+    mutating func endWait(ofWaveAt time: UnixMillis) {
+        guard let index = waveTimes.firstIndex(of: time) else {
+            preconditionFailure("a waiting wave is not listed on its core")
+        }
+        waveTimes.remove(at: index)
+        resumeExpiry(stoppedAt: time)
+    }
+
+    /// The time of the first wave that may wait behind what was queued at `time`.
+    func timeOfWave(behind time: UnixMillis) -> UnixMillis? { waveTimes.lazy.filter { $0 >= time }.min() }
+
+    private mutating func resumeExpiry(stoppedAt time: UnixMillis) {
         guard let index = heldSince.firstIndex(of: time) else {
             preconditionFailure("what stops expiry is not listed on its core")
         }

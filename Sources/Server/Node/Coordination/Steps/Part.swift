@@ -22,10 +22,14 @@ final class Part: @unchecked Sendable {
     var state = State.waiting
     /// This shard's batch of a locking wave or of a replica's round, and their replies. The origin takes them back when it replies.
     var commands: HopBatch?
+    /// When it asked for its keys.
+    var queuedAt = UnixMillis(rawValue: 0)
     /// When it got its keys, by its own clock.
     var looked = UnixMillis(rawValue: 0)
     /// `looked` is in `OrderingState.heldSince`.
     var stopsExpiry = false
+    /// It is a share of a wave that has not run yet, and `queuedAt` is that wave's time.
+    var waitsAtWaveTime = false
     /// Of a DEL: the deadlines of the keys that it has removed.
     var deadlines: [UnixMillis] = []
     /// What a planned command has read, by the index of a key.
