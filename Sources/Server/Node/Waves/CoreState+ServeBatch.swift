@@ -142,7 +142,11 @@ extension CoreState {
                 shard.loans = [PlacedLoan(loan, frameEnd: replies.buffer.count)]
             }
         } else if answersByKey {
+            // The DEL of a key that it finds expired belongs into its transaction's block, behind a SWAPDB.
+            let isHeld = effects.isOn && call.flags.contains(.holdsKeys)
+            let holder = isHeld ? beginCollecting(forTransactionOf: call) : nil
             Executor.getEach(call, on: &shard, reply: &replies, lengths: &answerLengths)
+            if let holder { endCollecting(for: holder) }
         } else {
             // The other shards store their parts whatever happens here.
             let usesReserve = isShare && call.command == .mset
