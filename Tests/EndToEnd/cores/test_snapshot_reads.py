@@ -11,8 +11,10 @@ import random
 import pytest
 
 from support import settings
+from support.replication import follow
 from support.resp import encode, parse, split
 from support.slots import keys_on_each_core
+from support.waiting import wait_for
 
 TAGS = keys_on_each_core(2, 1)
 # So many that some are on each core.
@@ -89,3 +91,19 @@ def test_no_two_reads_disagree_on_which_key_came_first(clients, read):
         couples = zip(found[::2], found[1::2], strict=True)
         sums = {one + other for couple in couples for one, other in zip(*couple, strict=True)}
         assert sums <= {(1, 3), (3, 2), (3, 3)}, f"in round {number}"
+
+
+@pytest.mark.parametrize("read", ["MGET", "EXISTS", "TOUCH"])
+def test_a_key_that_a_read_expires_behind_swapdb_is_removed_from_that_database_on_a_replica(start, cores, read):
+    directives = {"enable-debug-command": "yes", "repl-diskless-sync-delay": 0}
+    primary = start(directives, cores=cores)
+    replica = follow(start(directives, cores=1), primary)
+    with primary.connect() as client:
+        assert client.ask("DEBUG", "SET-ACTIVE-EXPIRE", 0) == b"OK"
+        client.pipeline([*(("SET", key, "old", "PX", 1) for key in TAGS), ("SELECT", 1), ("MSET", TAGS[0], 1, TAGS[1], 1)])
+        client.ask("SET", "clock", 1, "PX", 5)
+        wait_for(lambda: client.ask("EXISTS", "clock") == 0, "no key expires")
+        client.pipeline([("MULTI",), ("SWAPDB", 0, 1), (read, *TAGS), ("EXEC",)])
+        assert client.ask("WAIT", 1, 0) == 1
+    with replica.connect() as client:
+        assert client.ask("MGET", *TAGS) == [b"1", b"1"]
