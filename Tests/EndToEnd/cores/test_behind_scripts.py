@@ -151,3 +151,35 @@ def test_keys_with_one_deadline_expire_together_while_requests_wait_for_a_script
             replies = list(map(parse, client.pipeline([*first, *commands])))
             has_expired = replies[len(first) - 1] in (None, [None])
             assert replies[-1] in ([expired] if has_expired else [alive, expired]), (key, commands, replies)
+
+
+# Each locks keys of both cores, among them A. E and F do not expire.
+E, F = (b"{%s}other" % tag for tag in (A, B))
+ON_TWO_CORES = {
+    "MSETNX": [("MSETNX", A, 1, F, 1)],
+    "LCS": [("LCS", A, F)],
+    "COPY": [("COPY", A, F)],
+    "script": [("EVAL", "return redis.call('GET', KEYS[1])", 2, A, F)],
+    "script without keys": [("EVAL", "return redis.call('GET', ARGV[1])", 0, A)],
+    "transaction with WATCH": [("WATCH", E, F), ("MULTI",), ("GET", A), ("INCR", F), ("EXEC",)],
+    "transaction with a script": [("MULTI",), ("EVAL", "return redis.call('GET', KEYS[1])", 2, A, F), ("EXEC",)],
+}
+
+
+@pytest.mark.parametrize("appendonly", ["no", "yes"])
+@pytest.mark.parametrize("leader", ON_TWO_CORES)
+def test_keys_with_one_deadline_expire_together_behind_a_waiting_step(start, leader, appendonly):
+    """Whichever order the three clients get, the last one sees all keys alive or none."""
+    node = start({"connection-migration": "no", "appendonly": appendonly}, cores=2)
+    for slow_key, (commands, alive, expired) in itertools.product((A, F), ACROSS_CORES.values()):
+        with node.connect() as holder, node.connect() as first, node.connect() as second:
+            assert first.ask("MSET", E, 1, F, 1) == b"OK"
+            seconds, micros = map(int, second.ask("TIME"))
+            deadline = seconds * 1000 + micros // 1000 + 60
+            second.pipeline([("MULTI",), *(("SET", each, 1, "PXAT", deadline) for each in (A, B, C, D)), ("EXEC",)])
+            for client, requests in (holder, [("EVAL", UNTIL, 1, slow_key, deadline + 10)]), (first, ON_TWO_CORES[leader]):
+                with node.connect() as other:
+                    client.send(encoded(requests))
+                    assert other.ask("PING") == b"PONG"
+            assert parse(second.pipeline(commands)[-1]) in (alive, expired), (slow_key, commands)
+            assert not [reply for reply in first.read_many(len(ON_TWO_CORES[leader])) if reply.startswith(b"-")]

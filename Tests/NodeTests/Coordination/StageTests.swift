@@ -15,21 +15,21 @@ import Testing
 
     /// What follows the last answer of a round.
     static let endsOfRounds: [Row] = [
-        (.lock, .done, [.alone], .over(.done), .reply),
-        (.lock, .aborted, [.alone], .over(.aborted), .reply),
-        (.lock, .noRoom, [.alone], .over(.noRoom), .reply),
-        (.lock, .done, [.independent], .over(.done), .replyAndRelease),
-        (.lock, .done, [.together], running(.apply), .run(.apply)),
-        (.lock, .done, [.planned], .deciding, .decide),
-        (.lock, .done, [.held], .holding(.done), .hold),
-        (.lock, .needsTime, [.independent, .planned], running(.read), .run(.read)),
-        (.lock, .noRoom, [.independent], running(.undo, .noRoom), .run(.undo)),
-        (.lock, .aborted, [.independent, .together], .over(.aborted), .replyAndRelease),
-        (.lock, .aborted, [.held], .holding(.aborted), .hold),
-        (.lock, .unwanted, [.held], .over(.unwanted), .release),
-        (.lock, .busy, [.alone], .over(.busy), .reply),
-        (.lock, .busy, [.independent, .together, .planned], running(.undo, .busy), .run(.undo)),
-        (.lock, .busy, [.held], .holding(.busy), .hold),
+        (.first, .done, [.alone], .over(.done), .reply),
+        (.first, .aborted, [.alone], .over(.aborted), .reply),
+        (.first, .noRoom, [.alone], .over(.noRoom), .reply),
+        (.first, .done, [.independent], .over(.done), .replyAndRelease),
+        (.first, .done, [.together], running(.apply), .run(.apply)),
+        (.first, .done, [.planned], .deciding, .decide),
+        (.first, .done, [.held], .holding(.done), .hold),
+        (.first, .needsTime, [.independent, .planned], running(.read), .run(.read)),
+        (.first, .noRoom, [.independent], running(.undo, .noRoom), .run(.undo)),
+        (.first, .aborted, [.independent, .together], .over(.aborted), .replyAndRelease),
+        (.first, .aborted, [.held], .holding(.aborted), .hold),
+        (.first, .unwanted, [.held], .over(.unwanted), .release),
+        (.first, .busy, [.alone], .over(.busy), .reply),
+        (.first, .busy, [.independent, .together, .planned], running(.undo, .busy), .run(.undo)),
+        (.first, .busy, [.held], .holding(.busy), .hold),
         (.store, .done, [.independent], .over(.done), .replyAndRelease),
         (.store, .done, [.together], running(.apply), .run(.apply)),
         (.undo, .busy, several, .over(.busy), .reply),
@@ -79,7 +79,7 @@ import Testing
     }
 
     @Test func keysThatNobodyWantsAreReleasedWhenAllHaveCome() {
-        var stage = Stage.running(.lock, awaited: 2, .done)
+        var stage = Stage.running(.first, awaited: 2, .done)
         let nexts = [.answered(.done), .letGo, .answered(.done)].map { stage.handle($0, .held, partCount: 2) }
         #expect(nexts == [.wait, .wait, .release] && stage == .over(.unwanted))
     }
@@ -91,7 +91,7 @@ import Testing
                 let isPossible =
                     switch (before, event) {
                     case (.running, .answered), (.deciding, .decided), (.holding, .letGo): true
-                    case (.running(.lock, _, _), .letGo): dependence == .held
+                    case (.running(.first, _, _), .letGo): dependence == .held
                     default: false
                     }
                 var stage = before

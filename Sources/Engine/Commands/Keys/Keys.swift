@@ -9,9 +9,6 @@ enum Keys {
         call.forEachKey(in: &shard, .alter) { shard, found in
             guard let id = found else { return }
             shard.notify("del", .generic, of: id, in: call.database.number)
-            if shard.deletedDeadlines != nil, let deadline = shard.expiry(of: id) {
-                shard.deletedDeadlines?.append(deadline)
-            }
             shard.remove(id, in: call.database)
             removed += 1
         }

@@ -80,13 +80,13 @@ struct FirstPop: SpanningCommand {
         return ReplyPart(reply)
     }
 
-    /// One visit in a `PairBatch`. It pops from a key here if no earlier key on the other side may have something.
+    /// One visit in a `RelayBatch`. It pops from a key here if no earlier key on the other side may have something.
     ///
     /// The keys before `member.firstUntried` are empty. `member.rank` is the first one on the other side that may not be.
     static func visit(
-        _ member: inout PairMember, _ call: borrowing Call, _ keys: Span<KeyUse>, _ visit: inout PairVisit,
+        _ member: inout RelayMember, _ call: borrowing Call, _ keys: Span<KeyUse>, _ visit: inout RelayVisit,
         on shard: inout Shard, effects: inout EffectLog
-    ) throws(CommandError) -> PairVisit.Step {
+    ) throws(CommandError) -> RelayVisit.Step {
         // Its reply, even an error, has to wait for its turn.
         guard !member.isEarly || (try? FirstPop(call, version: visit.reply.version)) != nil else {
             return .wait

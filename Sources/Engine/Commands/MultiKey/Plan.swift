@@ -34,7 +34,7 @@ protocol SpanningCommand: Sendable {
     func isBlank(_ piece: Piece) -> Bool
 
     /// With all keys on one shard: writes the reply, and returns the writes that are left to do. By default it runs the rounds.
-    /// A command with one source and one destination must leave the destination to its write: a `PairBatch` calls this with the source alone.
+    /// A command with one source and one destination must leave the destination to its write: a `RelayBatch` calls this with the source alone.
     /// - Parameter effects: is on only if the journal gets the single changes instead of the call.
     static func runOnOneShard(
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, effects: inout EffectLog

@@ -28,18 +28,18 @@ struct Msetex: SpanningCommand {
         expires = options.expiry != .none && options.expiry != .keep
     }
 
-    /// MSETNX, which in a `PairBatch` is MSETEX with NX.
+    /// MSETNX, which in a `RelayBatch` is MSETEX with NX.
     private init(msetnx call: borrowing Call) {
         keys = stride(from: 1, to: call.arguments.count, by: 2)
         (condition, expiry, expires) = (.missing, .clear, false)
         bytesNeeded = call.arguments.bytes.byteCount + 32 * call.arguments.count
     }
 
-    /// One visit in a `PairBatch`: the first side checks, the second checks and stores, and the first stores.
+    /// One visit in a `RelayBatch`: the first side checks, the second checks and stores, and the first stores.
     static func visit(
-        _ member: inout PairMember, _ call: borrowing Call, _ keys: Span<KeyUse>, _ visit: inout PairVisit,
+        _ member: inout RelayMember, _ call: borrowing Call, _ keys: Span<KeyUse>, _ visit: inout RelayVisit,
         on shard: inout Shard, effects: inout EffectLog
-    ) throws(CommandError) -> PairVisit.Step {
+    ) throws(CommandError) -> RelayVisit.Step {
         let command =
             call.command == .msetnx ? Msetex(msetnx: call) : try Msetex(call, version: visit.reply.version)
         member.stage += 1

@@ -50,8 +50,6 @@ import Memory
     /// The latest deadline of a key or field that has been removed because of it. The shard cannot show what it held at that time
     /// or before.
     package internal(set) var expiredThrough = UnixMillis(rawValue: 0)
-    /// While it is not nil, DEL adds the deadlines of the keys that it removes.
-    package var deletedDeadlines: [UnixMillis]?
     /// While it is not nil, MGET and MCREAD lend large values and add them here.
     package var loans: [PlacedLoan]?
     /// While a log is replayed nothing expires: what expired then is in the log as a removal, and what was prolonged then

@@ -72,7 +72,7 @@ extension CoreState {
     private mutating func clientReply(_ index: ConnectionIndex, _ call: borrowing Call) {
         let mode = call.arguments[2]
         if mode.spells("on") {
-            if !connections[index].flags.contains(.closingAfterExecuting) {
+            if connections[index].afterExec == .stays {
                 connections[index].flags.subtract([.replyOff, .replySkipThis])
             }
             connections[index].reply.ok()

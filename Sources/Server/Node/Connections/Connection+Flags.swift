@@ -6,8 +6,8 @@ extension Connection {
             case open, authenticated, closingAfterReply, closing, blocked, inFlushList, sending, replyOff
             case replySkipNext, replySkipThis, noEvict, noTouch, monitor, unixSocket, readOnly
             case peerClosed, corePort, receivePaused, throttled, counted, held, stepping, resuming
-            case inWave, inTransaction, hasDependencies, executing, closingAfterExecuting
-            case lostWhileExecuting, asking, restricted, staleUser, tls, tracking, followsRedirects
+            case inWave, inTransaction, hasDependencies, executing
+            case asking, restricted, staleUser, tls, tracking, followsRedirects
             case inReserve, primaryLink, replicaLink, awaitsReplicas, subscribed, hasStreak, mayMigrate
             case scriptClient, memcached, regionLink, awaitsWatch
             case hasWaitingReads, takesMissReports, receivesBulk, staysOnCore, marksScriptErrors, shared
@@ -96,10 +96,6 @@ extension Connection {
         static var hasDependencies: Self { Self(.hasDependencies) }
         /// The commands of its transaction are being executed: it holds all their keys.
         static var executing: Self { Self(.executing) }
-        /// To be closed when they have been, behind the reply; or at once then, since nobody is there any more.
-        static var closingAfterExecuting: Self { Self(.closingAfterExecuting) }
-        /// The client has gone while its transaction was executing.
-        static var lostWhileExecuting: Self { Self(.lostWhileExecuting) }
         /// Applies the primary's stream. Its socket is a `Link`'s, and no limit or refusal holds for it.
         static var primaryLink: Self { Self(.primaryLink) }
         /// A replica: a `ReplicaFeed` sends on it.

@@ -206,7 +206,7 @@ extension CoreState {
     mutating func closeAfterReply(_ index: ConnectionIndex) {
         // All of a transaction, or nothing.
         if connections[index].flags.contains(.executing) {
-            connections[index].flags.insert(.closingAfterExecuting)
+            connections[index].afterExec = max(connections[index].afterExec, .closesAfterReply)
             return
         }
         connections[index].flags.insert(.closingAfterReply)
@@ -231,7 +231,8 @@ extension CoreState {
         if isPrimaryLink(socket.index) { return withReplication { $0.dropPrimaryLink(&$1) } }
         // All of a transaction, or nothing; but nobody hears of it any more.
         if connections[socket.index].flags.contains(.executing) {
-            connections[socket.index].flags.formUnion([.lostWhileExecuting, .replyOff])
+            connections[socket.index].afterExec = .closes
+            connections[socket.index].flags.insert(.replyOff)
             return
         }
         if connections[socket.index].flags.contains(.replicaLink) {

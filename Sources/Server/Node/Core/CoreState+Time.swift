@@ -23,11 +23,22 @@ extension CoreState {
 
     // MARK: One time for a step: see `Step`
 
+    /// What a fence has brought takes its place among those that want its keys. Until `endWait`, nothing ahead of it runs later than now.
+    mutating func beginWait() {
+        ordering.beginWait(ofWaveAt: now)
+        office.countWait(1)
+    }
+
+    mutating func endWait(since time: UnixMillis) {
+        ordering.endWait(ofWaveAt: time)
+        office.countWait(-1)
+    }
+
     /// A part has got its keys.
     mutating func readClock(for part: Part, of step: Step) {
         followTime(to: Cycles.now())
-        // It has had its wave's time since it was queued.
-        guard !step.runsAtWaveTime else { return }
+        // It has had its fence's time since it was queued.
+        guard !part.waitsAtWaveTime else { return }
         let stopsExpiry = step.stopsExpiry
         if step.parts.count == 1, !step.isTimed, let time = ordering.timeOfWave(behind: part.queuedAt) {
             // It must not expire a key that is alive for that wave on the other shards.
@@ -35,13 +46,25 @@ extension CoreState {
         }
         part.looked = step.isTimed ? step.now : shard.earliestTime(from: now)
         if stopsExpiry { ordering.stopExpiry(for: part, at: part.looked) }
-        if step.parts.count == 1, step.work.hold == nil, part.commands == nil { settleTime(of: step) }
+        if step.parts.count == 1, step.work.hold == nil, part.commands == nil, !step.isTimed {
+            fixTime(of: step, at: max(step.now, part.looked))
+        }
     }
 
     /// All parts have their keys, and no other core is working on the step.
     func settleTime(of step: Step) {
         guard !step.isTimed else { return }
-        fixTime(of: step, at: step.parts.reduce(max(now, step.now)) { max($0, $1.looked) })
+        let earliest = step.parts.reduce(UnixMillis(rawValue: 0)) { max($0, $1.looked) }
+        let isLate = now > earliest && !step.isDoneInFirstRound
+        fixTime(of: step, at: isLate && mayCatchUp(step) ? now : earliest)
+    }
+
+    /// Whether a step that holds its keys may go on to the present: nothing with an earlier time can wait behind it.
+    func mayCatchUp(_ step: Step) -> Bool {
+        coreCount == 1
+            || step.parts.allSatisfy {
+                office.timedCount(on: $0.core, afterRaisingTo: now.rawValue) == ($0.waitsAtWaveTime ? 1 : 0)
+            }
     }
 
     private func fixTime(of step: Step, at time: UnixMillis) {

@@ -1,6 +1,7 @@
 import CacheTables
 import Commands
 import Hooks
+import Keyspace
 import Reactor
 import Scripting
 import Service
@@ -8,23 +9,33 @@ import Service
 // The exclusive step: see `ExclusiveState`.
 extension CoreState {
     /// The holder under which a script may start now; nil if it has to wait for a step.
-    mutating func joinExclusiveStep(needing shards: ShardSet) -> Hold? {
+    mutating func joinExclusiveStep(_ index: ConnectionIndex, needing shards: ShardSet) -> Hold? {
         guard exclusive.isServing, exclusive.isOpen, !isStepInUse, let holder = scripting.stepHolder else {
             return nil
         }
-        guard holder.shards.isSuperset(of: shards) else {
+        guard holder.shards.isSuperset(of: shards), hasTime(for: index, in: holder) else {
             exclusive.end()
             return nil
         }
-        holder.time = max(holder.time, now)
         return holder
+    }
+
+    /// Brings the step to the present. If a wave may wait behind it, the step keeps its time, and runs only what had come by then.
+    private func hasTime(for index: ConnectionIndex, in holder: Hold) -> Bool {
+        guard now > holder.time, let step = holder.step else { return true }
+        if mayCatchUp(step) {
+            holder.time = now
+            return true
+        }
+        return exclusive.served.map { $0.client == connections[index].socket && $0.since <= holder.time }
+            ?? false
     }
 
     /// The request at hand is dispatched again inside a step.
     mutating func awaitExclusiveStep(_ index: ConnectionIndex, needing shards: ShardSet) -> Progress {
         exclusive.wanted = shards.union(exclusive.wanted ?? shards, coreCount: coreCount)
         block(index, for: .exclusiveStep)
-        exclusive.enqueue(connections[index].socket)
+        exclusive.enqueue(connections[index].socket, since: now)
         if exclusive.stage == .idle { beginExclusiveStep() }
         return .stopBefore
     }
@@ -35,7 +46,7 @@ extension CoreState {
     {
         guard coreCount > 1, mayLendShard, tracker(of: index)?.isKnownToAllCores != false else { return nil }
         guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
-        guard let held = joinExclusiveStep(needing: shards)?.shards else {
+        guard let held = joinExclusiveStep(index, needing: shards)?.shards else {
             return awaitExclusiveStep(index, needing: shards)
         }
         if lending.loans.has(held, coreCount: coreCount) {
@@ -45,7 +56,7 @@ extension CoreState {
         guard lending.borrower == .idle, lending.loans.declined.isEmpty else { return nil }
         askForShards(held)
         block(index, for: .shards)
-        exclusive.enqueueFirst(connections[index].socket)
+        exclusive.enqueueFirst(connections[index].socket, since: scripting.stepHolder?.time ?? now)
         return .stopBefore
     }
 
@@ -151,11 +162,15 @@ extension Core where Ring: ~Copyable {
     @inline(never)
     mutating func runExclusiveStep() {
         if state.lending.borrower == .answered, state.scripting.suspended == nil { state.takeShards() }
-        while state.exclusive.isOpen, !state.isStepInUse, let client = state.exclusive.dequeue() {
-            state.unblock(client)
-            state.exclusive.isServing = true
+        while state.exclusive.isOpen, !state.isStepInUse, let next = state.exclusive.dequeue() {
+            if state.isCurrent(next.client) {
+                state.exclusive.servedInputAt = UnixMillis(
+                    rawValue: state.connections[next.client.index].lastActiveAt)
+            }
+            state.unblock(next.client)
+            (state.exclusive.isServing, state.exclusive.served) = (true, next)
             resume()
-            state.exclusive.isServing = false
+            (state.exclusive.isServing, state.exclusive.served) = (false, nil)
         }
         if !state.isStepInUse, !state.lending.isHolding { state.endExclusiveStep() }
     }

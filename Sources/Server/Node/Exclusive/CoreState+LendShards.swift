@@ -125,7 +125,7 @@ extension CoreState {
         if step.isWrite { node.multiWrites.begin(on: id) }
         for part in step.parts { joinBlock(of: step, part) }
         (step.audience, step.isTimed) = (step.parts[0].audience, true)
-        var next = Stage.Next.run(.lock)
+        var next = Stage.Next.run(.first)
         while case .run(let round) = next {
             for part in step.parts {
                 let outcome = withShard(of: part.core) { $0.run(round, part, of: step) }

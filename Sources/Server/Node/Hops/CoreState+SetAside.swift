@@ -33,7 +33,7 @@ extension CoreState {
         let single = HopBatch(origin: origin)
         if body.requests[index].asker.isShare {
             single.waveTime = now
-            ordering.beginWait(ofWaveAt: now)
+            beginWait()
         }
         single.body.take(index, from: &body)
         setAside(single, keys)
@@ -102,7 +102,7 @@ extension CoreState {
         serveAll(&batch.body, of: batch.origin, mayWait: false)
         if let realTime { letTimePass(from: realTime) }
         if let time = batch.waveTime.take() {
-            ordering.endWait(ofWaveAt: time)
+            endWait(since: time)
             serveWaiters()
         }
         outbox.post(.replies(batch), to: batch.origin)

@@ -88,7 +88,7 @@ extension CoreState {
         return reclaimed
     }
 
-    /// A `PairBatch` is back or over, so the journal has all that it has written here, and what has expired since may follow.
+    /// A `RelayBatch` is back or over, so the journal has all that it has written here, and what has expired since may follow.
     mutating func recordExpired(of part: Part) {
         for one in exchange(&part.expired, with: []) where effects.isOn {
             effects.remove(one.key, field: one.field, in: one.database, at: now)

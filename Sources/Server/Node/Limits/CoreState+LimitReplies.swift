@@ -111,5 +111,5 @@ extension CoreState {
 
 extension Connection {
     /// It is being closed, or will be when its transaction has been executed.
-    var isDisconnected: Bool { flags.contains(anyOf: [.closing, .lostWhileExecuting]) }
+    var isDisconnected: Bool { flags.contains(.closing) || afterExec == .closes }
 }

@@ -76,7 +76,7 @@ extension CoreState {
             return
         }
         // Their requests are admitted again.
-        while let client = exclusive.dequeue() { unblock(client) }
+        while let (client, _) = exclusive.dequeue() { unblock(client) }
         // A request behind its own client's script is not kept waiting by somebody else.
         let callers = node.scripting.running.callers
         func isCaller(_ client: SocketID?, on core: CoreID) -> Bool {
@@ -105,7 +105,7 @@ extension CoreState {
         let earlier = step.settle(.isRefused)
         guard earlier != .runs else { return }
         part.state = .refused
-        // A pair batch has one answer.
+        // A relay has one answer.
         guard earlier == nil || step.work.relay == nil else { return }
         part.error = error
         outbox.post(.step(.answer(.busy), step), to: step.origin)

@@ -42,7 +42,7 @@ extension CoreState {
         // Where shards are not lent, a script is better off on the core of its first key.
         if request.isExclusive, holder == nil, request.checksKeys == nil, mayLendShard {
             let shards = shardsNeeded(by: call.command, arguments, reach: request.script.reach)
-            holder = joinExclusiveStep(needing: shards)
+            holder = joinExclusiveStep(index, needing: shards)
             if holder == nil { return awaitExclusiveStep(index, needing: shards) }
         }
         if conditions.contains(.synchronous), !request.isReadOnly, let progress = holdReplyForReplicas(index)

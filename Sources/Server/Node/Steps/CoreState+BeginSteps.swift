@@ -55,7 +55,7 @@ extension CoreState {
         if verdict == .now, parts[0].keyIndices != nil { send(step) } else { launch(step) }
     }
 
-    /// Adds a command to the open `PairBatch`, or returns false.
+    /// Adds a command to the open `RelayBatch`, or returns false.
     mutating func joinRelay(
         _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile,
         _ verdict: Dependencies.Verdict
@@ -135,16 +135,20 @@ extension CoreState {
         if step.isWrite { node.multiWrites.begin(on: id) }
         // Here it takes its place at once: before the connection's next request is looked at.
         if isDirect {
-            return step.parts[0].core == id ? receive(.run(.lock), of: step) : tell(step, .run(.lock))
+            return step.parts[0].core == id ? receive(.run(.first), of: step) : tell(step, .run(.first))
         }
         guard coreCount > 1, takesLocks(step) else {
             if step.isWrite { requestFence() }
-            return tell(step, .run(.lock))
+            return tell(step, .run(.first))
         }
         // The fence gives it the same place among other cores' steps on every shard.
         office.needsFence = true
-        for part in step.parts { outbox.postInOrder(.step(.run(.lock), step), to: part.core) }
+        if hasFenceTime(step) { office.hasTimedWave = true }
+        for part in step.parts { outbox.postInOrder(.step(.run(.first), step), to: part.core) }
     }
+
+    /// Whether a step's parts take the time of the fence that brings them.
+    func hasFenceTime(_ step: Step) -> Bool { step.parts.count > 1 && !step.isTimed && takesLocks(step) }
 
     /// Not a command of a transaction: that holds the keys already.
     func takesLocks(_ step: Step) -> Bool {

@@ -19,8 +19,8 @@ extension CoreState {
         case .round: applyShares(of: part)
         case .hold(let hold):
             if let transaction = hold.transaction, isAborted(transaction) { return .aborted }
-        case .task(let task, _): if round == .lock { performTask(StepTask.of(task).body) }
-        case .relay: preconditionFailure("a pair batch has visits, not rounds")
+        case .task(let task, _): if round == .first { performTask(StepTask.of(task).body) }
+        case .relay: preconditionFailure("a relay has visits, not rounds")
         }
         return .done
     }
@@ -33,9 +33,13 @@ extension CoreState {
     }
 
     @_lifetime(copy arguments)
-    func call(_ command: StepCommand, _ arguments: Arguments, hash: KeyHash = .none, of step: Step) -> Call {
+    func call(
+        _ command: StepCommand, _ arguments: Arguments, hash: KeyHash = .none, of step: Step,
+        at time: UnixMillis? = nil
+    ) -> Call {
         Call(
-            command.id, arguments, hash: hash, database: command.database, now: step.now, flags: step.flags,
+            command.id, arguments, hash: hash, database: command.database, now: time ?? step.now,
+            flags: step.flags,
             stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
             maxMemory: tuning.maxMemory)
     }
@@ -46,10 +50,9 @@ extension CoreState {
         -> Outcome
     {
         switch round {
-        case .lock where storesFirst(command, step): return storeForNow(part, command, of: step)
-        case .lock where !step.isWrite && !step.isTimed && shard.expiredThrough >= step.now: return .needsTime
-        case .lock where step.isWrite && !step.isDoneInFirstRound, .apply where !step.isWrite: break
-        case .lock, .read, .apply: execute(part, command, of: step)
+        case .first where storesFirst(command, step): return storeForNow(part, command, of: step)
+        case .first where step.isWrite && !step.isDoneInFirstRound, .apply where !step.isWrite: break
+        case .first, .read, .apply: execute(part, command, of: step)
         case .undo:
             guard !part.replaced.isEmpty else { break }
             withShare(part, command, of: step) { state, mine in
@@ -72,7 +75,7 @@ extension CoreState {
         defer { ordering.giveBack(&ranges) }
         let arguments = Arguments(bytes: request.bytes.span.raw, ranges: ranges.span)
         let hash = part.keyIndices == nil ? .none : shard.hash(arguments[1])
-        let mine = call(command, arguments, hash: hash, of: step)
+        let mine = call(command, arguments, hash: hash, of: step, at: step.time(of: part))
         return body(&self, mine)
     }
 
@@ -115,8 +118,6 @@ extension CoreState {
         var reply = ordering.borrowWriter(version: step.client.version)
         defer { ordering.giveBack(&reply) }
         part.charge?.begin(&reply)
-        if !step.isTimed, step.isWrite { shard.deletedDeadlines = [] }
-        defer { shard.deletedDeadlines = nil }
         let changes = shard.changes
         withShare(part, command, of: step) { state, mine in
             guard !state.effects.isOn || !part.audience.isEmpty else {
@@ -130,7 +131,6 @@ extension CoreState {
         }
         // One exchange, however many shards take part.
         if command.id == .swapdb, id != step.origin, shard.changes != changes { shard.joinChanges() }
-        part.deadlines = shard.deletedDeadlines ?? []
         part.charge?.end(&reply, since: 0)
         part.reply = reply.buffer.bytes.copied()
     }
@@ -143,8 +143,8 @@ extension CoreState {
         let request = step.request
         let whole = call(command, request.arguments, of: step)
         switch round {
-        case .lock where !step.isTimed: return .needsTime
-        case .lock, .read:
+        case .first where !step.isTimed: return .needsTime
+        case .first, .read:
             let keys =
                 part.keyIndices ?? whole.keyIndices.filter { owner(of: request.arguments[$0]) == part.core }
             let room = part.charge?.account.room.bytes ?? .max
@@ -284,7 +284,7 @@ extension CoreState {
     }
 
     private mutating func replyToMembers(
-        of batch: borrowing PairBatch, _ askers: [(client: ClientID, ticket: UInt32)]
+        of batch: borrowing RelayBatch, _ askers: [(client: ClientID, ticket: UInt32)]
     ) {
         for (index, (client, ticket)) in askers.enumerated() {
             let (command, cycles, reply) = (
@@ -306,13 +306,6 @@ extension CoreState {
         for (number, part) in step.parts.enumerated() {
             let bytes = exchange(&part.reply, with: [])
             ordering.merge.add(bytes.span.raw, of: number)
-        }
-        // A DEL does not count the keys that had expired at the step's time.
-        let expired = step.parts.reduce(0) { sum, part in sum + part.deadlines.count { $0 < step.now } }
-        if expired > 0 {
-            let correction = Array(":-\(expired)\r\n".utf8)
-            ordering.merge.begin(partCount: 1)
-            ordering.merge.add(correction.span.raw, of: step.parts.count)
         }
         if case .gather = command.route.merge {
             // Each argument behind the name is a key.

@@ -8,14 +8,14 @@ import Wire
 extension CoreState {
     mutating func receive(_ message: StepMessage, of step: Step) {
         switch message {
-        case .run(.lock): queue(step)
+        case .run(.first): queue(step)
         case .run where step.part(of: id).state == .refused:
             outbox.post(.step(.answer(.done), step), to: step.origin)
         case .run(let round): run(round, of: step)
         case .answer(let outcome): follow(answer: outcome, of: step)
         case .release:
             let part = step.part(of: id)
-            // The other side of a pair batch has refused, while this one still waits.
+            // The other side of a relay has refused, while this one still waits.
             if part.state == .waiting { part.state = .refused }
             if part.state != .refused { release(step) }
         case .ready, .visit:
@@ -52,8 +52,8 @@ extension CoreState {
         case .hold: if let hold = step.work.hold { begin(hold, of: step) } else { reply(to: step) }
         case .reply, .replyAndRelease:
             finish(step)
-            let isRefusedPair = step.stage.outcome == .busy && step.work.relay != nil
-            if next == .replyAndRelease || step.hasBlock || isRefusedPair { tell(step, .release) }
+            let isRefusedRelay = step.stage.outcome == .busy && step.work.relay != nil
+            if next == .replyAndRelease || step.hasBlock || isRefusedRelay { tell(step, .release) }
         case .release: tell(step, .release)
         }
     }
@@ -83,9 +83,9 @@ extension CoreState {
         precondition(part.state == .waiting && part.place == nil, "a part asks for its keys once")
         if case .round(let round) = step.work { takeShares(of: round, for: part, step) }
         part.queuedAt = now
-        if step.runsAtWaveTime {
+        if hasFenceTime(step) {
             (part.looked, part.waitsAtWaveTime) = (now, true)
-            ordering.beginWait(ofWaveAt: now)
+            beginWait()
         }
         guard takesLocks(step) else { return arrive(step) }
         var list = ordering.borrowKeys()
@@ -126,7 +126,7 @@ extension CoreState {
         readClock(for: part, of: step)
         if case .relay = step.work { return announceSide(of: step) }
         joinBlock(of: step, part)
-        run(.lock, of: step)
+        run(.first, of: step)
     }
 
     private mutating func run(_ round: Round, of step: Step) {
@@ -134,7 +134,7 @@ extension CoreState {
         precondition(part.state == .holding, "a part runs while it holds its keys")
         attributeWrites(to: step.client.socket, on: step.origin)
         let began = Cycles.now()
-        let isRefused = round == .lock && step.work.writesAtOnce && step.settle(.runs) == .isRefused
+        let isRefused = round == .first && step.work.writesAtOnce && step.settle(.runs) == .isRefused
         let outcome = isRefused ? .busy : run(round, part, of: step)
         part.cycles &+= Cycles.now() &- began
         endAttribution()
@@ -153,7 +153,7 @@ extension CoreState {
                 "a part releases its keys once, and after it has got them")
             if part.state == .holding { part.state = .released }
             ordering.resumeExpiry(after: part)
-            if exchange(&part.waitsAtWaveTime, with: false) { ordering.endWait(ofWaveAt: part.queuedAt) }
+            if exchange(&part.waitsAtWaveTime, with: false) { endWait(since: part.queuedAt) }
             keepStores(of: part, step)
             guard let place = part.place.take() else { continue }
             if case .relay = step.work { recordExpired(of: part) }
@@ -190,7 +190,7 @@ extension CoreState {
         serveDeferredWaiters()
     }
 
-    // MARK: A pair batch, whose sides need no origin between their rounds
+    // MARK: A relay, whose sides need no origin between their rounds
 
     /// Whether a step may go on without this core's mail. Invalidations, keyspace events and a region's stamps have to leave ahead of it,
     /// and read copies are revoked only when the mail is prepared.
@@ -219,15 +219,15 @@ extension CoreState {
     /// Runs what the batch can do here, and sends it on. The caller releases the keys if the part `isLast`.
     private mutating func visit(_ step: Step) {
         guard let relay = step.work.relay else {
-            preconditionFailure("only a pair batch travels between its shards")
+            preconditionFailure("only a relay travels between its shards")
         }
         let side = step.parts[0].core == id ? 0 : 1
         let (part, terms) = (
             step.parts[side],
-            PairBatch.Terms(side: side, mayLeave: isUnobserved, cyclesMax: tuning.milliCycles)
+            RelayBatch.Terms(side: side, mayLeave: isUnobserved, cyclesMax: tuning.milliCycles)
         )
-        precondition(part.state == .holding, "a pair batch runs where it holds its keys")
-        var next = PairBatch.Next.serveWaiters
+        precondition(part.state == .holding, "a relay runs where it holds its keys")
+        var next = RelayBatch.Next.serveWaiters
         while next == .serveWaiters {
             recordExpired(of: part)
             chooseExpiryView(for: step.flags)

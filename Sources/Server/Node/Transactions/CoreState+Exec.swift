@@ -212,7 +212,7 @@ extension CoreState {
 
     /// Who has had itself closed by a command of its transaction hears nothing of those behind it.
     mutating func silenceIfLeaving(_ index: ConnectionIndex) {
-        if connections[index].flags.contains(.closingAfterExecuting) {
+        if connections[index].afterExec != .stays {
             connections[index].flags.insert(.replyOff)
         }
     }
@@ -221,14 +221,14 @@ extension CoreState {
     private mutating func endExecuting(_ index: ConnectionIndex, goesOn: Bool) -> Progress {
         showExec(index)
         if connections[index].flags.contains(.staleUser) { refreshUser(index, awaitsReply: true) }
-        let flags = connections[index].flags
-        connections[index].flags.subtract([.executing, .closingAfterExecuting, .lostWhileExecuting])
+        let ending = exchange(&connections[index].afterExec, with: .stays)
+        connections[index].flags.remove(.executing)
         (connections[index].transaction, connections[index].hold) = (nil, nil)
         connections[index].passSilence()
         sendDeferredMessages(of: index)
-        if flags.contains(.lostWhileExecuting) {
+        if ending == .closes {
             requestClose(connections[index].socket)
-        } else if flags.contains(.closingAfterExecuting) {
+        } else if ending == .closesAfterReply {
             closeAfterReply(index)
         } else if goesOn {
             return .goOn

@@ -33,17 +33,15 @@ extension CoreState {
             isWrite: wave.isWrite, origin: id, at: now)
         ordering.keepRecent(step)
         send(step, isDirect: isDirect)
-        if step.runsAtWaveTime, tuning.ordersMultiShardCalls { office.hasTimedWave = true }
     }
 
     // MARK: On the cores that own its keys
 
     mutating func run(_ round: Round, _ part: Part, _ wave: LockingWave, of step: Step) -> Outcome {
         guard let batch = part.commands else { preconditionFailure("a part of a wave has its batch") }
-        if round == .lock, let transaction = wave.transaction, isAborted(transaction) { return .aborted }
-        guard round == (step.isDoneInFirstRound ? .lock : .apply) else { return .done }
-        let hasOwnTime = round == .apply || step.isTimed && !wave.isReplayed
-        let realTime = stopTime(at: step.runsAtWaveTime ? part.looked : hasOwnTime ? step.now : now)
+        if round == .first, let transaction = wave.transaction, isAborted(transaction) { return .aborted }
+        guard round == (step.isDoneInFirstRound ? .first : .apply) else { return .done }
+        let realTime = stopTime(at: wave.isReplayed ? now : step.time(of: part))
         let isRecorded = effects.isOn
         if wave.isVerbatim { effects.isOn = false }
         serveUnderLocks(&batch.body, of: step.origin)

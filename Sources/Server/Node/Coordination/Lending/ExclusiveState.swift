@@ -1,4 +1,5 @@
 import Hooks
+import Keyspace
 import Reactor
 
 /// The exclusive step: one core locks the shards that its clients' scripts need, and runs those scripts one after the other.
@@ -24,9 +25,15 @@ struct ExclusiveState {
         case ending
     }
 
+    /// A client, and when the request that needs a step had come.
+    typealias Waiting = (client: SocketID, since: UnixMillis)
+
     var stage = Stage.idle
+    /// The client of `waiting` that is being served, and when the last of its requests had come.
+    var served: Waiting?
+    var servedInputAt = UnixMillis(rawValue: 0)
     /// The clients that wait for a step, oldest first, from `firstWaiting` on. Bound: each connection once.
-    private var waiting: [SocketID] = []
+    private var waiting: [Waiting] = []
     private var firstWaiting = 0
     /// What the next step locks; nil while nobody has waited since the last one.
     var wanted: ShardSet?
@@ -67,6 +74,7 @@ struct ExclusiveState {
     /// A script of the step has ended. Others may start for so many cycles from the end of the turn's first.
     mutating func noteScript(openFor cycles: UInt64) {
         wasReused = isKept
+        if let (client, since) = served { served = (client, max(since, servedInputAt)) }
         guard stage == .locked(until: nil) else { return }
         let (until, isEndless) = Cycles.now().addingReportingOverflow(cycles)
         stage = .locked(until: isEndless ? .max : until)
@@ -92,15 +100,15 @@ struct ExclusiveState {
         (stepsToSkip, isKept, wasReused, isServing) = (backOff, false, false, false)
     }
 
-    mutating func enqueue(_ client: SocketID) { waiting.append(client) }
+    mutating func enqueue(_ client: SocketID, since: UnixMillis) { waiting.append((client, since)) }
 
     /// The client is served first when the shards have come, however long that takes.
-    mutating func enqueueFirst(_ client: SocketID) {
-        waiting.insert(client, at: firstWaiting)
+    mutating func enqueueFirst(_ client: SocketID, since: UnixMillis) {
+        waiting.insert((client, since), at: firstWaiting)
         stage = .locked(until: nil)
     }
 
-    mutating func dequeue() -> SocketID? {
+    mutating func dequeue() -> Waiting? {
         guard hasWaiting else { return nil }
         if firstWaiting > waiting.count / 2 {
             waiting.removeFirst(firstWaiting)

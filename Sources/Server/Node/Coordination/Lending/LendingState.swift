@@ -2,11 +2,11 @@ import Hooks
 import Keyspace
 import Reactor
 
-/// One core's part in handing shards over, as an owner and as the core that runs a script on several shards.
+/// One core's part in lending shards, as an owner and as the core that runs a script on several shards.
 ///
 ///     runner, holding the shards' locks              their owners
-///       │ ── handOver ───────────────────────────────▶│  ends its turn, moves its shard into a `ShardLoan`
-///       │ ◀───────────────────────────── handedOver ──│  and waits
+///       │ ── ask ────────────────────────────────────▶│  ends its turn, moves its shard into a `ShardLoan`
+///       │ ◀─────────────────────────────────── loan ──│  and waits
 ///       │ runs commands on the shards directly        │
 ///       │ gives them back at the end of that turn ───▶│  goes on
 ///

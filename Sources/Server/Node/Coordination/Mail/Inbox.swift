@@ -12,6 +12,7 @@ struct Inbox: @unchecked Sendable {
         /// The address of the newest envelope, which the stack retains; 0 if there is none.
         let top = Atomic<UInt>(0)
         let clock = Atomic<UInt64>(0)
+        let timedCount = Atomic<Int>(0)
     }
 
     private let line: UnsafeMutablePointer<Line>
@@ -36,6 +37,13 @@ struct Inbox: @unchecked Sendable {
 
     func raiseClock(to time: UInt64) {
         if clock < time { _ = unsafe line.pointee.clock.max(time, ordering: .sequentiallyConsistent) }
+    }
+
+    /// How many things still have to run on this core at the time of their fence: envelopes, and what waits for keys.
+    var timedCount: Int { unsafe line.pointee.timedCount.load(ordering: .sequentiallyConsistent) }
+
+    func addTimed(_ count: Int) {
+        unsafe line.pointee.timedCount.add(count, ordering: .sequentiallyConsistent)
     }
 
     /// On any core.

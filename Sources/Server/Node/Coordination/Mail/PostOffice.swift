@@ -50,7 +50,7 @@ struct PostOffice: ~Copyable {
     let id: CoreID
     /// Whether this turn ends with a fence.
     var needsFence = false
-    /// Whether that fence has a wave that runs at one time.
+    /// Whether that fence has a wave or a step, which runs at one time on several cores.
     var hasTimedWave = false
     /// The latest millisecond that this core has announced.
     private var millis: Int64 = 0
@@ -102,6 +102,7 @@ struct PostOffice: ~Copyable {
         if needsFence {
             let fence = openFence()
             fence.recipients.append(recipient)
+            if fence.senderMillis != nil { inboxes[recipient.index].addTimed(1) }
             isUnfenced[recipient.index] = false
         } else if !isUnfenced[recipient.index], !messages.allSatisfy(\.isReplies) {
             isUnfenced[recipient.index] = true
@@ -162,6 +163,16 @@ struct PostOffice: ~Copyable {
         return isEmpty || !hasWave(before: wanted)
     }
 
+    /// Something that a fence has brought begins (1) or ends (-1) to wait for keys of this core.
+    func countWait(_ change: Int) { inboxes[id.index].addTimed(change) }
+
+    /// How many things have to run on a core at the time of their fence. Later fences get this millisecond or a later one, since their
+    /// senders count their envelopes before they read the clock.
+    func timedCount(on core: CoreID, afterRaisingTo millis: Int64) -> Int {
+        inboxes[core.index].raiseClock(to: Fence.time(atMillis: millis))
+        return inboxes[core.index].timedCount
+    }
+
     /// A turn begins in a millisecond. The waves with an earlier one are the first mail that it opens.
     @inline(__always)
     mutating func beginTurn(atMillis now: Int64) {
@@ -189,7 +200,7 @@ struct PostOffice: ~Copyable {
     mutating func takeDue() -> Message? {
         while let next = due.last {
             guard let head = queues[next.sender.index].first, head.arrival <= next.arrival else {
-                due.removeLast()
+                if due.removeLast().waveMillis != nil { inboxes[id.index].addTimed(-1) }
                 continue
             }
             if let message = pop(from: next.sender) { return message }

@@ -24,14 +24,12 @@ final class Part: @unchecked Sendable {
     var commands: HopBatch?
     /// When it asked for its keys.
     var queuedAt = UnixMillis(rawValue: 0)
-    /// When it got its keys, by its own clock.
+    /// The time of the step's fence. Without one, when it got its keys.
     var looked = UnixMillis(rawValue: 0)
     /// `looked` is in `OrderingState.heldSince`.
     var stopsExpiry = false
-    /// It is a share of a wave that has not run yet, and `queuedAt` is that wave's time.
+    /// `queuedAt` is the time of the step's fence, and the part has not released its keys yet.
     var waitsAtWaveTime = false
-    /// Of a DEL: the deadlines of the keys that it has removed.
-    var deadlines: [UnixMillis] = []
     /// What a planned command has read, by the index of a key.
     var images: [(index: Int, image: KeyImage)] = []
     /// What it has to write.
@@ -58,9 +56,9 @@ final class Part: @unchecked Sendable {
     var audience = Journal.Audience()
     /// It has changed its shard and left it to the origin to record the whole command, once.
     var needsVerbatimRecord = false
-    /// Of a `PairBatch`: its keys and hash fields that active expiry has removed, and that the journal has not got yet.
+    /// Of a `RelayBatch`: its keys and hash fields that active expiry has removed, and that the journal has not got yet.
     var expired: [(database: DatabaseIndex, key: [UInt8], field: [UInt8]?)] = []
-    /// Its `PairBatch` does not come back: it has released its keys without being told.
+    /// Its `RelayBatch` does not come back: it has released its keys without being told.
     var isLast = false
 
     init(core: CoreID, keyIndices: [Int]? = nil, commands: HopBatch? = nil) {

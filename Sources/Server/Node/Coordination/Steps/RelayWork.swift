@@ -5,9 +5,9 @@ import Keyspace
 import Synchronization
 import Wire
 
-/// A `PairBatch` with the places of its replies. It travels in a step, and belongs to one core at a time.
+/// A `RelayBatch` with the places of its replies. It travels in a step, and belongs to one core at a time.
 final class RelayWork {
-    var batch = PairBatch()
+    var batch = RelayBatch()
     /// How many sides hold their keys. Both change it.
     let readySides = Atomic<Int>(0)
     /// By member.
@@ -40,7 +40,7 @@ struct OpenRelay: ~Copyable {
 
     init() {}
 
-    /// Adds a command, or returns false: see `PairBatch.append`. `noteAsker` follows.
+    /// Adds a command, or returns false: see `RelayBatch.append`. `noteAsker` follows.
     mutating func append(
         _ call: borrowing Call, version: RESPVersion, on shard: borrowing Shard, coreCount: Int,
         stripeWidth: Int?

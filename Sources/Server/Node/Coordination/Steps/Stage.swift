@@ -1,7 +1,7 @@
 /// What the parts of a step are told to do. All of them do one round before any does the next.
 enum Round: CaseIterable {
     /// Take the keys. Then do what needs neither the step's time nor another shard.
-    case lock
+    case first
     /// Read at the step's time.
     case read
     /// Write what needs memory, and remove nothing yet: a full shard can still stop the whole step.
@@ -43,11 +43,11 @@ enum Dependence: CaseIterable {
 
 /// Where a step stands. A pure machine, which only the step's origin drives.
 ///
-///     lock ─▶ read ─▶ deciding ─▶ store ─▶ apply ─▶ over
+///    first ─▶ read ─▶ deciding ─▶ store ─▶ apply ─▶ over
 ///       │       ▲────────┘          └────▶ undo ──▶ over
 ///       └─▶ holding ─▶ over
 ///
-/// A step leaves out what its `Dependence` does not need. Most are over after `lock`.
+/// A step leaves out what its `Dependence` does not need. Most are over after `first`.
 enum Stage: Equatable {
     /// So many parts have not answered, and the others have reported this.
     case running(Round, awaited: Int, Outcome)
@@ -75,7 +75,7 @@ enum Stage: Equatable {
     }
 
     /// One more answer, and all parts have their keys.
-    var awaitsLastLock: Bool { if case .running(.lock, awaited: 1, _) = self { true } else { false } }
+    var awaitsLastLock: Bool { if case .running(.first, awaited: 1, _) = self { true } else { false } }
 
     var outcome: Outcome {
         switch self {
@@ -114,8 +114,8 @@ enum Stage: Equatable {
                 case 1: run(.apply)
                 default: run(.store)
                 }
-        case (.running(.lock, let awaited, _), .letGo) where dependence == .held:
-            (stage, next) = (.running(.lock, awaited: awaited, .unwanted), .wait)
+        case (.running(.first, let awaited, _), .letGo) where dependence == .held:
+            (stage, next) = (.running(.first, awaited: awaited, .unwanted), .wait)
         case (.holding(let outcome), .letGo): (stage, next) = (.over(outcome), .release)
         default: return nil
         }

@@ -11,7 +11,7 @@ enum StepMessage {
     case run(Round)
     case answer(Outcome)
     case release
-    /// Between the two sides of a `PairBatch`: the sender holds its keys; and it is the receiver's turn.
+    /// Between the two sides of a `RelayBatch`: the sender holds its keys; and it is the receiver's turn.
     case ready
     case visit
 }
@@ -21,7 +21,7 @@ enum StepMessage {
 /// Shared: it travels between cores inside messages. The origin changes it only while no part is at work.
 ///
 ///     origin                                   each shard
-///       │ ── run(lock), behind a fence ─────────▶│  queues for the keys; then does what it can alone
+///       │ ── run(first), behind a fence ────────▶│  queues for the keys; then does what it can alone
 ///       │ ◀──────────────────────────── answer ──│
 ///       │ ── further rounds, as `Stage` says ───▶│
 ///       │ ◀──────────────────────────── answer ──│
@@ -30,9 +30,9 @@ enum StepMessage {
 ///
 /// While the journal has a consumer, the shards keep their keys until the origin has appended the step's block.
 ///
-/// **A step has one time:** the latest at which a part got its keys. From then until the release, the part's shard expires nothing that
-/// was alive. Parts that are done in the first round cannot know that time yet. A locking wave has the time of its fence.
-/// A DEL reports the deadlines of its keys, and the origin does not count those that have passed. MSET needs no time.
+/// **A step has one time.** Like a wave, a step on several shards has the time of its fence, and until its release their keys do not
+/// expire. So times never decrease along a key's queue. If it has had to wait and nothing waits behind it, it catches up with the
+/// present when all parts have their keys, so that the TTLs that it sets count from then.
 final class Step: @unchecked Sendable {
     /// A client, the place of the reply among its others, and its dialect.
     typealias Client = (socket: SocketID, ticket: UInt32, version: RESPVersion)
@@ -75,10 +75,10 @@ final class Step: @unchecked Sendable {
         (self.isWrite, self.origin, self.now, self.client) = (isWrite, origin, now, client)
         dependence = work.dependence(partCount: parts.count)
         isRefusable = !flags.contains(.replays) && work.isRefusable
-        // The sides of a pair start by themselves, and only the last one answers.
+        // The sides of a relay start by themselves, and only the last one answers.
         stage =
             if case .relay = work { .running(.apply, awaited: 1, .done) } else {
-                .running(.lock, awaited: parts.count, .done)
+                .running(.first, awaited: parts.count, .done)
             }
         isTimed = if case .task = work { true } else { !flags.isDisjoint(with: [.holdsKeys, .replays]) }
         var first = SIMD16<UInt16>(repeating: .max)
@@ -90,12 +90,11 @@ final class Step: @unchecked Sendable {
 
     var hasBlock: Bool { !audience.isEmpty }
     var isDoneInFirstRound: Bool { dependence == .alone || dependence == .independent }
-    /// Each part runs when it has its keys, at the time of the fence that has brought it.
-    var runsAtWaveTime: Bool { if case .wave = work { dependence == .independent } else { false } }
     /// It will read after its first round, so nothing may expire in between.
-    var stopsExpiry: Bool {
-        !isTimed && dependence != .alone && !(dependence == .independent && isWrite)
-    }
+    var stopsExpiry: Bool { !isTimed && !isDoneInFirstRound }
+
+    /// The time at which a part that has its keys works.
+    func time(of part: Part) -> UnixMillis { isTimed ? now : part.looked }
 
     /// On the origin.
     func handle(_ event: Stage.Event, on core: CoreID) -> Stage.Next {

@@ -1,7 +1,7 @@
 import Keyspace
 import Wire
 
-/// The journal records of a `PairBatch`'s members that have changed one shard, and change the other in their next and last visit. That
+/// The journal records of a `RelayBatch`'s members that have changed one shard, and change the other in their next and last visit. That
 /// visit journals both halves as one transaction. Nobody else uses the keys in between, so each key's records stay in order.
 struct HeldRecords: ~Copyable {
     private struct Half {
@@ -15,7 +15,7 @@ struct HeldRecords: ~Copyable {
 
     /// Empties `records`, which a member has just written. They are held, or go to `effects` with those that were.
     mutating func take(
-        _ records: inout EffectLog, of member: inout PairMember, isOver: Bool, into effects: inout EffectLog,
+        _ records: inout EffectLog, of member: inout RelayMember, isOver: Bool, into effects: inout EffectLog,
         at now: UnixMillis
     ) {
         defer { records.removeAll() }

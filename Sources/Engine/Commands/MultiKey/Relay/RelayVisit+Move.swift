@@ -3,10 +3,10 @@ import Wire
 
 // Commands that take something from one key to another: the source is read, the destination is written, which may fail, and only then
 // is the source changed.
-extension PairVisit {
+extension RelayVisit {
     /// LMOVE and its like.
     mutating func moveElement(
-        _ member: inout PairMember, _ call: borrowing Call, _ element: RawSpan, on shard: inout Shard,
+        _ member: inout RelayMember, _ call: borrowing Call, _ element: RawSpan, on shard: inout Shard,
         effects: inout EffectLog
     ) throws(CommandError) -> Step {
         switch member.stage {
@@ -47,7 +47,7 @@ extension PairVisit {
 
     /// SMOVE source destination member
     mutating func moveMember(
-        _ member: inout PairMember, _ call: borrowing Call, on shard: inout Shard, effects: inout EffectLog
+        _ member: inout RelayMember, _ call: borrowing Call, on shard: inout Shard, effects: inout EffectLog
     ) throws(CommandError) -> Step {
         let name = call.arguments[3]
         switch member.stage {
@@ -79,7 +79,7 @@ extension PairVisit {
 
     /// COPY, RENAME and RENAMENX.
     mutating func transfer(
-        _ member: inout PairMember, _ call: borrowing Call, _ keys: Span<KeyUse>, _ parcel: RawSpan,
+        _ member: inout RelayMember, _ call: borrowing Call, _ keys: Span<KeyUse>, _ parcel: RawSpan,
         on shard: inout Shard, effects: inout EffectLog
     ) throws(CommandError) -> Step {
         let isCopy = call.command == .copy
@@ -125,7 +125,7 @@ extension PairVisit {
 
     /// Takes a value along. A renamed one is as popular as before; a copy is new, and its key's own.
     private mutating func load(
-        _ id: EntryID, for member: inout PairMember, _ call: borrowing Call, to database: DatabaseIndex,
+        _ id: EntryID, for member: inout RelayMember, _ call: borrowing Call, to database: DatabaseIndex,
         on shard: inout Shard
     ) {
         let isCopy = call.command == .copy

@@ -3,7 +3,7 @@ import Wire
 
 // Commands that combine sources. One side copies its sources if they are small, and the other does what a single shard would.
 // Large sources go through the command's rounds (`Plan`).
-extension PairVisit {
+extension RelayVisit {
     /// Reads the copies of a member's sources, in the order of its arguments. Each is a word that says what follows, and the bytes.
     private struct Copies {
         static var missing: UInt64 { .max }
@@ -37,7 +37,7 @@ extension PairVisit {
 
     /// BITOP, LCS, PFCOUNT and PFMERGE.
     mutating func joinStrings(
-        _ member: inout PairMember, _ call: borrowing Call, _ keys: Span<KeyUse>, _ parcel: RawSpan,
+        _ member: inout RelayMember, _ call: borrowing Call, _ keys: Span<KeyUse>, _ parcel: RawSpan,
         on shard: inout Shard, effects: inout EffectLog
     ) throws(CommandError) -> Step {
         let sources = keys.extracting((call.command == .bitop ? 1 : 0)..<keys.count)
@@ -175,7 +175,7 @@ extension PairVisit {
 
     /// SINTER, ZUNIONSTORE and their like.
     mutating func combineSets(
-        _ member: inout PairMember, _ call: borrowing Call, _ keys: Span<KeyUse>, _ parcel: RawSpan,
+        _ member: inout RelayMember, _ call: borrowing Call, _ keys: Span<KeyUse>, _ parcel: RawSpan,
         on shard: inout Shard, effects: inout EffectLog
     ) throws(CommandError) -> Step {
         let stage = AlgebraStage(rawValue: member.stage) ?? .first
@@ -263,7 +263,7 @@ extension PairVisit {
 
     /// ZRANGESTORE, GEOSEARCHSTORE and the commands with STORE: the source's side makes the result.
     mutating func storeFromSource(
-        _ member: inout PairMember, _ call: borrowing Call, _ keys: Span<KeyUse>, on shard: inout Shard,
+        _ member: inout RelayMember, _ call: borrowing Call, _ keys: Span<KeyUse>, on shard: inout Shard,
         effects: inout EffectLog
     ) throws(CommandError) -> Step {
         let writes = try Plan.spanningType(of: call).runOnOneShard(
@@ -283,7 +283,7 @@ extension PairVisit {
     /// Any command that writes one key at most. The side that reads second decides, and reads first in the next round.
     /// - Parameter plan: for a member that has no `Rounds` yet, in place of its command's usual one.
     mutating func runRounds(
-        _ member: inout PairMember, _ call: borrowing Call, _ keys: Span<KeyUse>, _ plan: Plan? = nil,
+        _ member: inout RelayMember, _ call: borrowing Call, _ keys: Span<KeyUse>, _ plan: Plan? = nil,
         on shard: inout Shard, effects: inout EffectLog
     ) throws(CommandError) -> Step {
         if member.carried < 0 {
@@ -308,7 +308,7 @@ extension PairVisit {
 
     /// Makes a member's write, if it has one, or takes it along to the side of its key.
     private mutating func finish(
-        _ member: inout PairMember, with writes: [KeyWrite], _ call: borrowing Call, _ keys: Span<KeyUse>,
+        _ member: inout RelayMember, with writes: [KeyWrite], _ call: borrowing Call, _ keys: Span<KeyUse>,
         on shard: inout Shard, effects: inout EffectLog
     ) throws(CommandError) -> Step {
         guard !writes.isEmpty else { return .done }

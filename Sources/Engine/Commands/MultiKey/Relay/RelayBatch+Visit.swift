@@ -1,7 +1,7 @@
 import Keyspace
 import Wire
 
-extension PairBatch {
+extension RelayBatch {
     /// What the core does after a visit.
     package enum Next {
         /// Sends the run to the other side, from which it comes back.
@@ -76,7 +76,7 @@ extension PairBatch {
     /// Goes through the members once. Returns whether any of them needs this side again.
     @inline(__always)
     private mutating func advance(
-        _ list: inout [PairMember], _ counts: inout [Key], _ allBytes: RawSpan, _ parcels: RawSpan,
+        _ list: inout [RelayMember], _ counts: inout [Key], _ allBytes: RawSpan, _ parcels: RawSpan,
         _ terms: Terms,
         cyclesMax: UInt64, on shard: inout Shard, effects: inout EffectLog, spare: inout EffectLog,
         clock: () -> UInt64
@@ -112,7 +112,7 @@ extension PairBatch {
                 stringLengthMax: setting.stringLengthMax, databaseCount: setting.databaseCount,
                 maxMemory: setting.maxMemory)
             let parcel = state == .underWay ? parcels.extracting(member.parcel) : parcels.extracting(0..<0)
-            let step: PairVisit.Step
+            let step: RelayVisit.Step
             if effects.isOn {
                 effects.noteRemovals(of: &shard, at: setting.now)
                 step = work.run(&member, call, own, parcel, on: &shard, effects: &spare)
@@ -159,7 +159,7 @@ extension PairBatch {
     }
 
     @inline(__always) @_lifetime(copy bytes, copy ranges)
-    private static func arguments(of member: PairMember, _ bytes: RawSpan, _ ranges: Span<ArgumentRange>)
+    private static func arguments(of member: RelayMember, _ bytes: RawSpan, _ ranges: Span<ArgumentRange>)
         -> Arguments
     {
         Arguments(bytes: bytes.extracting(member.bytes), ranges: ranges.extracting(member.ranges))
@@ -183,7 +183,7 @@ extension PairBatch {
     private static var setMovesAheadMax: Int32 { 32 }
 
     private static func joinsLeader(
-        _ number: Int, in members: inout MutableSpan<PairMember>, _ bytes: RawSpan,
+        _ number: Int, in members: inout MutableSpan<RelayMember>, _ bytes: RawSpan,
         _ ranges: Span<ArgumentRange>
     ) -> Bool {
         guard members[number].leader >= 0 else { return false }
@@ -200,7 +200,7 @@ extension PairBatch {
         return false
     }
 
-    private static func startsEarly(_ member: inout PairMember, _ uses: Span<KeyUse>, _ keys: Span<Key>)
+    private static func startsEarly(_ member: inout RelayMember, _ uses: Span<KeyUse>, _ keys: Span<Key>)
         -> Bool
     {
         guard member.kind == .firstPop else { return false }
@@ -214,7 +214,7 @@ extension PairBatch {
 
     /// Whether a member that has started ahead of its turn has to start again. A client that has been woken comes first, too.
     private static func turnsBack(
-        _ number: Int, in members: inout MutableSpan<PairMember>, _ uses: Span<KeyUse>, _ keys: Span<Key>,
+        _ number: Int, in members: inout MutableSpan<RelayMember>, _ uses: Span<KeyUse>, _ keys: Span<Key>,
         _ progress: inout Progress
     ) -> Bool {
         let mayGoOn: Bool

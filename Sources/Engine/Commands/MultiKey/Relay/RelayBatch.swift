@@ -12,7 +12,7 @@ import Wire
 ///
 /// A member starts when the earlier ones that conflict with it are done: those that write one of its keys, or use one that it writes.
 /// So the outcome is that of running them one after the other.
-package struct PairBatch: ~Copyable {
+package struct RelayBatch: ~Copyable {
     /// One key, however many members name it.
     struct Key {
         let hash: KeyHash
@@ -40,7 +40,7 @@ package struct PairBatch: ~Copyable {
     package private(set) var isWrite = false
     var bytes = ByteBuffer()
     var ranges: [ArgumentRange] = []
-    var members: [PairMember] = []
+    var members: [RelayMember] = []
     var uses: [KeyUse] = []
     var keys: [Key] = []
     /// Finds a key by its hash: linear probing over positions in `keys`, at most half full. -1 is empty.
@@ -49,7 +49,7 @@ package struct PairBatch: ~Copyable {
     var setting = (now: UnixMillis(rawValue: 0), stringLengthMax: 0, databaseCount: 0, maxMemory: 0)
 
     var progress = Progress()
-    var work = PairVisit()
+    var work = RelayVisit()
     /// What the previous visit has copied for this one.
     var arrived = ByteBuffer()
     var held = HeldRecords()
@@ -94,7 +94,7 @@ package struct PairBatch: ~Copyable {
                     hash: shard.hash(key), argument: Int32(indices[position]), side: side,
                     isWritten: writes.contains(position)))
         }
-        var member = PairMember(
+        var member = RelayMember(
             call, version: version, sides: sides, writes: writes, first: uses[first],
             bytes: bytes.count..<bytes.count + size,
             ranges: ranges.count..<ranges.count + call.arguments.count,
@@ -121,7 +121,7 @@ package struct PairBatch: ~Copyable {
     }
 
     /// Notes what the member has to wait for.
-    private mutating func enterKeys(of member: inout PairMember, _ call: borrowing Call) {
+    private mutating func enterKeys(of member: inout RelayMember, _ call: borrowing Call) {
         if 2 * (keys.count + member.uses.count) > table.count { growTable(for: member.uses.count) }
         for index in member.uses {
             var use = uses[index]
@@ -134,7 +134,7 @@ package struct PairBatch: ~Copyable {
             let key = Int(uses[index].key)
             keys[key].uses += 1
             if uses[index].isWritten { keys[key].writes += 1 }
-            if uses[index].isWritten, PairMember.Kind(of: member.command) != .firstPop {
+            if uses[index].isWritten, RelayMember.Kind(of: member.command) != .firstPop {
                 keys[key].mayGrow = true
             }
             keys[key].lastMember = Int32(members.count)
@@ -142,7 +142,7 @@ package struct PairBatch: ~Copyable {
     }
 
     /// The previous member that names a move's keys, if that is the same kind of move in the same direction; otherwise -1.
-    private func leader(of member: PairMember, _ call: borrowing Call) -> Int32 {
+    private func leader(of member: RelayMember, _ call: borrowing Call) -> Int32 {
         let number = keys[Int(uses[member.uses.lowerBound].key)].lastMember
         guard number >= 0, number == keys[Int(uses[member.uses.lowerBound + 1].key)].lastMember,
             members[Int(number)].kind == member.kind, members[Int(number)].database == member.database

@@ -2,9 +2,9 @@ import CacheTables
 import Keyspace
 import Wire
 
-/// One command of a `PairBatch`.
-struct PairMember {
-    /// Which function of `PairVisit` runs it.
+/// One command of a `RelayBatch`.
+struct RelayMember {
+    /// Which function of `RelayVisit` runs it.
     enum Kind: UInt8 {
         case oneSide, listMove, setMove, firstPop, transfer, pairs, strings, algebra, oneSource, rounds
         /// Only its write is left, which it has brought along.
@@ -45,9 +45,9 @@ struct PairMember {
     let firstSide: UInt8
     /// Its client, if that has tracking on.
     var author: ClientAddress?
-    /// Its place in `PairVisit.waits`; -1 if it has a reply.
+    /// Its place in `RelayVisit.waits`; -1 if it has a reply.
     var wait: Int32 = -1
-    /// Its place in `PairVisit.limiters`; -1 if its reply may have any size.
+    /// Its place in `RelayVisit.limiters`; -1 if its reply may have any size.
     var limiter: Int32 = -1
 
     var kind: Kind
@@ -68,7 +68,7 @@ struct PairMember {
     var lacksRoom = false
     /// What the value of a RENAME takes at its destination.
     var movedBytes = 0
-    /// Its place in `PairVisit.writes` or `PairVisit.rounds`.
+    /// Its place in `RelayVisit.writes` or `RelayVisit.rounds`.
     var carried: Int32 = -1
     /// It has changed one side, and its next visit changes the other.
     var isHalfWritten = false
@@ -99,7 +99,7 @@ struct KeyUse {
     let argument: Int32
     let side: UInt8
     let isWritten: Bool
-    /// Its position in `PairBatch.keys`.
+    /// Its position in `RelayBatch.keys`.
     var key: Int32 = 0
     /// How many earlier uses of the key must be done if this one writes, or else how many earlier writes.
     var awaited: Int32 = 0

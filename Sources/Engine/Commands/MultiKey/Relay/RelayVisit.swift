@@ -9,9 +9,9 @@ package protocol ReplyLimiter: AnyObject {
     func end(_ reply: inout ReplyWriter, since start: Int, lentBytes: Int)
 }
 
-/// What the members of a `PairBatch` work with on one side, and what they take along to the other. Small values travel in one buffer,
+/// What the members of a `RelayBatch` work with on one side, and what they take along to the other. Small values travel in one buffer,
 /// so the usual command allocates nothing for crossing the cores.
-struct PairVisit: ~Copyable {
+struct RelayVisit: ~Copyable {
     /// How a member goes on.
     enum Step {
         case done, failed
@@ -41,8 +41,8 @@ struct PairVisit: ~Copyable {
     private var answer = ReplyWriter()
 
     mutating func reset() {
-        reply.buffer.removeAll(keepingCapacity: reply.buffer.capacity <= PairBatch.keptBytesMax)
-        leaving.removeAll(keepingCapacity: leaving.capacity <= PairBatch.keptBytesMax)
+        reply.buffer.removeAll(keepingCapacity: reply.buffer.capacity <= RelayBatch.keptBytesMax)
+        leaving.removeAll(keepingCapacity: leaving.capacity <= RelayBatch.keptBytesMax)
         words.removeAll(keepingCapacity: words.capacity <= 4096)
         answer.buffer.removeAll(keepingCapacity: answer.buffer.capacity <= 4096)
         if !limiters.isEmpty { limiters.removeAll(keepingCapacity: true) }
@@ -54,7 +54,7 @@ struct PairVisit: ~Copyable {
     /// One visit of a member.
     /// - Parameter parcel: what its previous visit has added to `leaving`.
     mutating func run(
-        _ member: inout PairMember, _ call: borrowing Call, _ keys: Span<KeyUse>, _ parcel: RawSpan,
+        _ member: inout RelayMember, _ call: borrowing Call, _ keys: Span<KeyUse>, _ parcel: RawSpan,
         on shard: inout Shard, effects: inout EffectLog
     ) -> Step {
         reply.version = member.version
@@ -135,14 +135,14 @@ struct PairVisit: ~Copyable {
     }
 
     /// Takes a write along to the other side.
-    mutating func carry(_ write: consuming KeyWrite, for member: inout PairMember) {
+    mutating func carry(_ write: consuming KeyWrite, for member: inout RelayMember) {
         member.carried = Int32(writes.count)
         writes.append(write)
     }
 
     /// Makes the write that the member has brought.
     mutating func applyCarried(
-        of member: PairMember, _ call: borrowing Call, on shard: inout Shard, effects: inout EffectLog
+        of member: RelayMember, _ call: borrowing Call, on shard: inout Shard, effects: inout EffectLog
     ) throws(CommandError) {
         guard let write = writes[Int(member.carried)].take() else {
             preconditionFailure("a carried write is made once")
