@@ -207,17 +207,20 @@ tests:
     interval: 30s
     input_series:
       - {series: 'coronet_commands_total{instance="bad"}', values: 0+30000x40}
-      - {series: 'coronet_command_duration_seconds_bucket{instance="bad", command="get", le="0.001"}', values: 0+29400x40}
-      - {series: 'coronet_command_duration_seconds_bucket{instance="bad", command="get", le="0.0025"}', values: 0+30000x40}
+      # Its commands run fast, and its clients wait nevertheless.
+      - {series: 'coronet_command_duration_seconds_bucket{instance="bad", command="get", le="0.001"}', values: 0+30000x40}
       - {series: 'coronet_command_duration_seconds_bucket{instance="bad", command="get", le="+Inf"}', values: 0+30000x40}
+      - {series: 'coronet_request_duration_seconds_bucket{instance="bad", le="0.001"}', values: 0+29400x40}
+      - {series: 'coronet_request_duration_seconds_bucket{instance="bad", le="0.0025"}', values: 0+30000x40}
+      - {series: 'coronet_request_duration_seconds_bucket{instance="bad", le="+Inf"}', values: 0+30000x40}
       - {series: 'coronet_commands_total{instance="good"}', values: 0+30000x40}
-      - {series: 'coronet_command_duration_seconds_bucket{instance="good", command="get", le="0.001"}', values: 0+29850x40}
-      - {series: 'coronet_command_duration_seconds_bucket{instance="good", command="get", le="0.0025"}', values: 0+30000x40}
-      - {series: 'coronet_command_duration_seconds_bucket{instance="good", command="get", le="+Inf"}', values: 0+30000x40}
+      - {series: 'coronet_request_duration_seconds_bucket{instance="good", le="0.001"}', values: 0+29850x40}
+      - {series: 'coronet_request_duration_seconds_bucket{instance="good", le="0.0025"}', values: 0+30000x40}
+      - {series: 'coronet_request_duration_seconds_bucket{instance="good", le="+Inf"}', values: 0+30000x40}
       - {series: 'coronet_commands_total{instance="idle"}', values: 0+60x40}
-      - {series: 'coronet_command_duration_seconds_bucket{instance="idle", command="get", le="0.001"}', values: 0+30x40}
-      - {series: 'coronet_command_duration_seconds_bucket{instance="idle", command="get", le="0.0025"}', values: 0+60x40}
-      - {series: 'coronet_command_duration_seconds_bucket{instance="idle", command="get", le="+Inf"}', values: 0+60x40}
+      - {series: 'coronet_request_duration_seconds_bucket{instance="idle", le="0.001"}', values: 0+30x40}
+      - {series: 'coronet_request_duration_seconds_bucket{instance="idle", le="0.0025"}', values: 0+60x40}
+      - {series: 'coronet_request_duration_seconds_bucket{instance="idle", le="+Inf"}', values: 0+60x40}
     promql_expr_test:
       - expr: count without (alertname, alertstate, severity) (ALERTS{alertname="CoronetLatencyHigh", alertstate="firing"})
         eval_time: 20m

@@ -141,16 +141,17 @@ groups:
 
       - alert: CoronetLatencyHigh
         expr: |
-          histogram_quantile(0.99, sum without (command) (rate(coronet_command_duration_seconds_bucket[5m]))) > 0.001
+          histogram_quantile(0.99, rate(coronet_request_duration_seconds_bucket[5m])) > 0.001
           and rate(coronet_commands_total[5m]) > 100
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The p99 execution time of {{ $labels.instance }} is {{ $value | humanizeDuration }}"
+          summary: "The p99 request latency of {{ $labels.instance }} is {{ $value | humanizeDuration }}"
           runbook: |
-            Find the command in the dashboard's panel "p99 by command", then read SLOWLOG GET.
+            One slow command or script delays all clients of its core: see the dashboard's panel "p99 by command" and SLOWLOG GET.
             Replace KEYS and reads of whole large values by SCAN and ranges.
-            If all commands are slow, run `coronet doctor` and look for swapping or a CPU quota.
+            If no command is slow, see the panel "Core load", set slow-turn-usecs, and run `coronet doctor` for swapping or a CPU quota.
+            With appendfsync always or sync-replicas, writes also wait for the disk or the replicas: raise the limit to what those take.
 
       - alert: CoronetHotKey
         expr: coronet_hot_keys > 0

@@ -6,7 +6,9 @@ import subprocess
 import sys
 from pathlib import Path
 
+import jinja2.nativetypes
 import pytest
+import yaml
 
 from support.fleet import PLAYBOOKS
 from support.fleet.role import DEFAULTS, ROLE
@@ -55,6 +57,7 @@ def test_the_playbooks_fail(tmp_path, playbook, inventory, options, message):
     *[("coronet_maxmemory", size, "at least 1mb") for size in (None, True, 48, "48", "1023kb", "48GiB", "48 gb", "1.5gb", "gb", -1)],
     *[("coronet_timeout_seconds", seconds, "from 1 to 86400") for seconds in (0, "0", -1, "-1", 86401)],
     *[("coronet_rebalance_rate", rate, "from 0.001 to 1000000") for rate in (0, "0", -1, "fast", 1_000_001)],
+    *[("coronet_placement", placement, "ring or ranges") for placement in ("range", "Ring", None, False, ["ranges"])],
 ])
 def test_a_wrong_name_or_value_is_named(name, value, problem):
     [found] = problems({name: value}, DEFAULTS)
@@ -76,6 +79,23 @@ def test_a_usable_maxmemory_is_valid(size):
 @pytest.mark.parametrize(("seconds", "rate"), [(1, 0.001), ("600", "0.5"), (86400, 1_000_000)])
 def test_the_timeouts_and_rates_that_the_tool_takes_are_valid(seconds, rate):
     assert problems({"coronet_timeout_seconds": seconds, "coronet_rebalance_rate": rate}, DEFAULTS) == []
+
+
+@pytest.mark.parametrize(("placement", "of_create", "of_rebalance"), [("", "ring", None), ("ring",) * 3, ("ranges",) * 3])
+def test_the_placement_reaches_create_and_reaches_rebalance_only_when_it_is_set(placement, of_create, of_rebalance):
+    def find(tasks, name):
+        return next((found for task in tasks if (found := task if task["name"] == name else find(task.get("block", []), name))), None)
+
+    def option(template):
+        others = {"coronet_cluster": [], "coronet_nodes": [], "coronet_login": [], "coronet_patient_login": [], "coronet_seed": "seed"}
+        words = jinja2.nativetypes.NativeEnvironment().from_string(template).render(DEFAULTS | others | given)
+        return words[words.index("--placement") + 1] if "--placement" in words else None
+
+    given = {"coronet_placement": placement}
+    assert problems(given, DEFAULTS) == []
+    tasks = yaml.safe_load((ROLE / "tasks/complete.yml").read_text())
+    assert option(tasks[0]["vars"]["coronet_create"]) == of_create
+    assert option(find(tasks, "Rebalance the slots")["ansible.builtin.command"]["argv"]) == of_rebalance
 
 
 def test_the_reference_lists_every_variable():

@@ -6,6 +6,8 @@ coronet_address: "{{ hostvars[inventory_hostname].ansible_host | default(invento
 coronet_package: coronet.deb
 coronet_secrets: secrets
 coronet_replicas: 1
+# Empty: a new cluster gets the ring, and an existing one keeps its placement.
+coronet_placement: ""
 coronet_maxmemory: 48gb
 coronet_settings: {}
 coronet_users:

@@ -50,6 +50,8 @@ def expected(name: str, value: Any, default: object) -> str:
         return "" if str(value).isdecimal() and 1 <= int(value) <= 86400 else "a whole number from 1 to 86400"
     if name == "coronet_rebalance_rate":
         return "" if is_rate(value) else "a number from 0.001 to 1000000"
+    if name == "coronet_placement":
+        return "" if value in ("", "ring", "ranges") else "ring or ranges"
     if name == "coronet_remove_users":
         return "" if isinstance(value, (list, str)) else "a list of names"
     if isinstance(default, bool):

@@ -5,7 +5,9 @@
   become: false
   vars:
     coronet_nodes: "{{ coronet_hosts | map(attribute='node') | list }}"
-    coronet_create: "{{ coronet_cluster + ['create'] + coronet_nodes + ['--replicas', coronet_replicas | string] + coronet_login }}"
+    coronet_create: >-
+      {{ coronet_cluster + ['create'] + coronet_nodes
+         + ['--replicas', coronet_replicas | string, '--placement', coronet_placement or 'ring'] + coronet_login }}
     coronet_any_node: "{{ coronet_seed or coronet_nodes[0] }}"
     coronet_consent: "{{ '--dry-run' if ansible_check_mode else '--yes' }}"
     # It exists from before new shards join until they have their share of the slots.
@@ -75,7 +77,7 @@
               ansible.builtin.command:
                 argv: >-
                   {{ coronet_cluster + ['rebalance', coronet_seed, '--yes', '--rate', coronet_rebalance_rate | string]
-                     + coronet_patient_login }}
+                     + (['--placement', coronet_placement] if coronet_placement else []) + coronet_patient_login }}
               changed_when: true
 
             - name: Note that the slots have moved
