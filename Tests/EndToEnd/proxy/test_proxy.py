@@ -147,7 +147,7 @@ def test_redis_benchmark(proxy):
 
 def test_what_cannot_be_routed_says_why(proxy):
     with proxy.connect() as connection:
-        for line in ("SHUTDOWN", "DEBUG SLEEP 0", "CONFIG SET maxmemory 1", "MONITOR", "CLIENT REPLY OFF", "ASKING"):
+        for line in ("SHUTDOWN", "DEBUG SLEEP 0", "CONFIG SET maxmemory 1", "MONITOR", "CLIENT NO-TOUCH ON", "ASKING"):
             assert b"the proxy cannot route" in connection.line(line)
         assert "cannot route" in connection.ask("MIGRATE", *proxy.address, "a", 0, 100)
         for line in ("RENAME a b", "MSETNX a 1 b 2", "WATCH a b"):

@@ -36,7 +36,7 @@ class Scene:
             assert connection.ask("AUTH", "scanner", "pw") == b"OK"
             cursor, keys = connection.ask("SCAN", self.cursor, "COUNT", 20)
         self.cursor = int(cursor)
-        assert 0 <= self.cursor < 2**64
+        assert 0 <= self.cursor < 2**53
         self.found += keys
         return keys
 
