@@ -8,7 +8,7 @@ import Testing
     private var fourOwners: [String?] { (0..<16384).map { ids[$0 / 4096] } }
 
     @Test func aFifthNodeTakesAFifthAndNothingElseMoves() {
-        let moves = SlotMove.byRing(owners: fourOwners, ids: ids, primaries: primaries)
+        let moves = SlotMove.byShare(owners: fourOwners, ids: ids, primaries: primaries)
         #expect(moves.map(\.target) == ["e", "e", "e", "e"])
         #expect(abs(moves.flatMap(\.slots).count - 3277) <= 16)
     }

@@ -199,8 +199,24 @@ extension MemcachedSession {
         } else if name.spells("verbosity"), count == 1 || count == 2 {
             answerLocally(isSilent ? .silence : .ok, &out)
         } else if name.spells("stats") {
+            let group = tokens.next(in: rest)
+            if let group, rest.extracting(group).spells("cachedump") {
+                guard let slabClass: Int64 = tokens.number(in: rest),
+                    let limit: Int64 = tokens.number(in: rest), limit >= 0
+                else {
+                    return answerLocally(.failure(.format), &out)
+                }
+                return slabClass == 1 ? list(.cachedump, limit: limit, &out) : answerLocally(.end, &out)
+            }
             begin(count == 0 ? 1 : 2, "MCSTATS", .text, &out)
-            if let group = tokens.next(in: rest) { out.bulk(rest.extracting(group)) }
+            if let group { out.bulk(rest.extracting(group)) }
+        } else if name.spells("lru_crawler"), count == 2, let verb = tokens.next(in: rest),
+            rest.extracting(verb).spells("metadump"),
+            let range = tokens.next(in: rest)
+        {
+            let classes = rest.extracting(range).text.split(separator: ",")
+            let hasAll = classes.contains { ["all", "hash", "1"].contains($0) }
+            if hasAll { list(.metadump, limit: 0, &out) } else { answerLocally(.end, &out) }
         } else if name.spells("flush_all"), count <= 2 {
             let delay: Int64? = count > (isSilent ? 1 : 0) ? tokens.number(in: rest) : 0
             guard let delay else { return answerLocally(isSilent ? .silence : .failure(.exptime), &out) }
@@ -211,6 +227,13 @@ extension MemcachedSession {
         } else {
             answerLocally(.failure(.unknown), &out)
         }
+    }
+
+    /// All keys are in slab class 1.
+    private mutating func list(_ format: KeyListing.Format, limit: Int64, _ out: inout ReplyWriter) {
+        begin(3, "MCSTATS", .pages, &out)
+        out.bulk(format.rawValue)
+        out.bulk(integer: limit)
     }
 
     /// An immediate flush cancels a scheduled one.

@@ -13,8 +13,10 @@ package struct MemcachedSession: ~Copyable {
         case value, lastValue
         case silence
         case login, silentLogin
+        /// The replies to a `KeyListing`.
+        case pages
         /// The answer is known, whatever the reply.
-        case failure(RequestError), version, noop, ok
+        case failure(RequestError), version, noop, ok, end
         case binary(BinaryResponse)
     }
 
@@ -96,6 +98,9 @@ package struct MemcachedSession: ~Copyable {
         answered += 1
         switch expectation {
         case .text: Self.relay(mark, body, into: &text)
+        case .pages:
+            Self.relay(mark, body, into: &text)
+            if mark != "-", KeyListing.isPage(body) { answered -= 1 }
         case .value, .lastValue:
             if !hasRetrievalFailed { Self.relay(mark, body, into: &text) }
             if mark == "-" { hasRetrievalFailed = true }
@@ -113,6 +118,7 @@ package struct MemcachedSession: ~Copyable {
             text.appendLine(MemcachedProtocol.version)
         case .noop: text.appendLine("MN")
         case .ok: text.appendLine("OK")
+        case .end: text.appendLine("END")
         case .binary(let response):
             let key = answeredKeyBytes..<(answeredKeyBytes + response.keptKeyLength)
             answeredKeyBytes = key.upperBound

@@ -39,7 +39,9 @@ package struct KeyNotifications: Sequence, IteratorProtocol {
 
     private mutating func add(_ kind: String, _ event: KeyEvent, _ subject: [UInt8], _ payload: [UInt8]) {
         pending.append(
-            Publication(channel: Array("__\(kind)@\(event.database)__:".utf8) + subject, payload: payload))
+            Publication(
+                channel: Array("__\(kind)@\(event.database)__:".utf8) + subject, payload: payload,
+                eventKey: event.key))
     }
 
     /// `length:bytes`

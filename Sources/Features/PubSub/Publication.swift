@@ -6,9 +6,11 @@ package final class Publication: Sendable {
     package let payload: [UInt8]
     /// By SPUBLISH: it reaches shard channels only.
     package let isSharded: Bool
+    /// Of a keyspace event: the key that it is about.
+    package let eventKey: [UInt8]?
 
-    package init(channel: [UInt8], payload: [UInt8], isSharded: Bool = false) {
-        (self.channel, self.payload, self.isSharded) = (channel, payload, isSharded)
+    package init(channel: [UInt8], payload: [UInt8], isSharded: Bool = false, eventKey: [UInt8]? = nil) {
+        (self.channel, self.payload, self.isSharded, self.eventKey) = (channel, payload, isSharded, eventKey)
     }
 
     /// Memory that it takes, about.

@@ -18,6 +18,8 @@ package struct ClusterTopology: Codable, Equatable, Sendable {
         package var id: String
         /// A numeric address.
         package var host: String
+        /// `cluster-announce-hostname`, by which redirects may name it.
+        package var hostname: String?
         package var port: UInt16
         /// The config epoch.
         package var epoch: UInt64

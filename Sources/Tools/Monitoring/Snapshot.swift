@@ -5,6 +5,8 @@ package struct Snapshot {
     let isProxy: Bool
     let fields: InfoFields
     package var latencies: [CommandLatency] = []
+    /// Nil for a proxy.
+    package var requests: RequestLatency?
     /// Hottest first, at most `hotKeysMax`.
     package var hotKeys: [HotKey] = []
     /// Why it should get no clients now.
@@ -84,6 +86,24 @@ package struct CommandLatency {
     package init(command: String, counts: [UInt64], seconds: Double) {
         precondition(counts.count == Self.boundsMicros.count + 1, "one count per bound, and the total")
         (self.command, self.counts, self.seconds) = (command, counts, seconds)
+    }
+}
+
+/// How long a node's sampled requests took, with their waits.
+package struct RequestLatency {
+    /// From the alert's limit on they double, so a percentile is right within a factor of 2.
+    package static let boundsMicros: [Double] = [
+        25, 50, 100, 250, 500, 1000, 2000, 4000, 8000, 16_000, 32_000, 64_000, 125_000, 250_000, 500_000, 1e6,
+        2e6, 4e6, 8e6,
+    ]
+
+    /// The samples up to each bound, and then all of them.
+    let counts: [UInt64]
+    let seconds: Double
+
+    package init(counts: [UInt64], seconds: Double) {
+        precondition(counts.count == Self.boundsMicros.count + 1, "one count per bound, and the total")
+        (self.counts, self.seconds) = (counts, seconds)
     }
 }
 

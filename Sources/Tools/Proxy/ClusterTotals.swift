@@ -1,9 +1,16 @@
+import Reactor
 import Wire
 
 /// The INFO fields that describe the data, combined from the primaries' replies.
 struct ClusterTotals {
     /// The sections that have such fields.
     static let sections = ["memory", "stats", "keyspace"]
+
+    private static let names = [
+        "used_memory", "used_memory_peak", "maxmemory", "maxmemory_policy", "expired_keys", "evicted_keys",
+        "keyspace_hits",
+        "keyspace_misses", "db0",
+    ].map { ($0, Array("\($0):".utf8)) }
 
     private let nodes: [[String: String]]
 
@@ -12,7 +19,7 @@ struct ClusterTotals {
         nodes = replies.compactMap { reply in
             switch ReplyMerge.value(reply[...]) {
             case .bulk(let text)?, .verbatim(_, let text)?:
-                Self.fields(text, separator: "\n", assignment: ":")
+                Self.neededFields(of: text)
             default: nil
             }
         }
@@ -57,6 +64,21 @@ struct ClusterTotals {
         nodes.compactMap { $0[name].flatMap { UInt64($0) } }.reduce(0, &+)
     }
 
+    /// Makes no string of the many other lines.
+    private static func neededFields(of text: [UInt8]) -> [String: String] {
+        var (fields, start) = ([String: String](), 0)
+        while let end = text[start...].firstIndex(of: UInt8(ascii: "\n")) {
+            for (name, prefix) in names
+            where end - start > prefix.count && text[start + prefix.count - 1] == UInt8(ascii: ":")
+                && text[start...].starts(with: prefix)
+            {
+                fields[name] = String(decoding: text[(start + prefix.count)..<(end - 1)], as: UTF8.self)
+            }
+            start = end + 1
+        }
+        return fields
+    }
+
     private static func fields(_ text: [UInt8], separator: Unicode.Scalar, assignment: Unicode.Scalar)
         -> [String: String]
     {
@@ -78,4 +100,28 @@ struct ClusterTotals {
         let hundredths = Int((Double(bytes) / Double(1 << (10 * power)) * 100).rounded())
         return "\(hundredths / 100).\(String(100 + hundredths % 100).dropFirst())\(Array("BKMGTP")[power])"
     }
+}
+
+/// The totals that a thread has last gathered for a plain INFO of one user.
+///
+/// Some clients send INFO for every page view, only to read the version. Asking every core of every primary for each would cost more
+/// than the pages do, so beyond a burst the totals are gathered once for each tick.
+struct RecentTotals {
+    private static let burst = 20
+
+    private var totals: ClusterTotals?
+    private var credit = Self.burst
+    private var creditedAt = Instant.past
+
+    /// Nil if they are to be gathered.
+    mutating func reuse(at now: Instant) -> ClusterTotals? {
+        if case let ticks = now.nanoseconds(since: creditedAt) / 50_000_000, ticks > 0 {
+            (credit, creditedAt) = (min(Self.burst, credit + Int(clamping: ticks)), now)
+        }
+        guard credit > 0 else { return totals }
+        credit -= 1
+        return nil
+    }
+
+    mutating func keep(_ new: ClusterTotals) { totals = new }
 }

@@ -33,6 +33,7 @@ package struct ProxyOptions: Sendable {
     package var copiesHotKeys = false
     package var splitsTransactions = false
     package var splitsWatchedTransactions = false
+    package var continuesAfterSelect = false
     package var missAfterMillis: Int?
     /// Twice the default `cluster-node-timeout`, which covers a failover.
     package var timeoutSeconds = 30
@@ -50,6 +51,7 @@ final class ProxyContext: Sendable {
     let tls: ProxyTLS
     let password: Mutex<String?>
     let resolver = NameResolver()
+    let scripts = ScriptTexts()
     let map = Mutex(SlotMap())
     let mapVersion = Atomic(0)
     /// A request was redirected or held, so the map may be out of date.

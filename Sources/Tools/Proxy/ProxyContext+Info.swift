@@ -11,8 +11,9 @@ extension ProxyContext {
         -> String
     {
         let uptime = SystemClock.monotonic.nanoseconds(since: startedAt) / 1_000_000_000
-        let time = ProcessReport.processTime
-        let covered = map.primaries.filter { !$0.failed }.flatMap { $0.slots }.reduce(0) { $0 + $1.count }
+        let time = Self.shows("cpu", among: wanted) ? ProcessReport.processTime : .init()
+        let residentBytes = Self.shows("memory", among: wanted) ? ProcessReport.residentBytes : 0
+        let scripts = scripts.size
         let sections: KeyValuePairs<String, [String]> = [
             "Server": [
                 "redis_version:\(Router.redisVersion)", "coronet_version:\(options.version)",
@@ -27,7 +28,7 @@ extension ProxyContext {
                 "maxclients:\(options.clientsMax)",
             ],
             "Memory": [
-                "used_memory_rss:\(ProcessReport.residentBytes)",
+                "used_memory_rss:\(residentBytes)",
                 "mem_clients_normal:\(clientBufferBytes.load(ordering: .relaxed))",
             ],
             "Persistence": ["loading:0"],
@@ -46,9 +47,10 @@ extension ProxyContext {
                 "proxy_waiting_reads:\(waitingReads.load(ordering: .relaxed))",
                 "proxy_hot_keys:\(hotKeyCount.load(ordering: .relaxed))",
                 "proxy_hot_key_hits:\(hotKeyHits.load(ordering: .relaxed))",
-                "proxy_slots_uncovered:\(Slot.count - covered)",
+                "proxy_slots_uncovered:\(Slot.count - map.coveredSlotCount)",
                 "proxy_forced_misses:\(forcedMisses.load(ordering: .relaxed))",
                 "proxy_replica_failures:\(replicaFailures.load(ordering: .relaxed))",
+                "proxy_scripts:\(scripts.count)", "proxy_script_bytes:\(scripts.bytes)",
             ],
             "Keyspace": [],
         ]
@@ -57,7 +59,7 @@ extension ProxyContext {
             "Proxy": totals.map { ["proxy_primaries_reporting:\($0.nodeCount)"] },
         ].compactMapValues { $0 }
         return sections.filter { Self.shows($0.key.lowercased(), among: wanted) }.map { name, lines in
-            (["# \(name)"] + lines + combined[name, default: []]).map { $0 + "\r\n" }.joined()
+            (["# \(name)"] + lines + combined[name, default: []] + [""]).joined(separator: "\r\n")
         }.joined(separator: "\r\n")
     }
 

@@ -22,6 +22,10 @@ final class Router {
     /// At most one per client, until the next tick.
     var logins: [Credentials: Login] = [:]
     var loginCount = 0
+    let scripts: KnownScripts
+    /// These two are as in `Login`, for the proxy's own credentials.
+    var loadsScripts = false
+    var recentTotals = RecentTotals()
     /// Requests that wait for another attempt. Bounded by the clients' pipelines.
     var held: [Request] = []
     var readRepeats = ReadRepeats()
@@ -53,6 +57,7 @@ final class Router {
         self.context = context
         self.log = log
         options = context.options
+        scripts = KnownScripts(context.scripts)
         memory = MemoryUse(options)
         hotCopies = options.copiesHotKeys ? HotCopies() : nil
     }
@@ -98,6 +103,7 @@ final class Router {
         advanceWaitingReads()
         if let hotCopies { reviewHotKeys(hotCopies) }
         forgetUnusedLogins()
+        scripts.refresh()
     }
 
     func adoptLatestMap() {

@@ -122,6 +122,7 @@ struct ClusterRemoveCommand: ParsableCommand {
 }
 
 extension ChangePlan.Measure: ExpressibleByArgument {}
+extension SlotLayout: ExpressibleByArgument {}
 
 struct ClusterRebalanceCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
@@ -132,13 +133,25 @@ struct ClusterRebalanceCommand: ParsableCommand {
 
     @Option(
         help:
-            "What to share out: slots on the hash ring, used memory, commands per second, or primaries over zones and hosts, by failovers."
+            "What to share out: slots, used memory, commands per second, or primaries over zones and hosts, by failovers."
     )
     var by = ChangePlan.Measure.ring
 
+    @Option(
+        help:
+            "Place slots by a consistent-hash ring or in few ranges. A change moves most keys. (default: as they are)"
+    )
+    var placement: SlotLayout?
+
     @OptionGroup var options: ClusterChangeOptions
 
-    func run() { options.run { try ChangePlan(rebalancing: node, by: by, client: $0) } }
+    func validate() throws {
+        guard placement == nil || by == .ring else {
+            throw ValidationError("--placement cannot be combined with --by \(by).")
+        }
+    }
+
+    func run() { options.run { try ChangePlan(rebalancing: node, by: by, layout: placement, client: $0) } }
 }
 
 struct ClusterReplaceCommand: ParsableCommand {

@@ -44,7 +44,7 @@ struct ClusterCreateCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "create", abstract: "Join empty nodes into a new cluster.",
         discussion: """
-            The nodes must run with cluster-enabled yes. Slots are placed by a consistent-hash ring, in proportion to each \
+            The nodes must run with cluster-enabled yes. Slots are placed in proportion to each \
             primary's cluster-weight. Replicas go to another host and availability-zone than their primary where possible. \
             If the command is interrupted, run it again.
             """)
@@ -54,6 +54,11 @@ struct ClusterCreateCommand: ParsableCommand {
     var nodes: [NodeAddress]
     @Option(help: "Replicas per primary.")
     var replicas = 0
+    @Option(
+        help:
+            "Place slots by a consistent-hash ring, or in few ranges for clients that fetch the slot map often, as PHP's do."
+    )
+    var placement = SlotLayout.ring
     @Flag(help: "Check the nodes and print the plan, but change nothing.")
     var dryRun = false
     @Option(help: "Seconds to wait for the nodes to meet, and again for them to become ready.")
@@ -68,7 +73,8 @@ struct ClusterCreateCommand: ParsableCommand {
 
     func run() {
         ClusterCommand.perform {
-            let creation = try ClusterCreation(nodes: nodes, replicas: replicas, client: login.client)
+            let creation = try ClusterCreation(
+                nodes: nodes, replicas: replicas, layout: placement, client: login.client)
             for line in creation.planLines { Terminal.say(line) }
             if dryRun { return Terminal.say("Dry run: nothing was changed.") }
             try creation.apply(timeoutSeconds: timeout, say: Terminal.say)

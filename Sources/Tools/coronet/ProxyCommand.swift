@@ -69,6 +69,9 @@ struct ProxyCommand: ParsableCommand {
     @Flag(help: "The same, also after WATCH. The watched slot runs first.")
     var splitWatchedTransactions = false
 
+    @Flag(help: "After a refused SELECT, run a connection's commands in database 0 instead of refusing them.")
+    var continueAfterSelect = false
+
     @Option(
         help: ArgumentHelp(
             "Answer a read as a miss when its shard has not answered for this long. (default: never)",
@@ -139,6 +142,7 @@ struct ProxyCommand: ParsableCommand {
         options.readsFromReplicas = readFromReplicas
         options.copiesHotKeys = hotKeys
         options.splitsTransactions = splitTransactions || splitWatchedTransactions
+        options.continuesAfterSelect = continueAfterSelect
         options.splitsWatchedTransactions = splitWatchedTransactions
         options.missAfterMillis = missAfterMs
         (options.timeoutSeconds, options.clientsMax) = (timeout, maxclients)

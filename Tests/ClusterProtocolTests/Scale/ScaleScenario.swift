@@ -118,7 +118,7 @@ final class ScaleScenario {
         try simulation.command(["meet", old[0].me.address.ip, "6379"], on: new)
         try converge()
         let all = old + [new]
-        let moves = SlotMove.byRing(
+        let moves = SlotMove.byShare(
             owners: before, ids: all.map { "\($0.me.id)" },
             primaries: all.map { capacity(at: $0.me.address.ip) })
         for move in moves {

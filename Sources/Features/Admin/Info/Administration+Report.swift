@@ -1,3 +1,4 @@
+import Commands
 import Keyspace
 import Reactor
 import Service
@@ -6,7 +7,7 @@ extension Administration {
     /// The part of a core's report that its shard, its statistics and its ring give. Node adds the clients and the memory budget.
     package func report(
         of shard: borrowing Shard, _ statistics: borrowing CoreStatistics, databaseCount: Int,
-        withLatencies: Bool,
+        needs: ReportNeeds,
         at now: UnixMillis
     ) -> CoreReport {
         var report = CoreReport()
@@ -14,7 +15,7 @@ extension Administration {
         report.ioBackend = ringFeatures?.backend ?? .ioUring
         report.ringFeatures = ringFeatures?.description ?? "simulated"
         report.processorTime = ProcessReport.threadTime
-        report.add(statistics, withLatencies: withLatencies)
+        report.add(statistics, needs: needs)
         report.add(shard, databaseCount: databaseCount, at: now)
         report.hits = shard.hits &- statistics.shardAtReset.hits
         report.misses = shard.misses &- statistics.shardAtReset.misses
@@ -25,9 +26,9 @@ extension Administration {
     }
 
     /// The report of the node, from those of all cores in their order. Reads what belongs to the process.
-    package mutating func nodeReport(_ cores: [CoreReport], features: FeatureInfo, nowMicros: Int64)
-        -> NodeReport
-    {
+    package mutating func nodeReport(
+        _ cores: [CoreReport], features: FeatureInfo, for sections: [InfoSection], nowMicros: Int64
+    ) -> NodeReport {
         let settings = currentSettings()
         var facts = NodeReport.Facts()
         facts.nowMicros = nowMicros
@@ -37,12 +38,17 @@ extension Administration {
         facts.system = ProcessReport.system
         facts.executable = ProcessReport.executable
         facts.configFile = settings.store.file ?? ""
-        facts.store = shared.settings.withLock { $0 }
-        facts.probe = shared.probe.withLock { $0.found }
-        facts.residentBytes = ProcessReport.residentBytes
-        facts.machineBytes = Int(clamping: MachineMemory.bytes)
-        facts.processTime = ProcessReport.processTime
-        facts.childrenTime = ProcessReport.childrenTime
+        if sections.contains(.health) {
+            facts.store = shared.settings.withLock { $0 }
+            facts.probe = shared.probe.withLock { $0.found }
+        }
+        if sections.contains(.memory) || sections.contains(.health) {
+            facts.residentBytes = ProcessReport.residentBytes
+            facts.machineBytes = Int(clamping: MachineMemory.bytes)
+        }
+        if sections.contains(.cpu) {
+            (facts.processTime, facts.childrenTime) = (ProcessReport.processTime, ProcessReport.childrenTime)
+        }
         return NodeReport(cores: cores, settings: settings.parsed, facts: facts, features: features)
     }
 
@@ -63,7 +69,7 @@ extension Administration {
 }
 
 extension CoreReport {
-    fileprivate mutating func add(_ statistics: borrowing CoreStatistics, withLatencies: Bool) {
+    fileprivate mutating func add(_ statistics: borrowing CoreStatistics, needs: ReportNeeds) {
         counters = statistics.counters
         (turnTimes, slowTurns) = (statistics.turnTimes, statistics.slowTurns)
         expirySlicesCutShort = statistics.expirySlicesCutShort
@@ -71,10 +77,13 @@ extension CoreReport {
         rates = statistics.rates.perSecond
         turnRates = statistics.rates.turnsPerSecond
         errors = statistics.errorsByCode
-        for row in 0..<StatIndex.count {
-            commands.append(statistics.byCommand[row])
-            if withLatencies { latencies.append(statistics.latencies[row]) }
+        commandCycles = statistics.commandCycles
+        for command in [CommandID.restore, .restoreAsking] {
+            restoreCalls += statistics.byCommand[Int(StatIndex(command).rawValue)].calls
         }
+        if needs.contains(.commands) { commands = (0..<StatIndex.count).map { statistics.byCommand[$0] } }
+        guard needs.contains(.latencies) else { return }
+        (latencies, requests) = ((0..<StatIndex.count).map { statistics.latencies[$0] }, statistics.requests)
     }
 
     fileprivate mutating func add(_ shard: borrowing Shard, databaseCount: Int, at now: UnixMillis) {
@@ -88,15 +97,16 @@ extension CoreReport {
         awaitedKeys = shard.awaited.keyCounts
         lazyFree = shard.lazyFreeCounts
         items = shard.itemCounts
-        for number in 0..<databaseCount {
+        databases = Array(repeating: Database(), count: databaseCount)
+        for number in 0..<databaseCount where shard.count(in: DatabaseIndex(number: number)) > 0 {
             let index = DatabaseIndex(number: number)
             let expiring = shard.expiringCount(in: index)
             expiredUnremoved += shard.estimateExpiredCount(in: index, at: now)
-            databases.append(
+            databases[number] =
                 Database(
                     keys: shard.count(in: index), expiring: expiring,
                     withFieldDeadlines: shard.countOfHashesWithDeadlines(in: index),
-                    millisLeft: Int128(shard.averageTTL(in: index, at: now)) * Int128(expiring)))
+                    millisLeft: Int128(shard.averageTTL(in: index, at: now)) * Int128(expiring))
         }
     }
 }

@@ -85,9 +85,12 @@ package struct CoreReport: Sendable {
     var counters = CoreCounters()
     var rates: (commands: Double, input: Double, output: Double) = (0, 0, 0)
     var turnRates: (turns: Double, cycles: Double) = (0, 0)
+    var commandCycles: UInt64 = 0
+    var restoreCalls: UInt64 = 0
+    /// These three are empty unless asked for: they are large.
     var commands: [CommandStatistic] = []
-    /// Empty unless asked for: they are large.
     var latencies: [LatencyHistogram] = []
+    var requests = RequestLatencies()
     var errors: [String: UInt64] = [:]
 
     var processorTime = ProcessReport.CPUTime()

@@ -54,10 +54,7 @@ extension InfoText {
         field("unexpected_error_replies", report.sum(\.primaryCommandFailures))
         field("total_error_replies", report.sum(\.counters.errorReplies))
         // RESTORE checks every payload in full.
-        let (rows, restores) = (
-            report.commands, [StatIndex(CommandID.restore), StatIndex(CommandID.restoreAsking)]
-        )
-        field("dump_payload_sanitizations", restores.reduce(0) { $0 + rows[Int($1.rawValue)].calls })
+        field("dump_payload_sanitizations", report.sum(\.restoreCalls))
         field("total_reads_processed", report.sum(\.counters.receives))
         field("total_writes_processed", report.sum(\.counters.sends))
         zeros("io_threaded_reads_processed", "io_threaded_writes_processed")
@@ -65,7 +62,7 @@ extension InfoText {
             "client_query_buffer_limit_disconnections", report.sum(\.counters.queryBufferLimitDisconnections))
         field("client_output_buffer_limit_disconnections", report.sum(\.counters.outputLimitDisconnections))
         zeros("reply_buffer_shrinks", "reply_buffer_expands")
-        writeEventLoop(commandCycles: rows.reduce(0) { $0 &+ $1.cycles })
+        writeEventLoop(commandCycles: report.cores.reduce(0) { $0 &+ $1.commandCycles })
         field("acl_access_denied_auth", report.facts.denials[.auth] ?? 0)
         field("acl_access_denied_cmd", report.facts.denials[.command] ?? 0)
         field("acl_access_denied_key", report.facts.denials[.key] ?? 0)
@@ -108,6 +105,19 @@ extension InfoText {
                 "calls=\(row.calls),usec=\(UInt64(micros)),usec_per_call=\(FixedText.decimals(each, 2))"
                     + ",rejected_calls=\(row.rejected),failed_calls=\(row.failed)")
         }
+    }
+
+    mutating func writeRequests() {
+        let histogram = report.requests.histogram
+        field("request_latency_samples", histogram.total)
+        guard !histogram.isEmpty else { return }
+        let values = [50, 99, 99.9].map {
+            "p\(FixedText.shortest($0))=\(FixedText.decimals(histogram.micros(atPercentile: $0), 3))"
+        }
+        field("request_latency_percentiles_usec", values.joined(separator: ","))
+        field(
+            "request_latency_histogram_usec",
+            histogram.cumulative.map { "\($0.micros)=\($0.calls)" }.joined(separator: ","))
     }
 
     mutating func writeLatencies() {

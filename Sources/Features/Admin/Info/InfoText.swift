@@ -43,6 +43,7 @@ package struct InfoText {
         case .keygroups: append(keyGroups)
         case .regions: append(report.features.regions)
         case .health: writeHealth()
+        case .requests: writeRequests()
         }
     }
 

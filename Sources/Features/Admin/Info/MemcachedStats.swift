@@ -20,8 +20,12 @@ package struct MemcachedStats {
         switch group {
         case "": lines(process + commands + storage + absent)
         case "settings": lines(settings)
-        case "items": lines([])
-        case "slabs": lines([("active_slabs", 0), ("total_malloced", report.sum(\.committedBytes))])
+        case "items": lines(keyCount == 0 ? [] : [("items:1:number", keyCount)])
+        case "slabs":
+            lines(
+                (keyCount == 0 ? [] : [("1:used_chunks", keyCount)]) + [
+                    ("active_slabs", min(1, keyCount)), ("total_malloced", report.sum(\.committedBytes)),
+                ])
         case "reset": "RESET\r\n"
         default: "ERROR\r\n"
         }
@@ -73,10 +77,12 @@ package struct MemcachedStats {
         return fields
     }
 
+    /// Tools that list keys look for their slab classes first. All are in class 1.
+    private var keyCount: Int { report.databases.first { $0.number == 0 }?.keys ?? 0 }
+
     private var storage: Fields {
-        let keys = report.databases.first { $0.number == 0 }?.keys ?? 0
-        return [
-            ("limit_maxbytes", bytesMax), ("bytes", report.sum(\.usedBytes)), ("curr_items", keys),
+        [
+            ("limit_maxbytes", bytesMax), ("bytes", report.sum(\.usedBytes)), ("curr_items", keyCount),
             ("total_items", sum(\.stores.hits)), ("evictions", report.sum(\.evicted)),
             ("reclaimed", report.sum(\.expired)),
         ]

@@ -94,6 +94,8 @@ package struct NodeReport: Sendable {
         return rows
     }
 
+    package var requests: RequestLatencies { cores.reduce(into: RequestLatencies()) { $0.add($1.requests) } }
+
     var errors: [(code: String, count: UInt64)] {
         var sums: [String: UInt64] = [:]
         for core in cores { sums.merge(core.errors, uniquingKeysWith: +) }

@@ -47,11 +47,14 @@ package enum ProcessReport {
 
     /// Bytes of memory in RAM: the second number of /proc/self/statm, in pages.
     package static var residentBytes: Int {
-        guard case .success(let bytes) = ConfigFiles.system.read("/proc/self/statm") else { return 0 }
-        let words = bytes.split(separator: UInt8(ascii: " "))
-        guard words.count > 1, let pages = Int(String(decoding: words[1], as: UTF8.self)) else { return 0 }
-        return pages * Int(sysconf(Int32(_SC_PAGESIZE)))
+        var bytes = [UInt8](repeating: 0, count: 128)
+        guard unsafe pread(memoryFile, &bytes, bytes.count, 0) > 0 else { return 0 }
+        let digits = bytes.drop { $0 != UInt8(ascii: " ") }.dropFirst().prefix { $0 &- 48 < 10 }
+        return digits.reduce(0) { 10 * $0 + Int($1 - 48) } * Int(sysconf(Int32(_SC_PAGESIZE)))
     }
+
+    /// It stays open: some clients ask for INFO on every page view.
+    private static let memoryFile = unsafe open("/proc/self/statm", O_RDONLY | O_CLOEXEC)
 
     /// `Linux 6.18.44 x86_64`.
     package static let system: String = {

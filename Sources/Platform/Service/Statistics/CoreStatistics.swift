@@ -62,6 +62,7 @@ package struct CoreStatistics: ~Copyable {
     /// Latencies per command; each takes its memory at its first call.
     package var latencies = UniqueArray<LatencyHistogram>(
         repeating: LatencyHistogram(), count: StatIndex.count)
+    package var requests = RequestLatencies()
     /// Replies by error code: "ERR", "WRONGTYPE", ...
     package var errorsByCode: [String: UInt64] = [:]
     /// Where the cycles of the next command begin.
@@ -70,6 +71,12 @@ package struct CoreStatistics: ~Copyable {
     /// The shard's counters when CONFIG RESETSTAT was said last; they themselves only grow.
     package var shardAtReset: (hits: UInt64, misses: UInt64, expired: UInt64, evicted: UInt64) = (0, 0, 0, 0)
     package var expiredFieldsAtReset: UInt64 = 0
+
+    package var commandCycles: UInt64 {
+        var sum: UInt64 = 0
+        for row in byCommand.indices { sum &+= byCommand[row].cycles }
+        return sum
+    }
 
     /// Counts an error reply by its code; codes beyond the bound are not told apart.
     package mutating func noteError(_ code: String) {

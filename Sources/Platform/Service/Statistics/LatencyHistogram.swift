@@ -17,11 +17,11 @@ package struct LatencyHistogram: Sendable {
 
     package var total: UInt64 { counts.reduce(0, +) }
 
-    /// Counts one value.
+    /// Counts a value.
     @inline(__always)
-    package mutating func note(_ cycles: UInt64) {
+    package mutating func note(_ cycles: UInt64, times: UInt64 = 1) {
         if counts.isEmpty { counts = Array(repeating: 0, count: Self.bucketCount) }
-        counts[Self.bucket(of: cycles)] &+= 1
+        counts[Self.bucket(of: cycles)] &+= times
     }
 
     package mutating func add(_ other: LatencyHistogram) {
@@ -84,4 +84,22 @@ package struct LatencyHistogram: Sendable {
     private static let stepsMax: UInt64 = 48
 
     private static func boundNanos(_ step: UInt64) -> UInt64 { (1024 << step) + (8 << step) - 1 }
+}
+
+/// How long the sampled requests took from their arrival until their replies were sent.
+package struct RequestLatencies: Sendable {
+    package private(set) var histogram = LatencyHistogram()
+    package private(set) var seconds = 0.0
+
+    package init() {}
+
+    package mutating func note(nanos: UInt64, requests: Int) {
+        histogram.note(UInt64(Double(nanos) / 1000 * Cycles.perMicro), times: UInt64(requests))
+        seconds += Double(nanos) / 1e9 * Double(requests)
+    }
+
+    package mutating func add(_ other: RequestLatencies) {
+        histogram.add(other.histogram)
+        seconds += other.seconds
+    }
 }

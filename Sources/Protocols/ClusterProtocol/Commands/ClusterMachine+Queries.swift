@@ -12,6 +12,7 @@ struct SlotsReplyCache {
     var ownIP = ""
     var hasCopy = false
     var replies: [Key: [UInt8]] = [:]
+    let rendered = RenderedSlots()
 }
 
 extension ClusterMachine {
@@ -25,6 +26,7 @@ extension ClusterMachine {
     }
 
     func view(for command: ClusterCommand) -> TopologyView {
+        dropOldReplies(ownIP: ownIP(for: command))
         var listed = members.map { copy(of: $0) }
         for (shown, member) in zip(listed, members) where command.usesOtherPort {
             if member.otherPort != 0 { shown.address.port = member.otherPort }
@@ -35,7 +37,15 @@ extension ClusterMachine {
         if let core = command.core { listed = splitIntoCores(listed, ownCore: core) }
         return TopologyView(
             members: listed, options: options, wallOffset: wallOffset,
-            openSlots: command.core == nil ? config.openSlots : "")
+            openSlots: command.core == nil ? config.openSlots : "", rendered: slotsReplies.rendered)
+    }
+
+    private func dropOldReplies(ownIP ip: String) {
+        if slotsReplies.viewVersion != viewVersion || slotsReplies.ownIP != ip
+            || slotsReplies.hasCopy != hasCopy
+        {
+            slotsReplies = SlotsReplyCache(viewVersion: viewVersion, ownIP: ip, hasCopy: hasCopy)
+        }
     }
 
     private func copy(of member: Member) -> Member {
@@ -86,12 +96,7 @@ extension ClusterMachine {
     }
 
     func writeSlots(for command: ClusterCommand, into reply: inout ReplyWriter) {
-        let ip = ownIP(for: command)
-        if slotsReplies.viewVersion != viewVersion || slotsReplies.ownIP != ip
-            || slotsReplies.hasCopy != hasCopy
-        {
-            slotsReplies = SlotsReplyCache(viewVersion: viewVersion, ownIP: ip, hasCopy: hasCopy)
-        }
+        dropOldReplies(ownIP: ownIP(for: command))
         let key = SlotsReplyCache.Key(
             isOnCorePort: command.core != nil, usesOtherPort: command.usesOtherPort, version: reply.version)
         if let cached = slotsReplies.replies[key] { return reply.buffer.append(cached) }

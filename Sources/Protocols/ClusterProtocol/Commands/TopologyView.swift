@@ -7,6 +7,7 @@ struct TopologyView {
     let options: ClusterOptions
     let wallOffset: Int64
     let openSlots: String
+    let rendered: RenderedSlots
 
     private var replicas: [NodeID?: [Member]] { Dictionary(grouping: members) { $0.primaryID } }
 
@@ -15,7 +16,9 @@ struct TopologyView {
     }
 
     private func line(of member: Member) -> String {
-        NodesFile.line(of: member, configEpoch: member.configEpoch, wallOffset: wallOffset)
+        NodesFile.line(
+            of: member, configEpoch: member.configEpoch, wallOffset: wallOffset,
+            slotsText: rendered[member].text)
     }
 
     func writeReplicas(of name: String, into reply: inout ReplyWriter) throws(CommandFailure) {
@@ -67,14 +70,9 @@ struct TopologyView {
         let heads = members.filter { $0.isPrimary }
         reply.array(heads.count)
         for head in heads {
-            let ranges = head.slots.ranges
             reply.map(2)
             reply.bulk("slots" as StaticString)
-            reply.array(2 * ranges.count)
-            for range in ranges {
-                reply.integer(range.lowerBound)
-                reply.integer(range.upperBound)
-            }
+            reply.buffer.append(rendered[head].array)
             let group = [head] + (replicas[head.id] ?? [])
             reply.bulk("nodes" as StaticString)
             reply.array(group.count)
@@ -108,5 +106,24 @@ extension ReplyWriter {
     mutating func field(_ name: StaticString, _ value: Int64) {
         bulk(name)
         integer(value)
+    }
+}
+
+/// Each member's slots as CLUSTER NODES and SHARDS show them. The rest of those replies changes with every ping or write, but is short.
+final class RenderedSlots {
+    private var members: [NodeID: (slots: SlotSet, text: String, array: [UInt8])] = [:]
+
+    subscript(member: Member) -> (slots: SlotSet, text: String, array: [UInt8]) {
+        if let known = members[member.id], known.slots == member.slots { return known }
+        var reply = ReplyWriter()
+        let ranges = member.slots.ranges
+        reply.array(2 * ranges.count)
+        for range in ranges {
+            reply.integer(range.lowerBound)
+            reply.integer(range.upperBound)
+        }
+        let rendered = (member.slots, NodesFile.text(of: member.slots), reply.buffer.bytes.copied())
+        members[member.id] = rendered
+        return rendered
     }
 }

@@ -65,7 +65,9 @@ package struct NodesFile {
     }
 
     /// - Parameter wallOffset: turns the member's times into Unix milliseconds; with nil they are written as 0.
-    static func line(of member: Member, configEpoch: UInt64, wallOffset: Int64?) -> String {
+    static func line(of member: Member, configEpoch: UInt64, wallOffset: Int64?, slotsText: String? = nil)
+        -> String
+    {
         func time(_ value: Int64?) -> Int64 {
             guard let value, let wallOffset else { return 0 }
             return value + wallOffset
@@ -77,10 +79,12 @@ package struct NodesFile {
             " \(flags.isEmpty ? "noflags" : flags.joined(separator: ",")) \(member.primaryID?.description ?? "-")"
         line += " \(time(member.pingSentAt)) \(time(member.pongReceivedAt)) \(configEpoch)"
         line += member.isConnected || member.flags.has(.myself) ? " connected" : " disconnected"
-        for range in member.slots.ranges {
-            line += range.count == 1 ? " \(range.lowerBound)" : " \(range.lowerBound)-\(range.upperBound)"
-        }
-        return line
+        return line + (slotsText ?? text(of: member.slots))
+    }
+
+    static func text(of slots: SlotSet) -> String {
+        slots.ranges.map { $0.count == 1 ? " \($0.lowerBound)" : " \($0.lowerBound)-\($0.upperBound)" }
+            .joined()
     }
 }
 

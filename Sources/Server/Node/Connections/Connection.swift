@@ -42,6 +42,8 @@ struct Connection: ~Copyable {
     var createdAt: UInt32
     /// Since when the output stands above the soft limit, in seconds since 1970; 0 if it does not.
     var softLimitSince: UInt32 = 0
+    /// Wraps around.
+    var receivedBytes: UInt32 = 0
     /// Milliseconds since 1970.
     var lastActiveAt: Int64
 

@@ -20,7 +20,10 @@ extension Core where Ring: ~Copyable {
         if state.feedsAOF { state.followAOF() }
         // No client may see an effect of this turn before its fence.
         if state.office.needsFence { wakePeers() }
+        let hasSamples = !state.sampler.samples.isEmpty
+        if hasSamples { state.advanceSamples() }
         for index in state.flushList.indices { flush(state.flushList[index]) }
+        if hasSamples { state.finishSamples(at: ring.now()) }
         state.flushList.removeAll(keepingCapacity: true)
         closeAsked()
         if !state.links.queued.isEmpty { flushLinks() }

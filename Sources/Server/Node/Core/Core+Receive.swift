@@ -46,6 +46,12 @@ extension Core where Ring: ~Copyable {
             return
         }
         if state.connections[index].flags.contains(.mayMigrate), migrate(at: event) { return }
+        state.sampler.receivesLeft &-= 1
+        if state.sampler.receivesLeft == 0 {
+            let time = ring.now()
+            state.beginSample(
+                of: index, ring.bytes(of: event.buffer, count: Int(event.count)), at: time)
+        }
         if state.connections[index].flags.contains(.memcached) {
             return receiveMemcached(event)
         } else if state.connections[index].mustCarry {

@@ -18,6 +18,8 @@ extension Core where Ring: ~Copyable {
     mutating func turn() {
         if !state.lending.isHome {
             guard waitForShard() else { return }
+        } else if state.reports.wasAsked {
+            sleepBehindReport()
         } else if state.tuning.slowTurnNanos == 0 {
             ring.turn(until: state.deadlineOfSleep(), into: &events)
         } else {
@@ -65,7 +67,8 @@ extension Core where Ring: ~Copyable {
         flush()
         if state.lending.isHolding { settleBorrowedShards() }
         if state.slice.timer.phase != nil { endTimedTurn(evictedBefore: evictedBefore) }
-        state.statistics.counters.noteTurn(cycles: Cycles.now() &- cyclesAtBegin)
+        state.sampler.turn = (state.instant, Cycles.now() &- cyclesAtBegin)
+        state.statistics.counters.noteTurn(cycles: state.sampler.turn.cycles)
         if state.statistics.turnTimes.isOn {
             state.statistics.turnTimes.note(threadNanos: ring.processorNanos())
         }

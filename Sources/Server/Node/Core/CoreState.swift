@@ -107,6 +107,8 @@ struct CoreState: ~Copyable {
     var exclusive = ExclusiveState()
     var lending = LendingState()
     var control = ControlState()
+    var reports = ReportState()
+    var sampler = RequestSampler()
     var pause = PauseState() { didSet { active.insert(.pause) } }
     var snapshots: Snapshots
     /// It is not decided yet what the node starts from.

@@ -60,6 +60,7 @@ final class NodeContext: Sendable {
     let listeners: [Int32]
     /// What each core shows the others.
     let cores: [CorePanel]
+    let sleeperReports: [SleeperReport]
     /// The threads that wait for a disk.
     let diskThreads: [DiskThread]
     /// All places where this node waits for something outside it.
@@ -104,6 +105,7 @@ final class NodeContext: Sendable {
         placement = NodePlacement(coreCount: coreCount)
         multiWrites = MultiWrites(coreCount: coreCount)
         cores = (0..<coreCount).map { _ in CorePanel() }
+        sleeperReports = (0..<coreCount).map { _ in SleeperReport() }
         diskThreads = [
             aof.manifestThread, replication.spoolThread, admin.fileThread, cluster?.fileThread,
             region?.fileThread,

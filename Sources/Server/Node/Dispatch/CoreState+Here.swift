@@ -43,7 +43,7 @@ extension CoreState {
             noteExecution(connection, of: index, replySince: start, call)
         }
         // Whoever asked the other cores has taken a place for a reply that is yet to come.
-        if case .goOn = progress {
+        if case .goOn = progress, control.clientCount == waitingBefore {
             endReply(connection, since: keepConfirmations(connection, call.command, since: start))
         }
         silenceIfLeaving(connection)

@@ -88,6 +88,8 @@ extension CoreState {
                     keys.append(LockKey(hash: shard.hash(call.arguments[key]).rawValue))
                 }
                 return verdict(on: keys, of: index) == .now ? .now : .wait
+            case _ where call.command.onlyReports(call.arguments):
+                return !connections[index].order.isEmpty && mayReportInPipeline(index) ? .now : .wait
             // Which keys a script can reach is known once it has been found (`beginScript`).
             default: return call.command.runsScript ? .now : .wait
             }
@@ -187,5 +189,23 @@ extension CoreState {
         guard isClosed || ordering.dependencies[number].isOver(at: head) else { return }
         ordering.dependencies.close(number)
         connections[index].flags.remove(.hasDependencies)
+    }
+}
+
+extension CommandID {
+    /// Whether a command of the connection changes nothing that another one shows, so that it need not wait for one like it.
+    func onlyReports(_ arguments: Arguments) -> Bool {
+        guard isContainer, let subcommand = CommandTable.namedSubcommand(of: self, arguments) else {
+            return self == .info
+        }
+        return switch subcommand {
+        case .clusterCountKeysInSlot, .clusterGetKeysInSlot, .clusterKeySlot, .clusterInfo, .clusterMyID,
+            .clusterMyShardID, .clusterNodes,
+            .clusterSlots, .clusterShards, .clusterReplicas, .configGet, .memoryStats, .slowlogGet,
+            .slowlogLen, .latencyHistogram,
+            .latencyLatest:
+            true
+        default: false
+        }
     }
 }

@@ -20,7 +20,7 @@ extension CoreState {
         return .goOn
     }
 
-    /// SCAN. The cursor a client sees is the shard's own times the number of cores, plus the number of the core, so
+    /// SCAN. The cursor a client sees is the shard's own, packed, times the number of cores, plus the number of the core, so
     /// that 0 begins with the first shard and the last shard ends with 0.
     private mutating func scan(_ index: ConnectionIndex, _ call: borrowing Call) {
         let start = beginReply(index)
@@ -32,14 +32,14 @@ extension CoreState {
         let account = replyAccount(index)
         var cursor = ordering.borrowWriter(version: .v2)
         defer { ordering.giveBack(&cursor) }
-        Decimal.append(request.cursor / UInt64(coreCount), to: &cursor.buffer)
+        Decimal.append(ShardCursor.unpack(request.cursor / UInt64(coreCount)), to: &cursor.buffer)
         outbox.request(
             call, replacingFirst: cursor.buffer.bytes, of: scanner(index, shardIndex),
             version: connections[index].reply.version, in: .init(CoreID(rawValue: shardIndex)))
         outbox.chargeLast(in: .init(CoreID(rawValue: shardIndex)), to: account)
     }
 
-    private mutating func awaitScan(_ index: ConnectionIndex) -> UInt32 {
+    mutating func awaitScan(_ index: ConnectionIndex) -> UInt32 {
         let (ticket, number) = (awaitPlace(index), openDependencies(index))
         ordering.dependencies[number].noteScan(ticket: ticket)
         return ticket
@@ -91,7 +91,7 @@ extension CoreState {
     }
 
     private func nodeCursor(after cursor: UInt64, on shard: UInt16) -> UInt64 {
-        if cursor != 0 { return cursor &* UInt64(coreCount) &+ UInt64(shard) }
+        if cursor != 0 { return ShardCursor.pack(cursor) &* UInt64(coreCount) &+ UInt64(shard) }
         return Int(shard) + 1 < coreCount ? UInt64(shard) + 1 : 0
     }
 

@@ -73,27 +73,28 @@ extension CoreState {
     {
         let command = LatencyCommand(
             subcommand, call.arguments, settings: admin.currentSettings().parsed, now: now)
-        return askAllCores(for: index) {
-            $0.admin.answer(command, $0.statistics)
-        } finish: { _, answers, reply in
-            command.write(answers, to: &reply)
-        }
+        let question: CoreTask = { $0.admin.answer(command, $0.statistics) }
+        return call.command.onlyReports(call.arguments)
+            ? report(for: index, question) { command.write($1, to: &$2) }
+            : askAllCores(for: index, question) { command.write($1, to: &$2) }
     }
 
     mutating func performSlowLog(_ index: ConnectionIndex, _ subcommand: SubcommandID, _ call: borrowing Call)
         -> Progress
     {
         // The client's earlier commands have to be in the log, and may still be running on other cores.
-        guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
+        let isReport = call.command.onlyReports(call.arguments) && mayReportInPipeline(index)
+        guard isReport || connections[index].order.isEmpty else { return stopUntilAnswered(index) }
         let settings = admin.currentSettings().parsed
         let parsed = SlowLogCommand.parse(
             subcommand, call.arguments, settings: settings, reply: &connections[index].reply)
         guard let (command, log) = parsed else { return .goOn }
-        return askAllCores(
-            for: index, only: endpoint(of: index).map { [$0] }, { $0.admin.answer(command, from: log) }
-        ) {
-            command.write($1, to: &$2)
-        }
+        let (cores, question) = (
+            endpoint(of: index).map { [$0] }, { $0.admin.answer(command, from: log) } as CoreTask
+        )
+        return isReport
+            ? report(for: index, from: cores, question) { command.write($1, to: &$2) }
+            : askAllCores(for: index, only: cores, question) { command.write($1, to: &$2) }
     }
 
     /// HOTKEYS START, STOP, GET and RESET

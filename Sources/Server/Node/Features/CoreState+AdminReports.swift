@@ -5,22 +5,13 @@ import Compression
 import Hooks
 import KeyGroups
 import Keyspace
+import Memcached
 import Persistence
 import PubSub
 import Reactor
 import Replication
+import Synchronization
 import Wire
-
-/// One core's report for Admin, and those of its other features, which Admin does not know.
-private struct CoreAnswer: Sendable {
-    var report: CoreReport
-    var snapshotBytes: (held: Int, peak: Int)
-    var aof: AOFReport
-    var replication: ReplicationReport
-    var caching: CachingReport
-    var compression: CompressionReport
-    var keyGroups: CoreGroupReport
-}
 
 // Gathers what INFO, MEMORY, memcached's `stats` and the metrics port show.
 extension CoreState {
@@ -29,7 +20,7 @@ extension CoreState {
         let sections = InfoSection.chosen(by: call.arguments)
         let endpoint = endpoint(of: index)
         let corePorts = corePorts(for: index)
-        return answerWithReport(index, withLatencies: sections.contains(.latencystats)) { report, reply in
+        return answerWithReport(index, on: sections) { report, reply in
             var report = report
             (report.facts.corePorts, report.endpoint) = (corePorts, endpoint)
             reply.verbatim(InfoText.write(sections, of: report))
@@ -38,22 +29,27 @@ extension CoreState {
 
     /// MEMORY STATS
     mutating func memoryStats(_ index: ConnectionIndex) -> Progress {
-        answerWithReport(index) { MemoryStats($0).write(to: &$1) }
+        answerWithReport(index, on: InfoSection.allCases, needs: .allCores) { MemoryStats($0).write(to: &$1) }
     }
 
     /// MEMORY DOCTOR
     mutating func memoryDoctor(_ index: ConnectionIndex) -> Progress {
-        answerWithReport(index) { $1.verbatim(MemoryDoctor($0).text) }
+        answerWithReport(index, on: InfoSection.allCases, needs: .allCores) {
+            $1.verbatim(MemoryDoctor($0).text)
+        }
     }
 
     /// MCSTATS [settings | items | slabs | reset]
     mutating func memcachedStats(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
         let group = call.arguments.count > 1 ? call.arguments[1].text : ""
+        if call.arguments.count > 2, KeyListing.Format(rawValue: group) != nil {
+            return listKeys(index, call)
+        }
         let valueBytesMax = tuning.parserLimits.maxBulkLength
         return askAllCores(for: index) { state -> CoreAnswer in
             if group == "reset" { state.shard.itemCounts = ItemCounts() }
-            return state.coreAnswer(withLatencies: false)
+            return state.coreAnswer(needs: [.allCores, .commands])
         } finish: { state, cores, reply in
             reply.bulk(MemcachedStats(state.nodeReport(cores), valueBytesMax: valueBytesMax).text(of: group))
         }
@@ -65,7 +61,7 @@ extension CoreState {
         let hotKeysMax = node.admin.metrics.acceptRequest()
         collect {
             (
-                answer: $0.coreAnswer(withLatencies: true),
+                answer: $0.coreAnswer(needs: .everything),
                 hotKeys: $0.caching.hotKeys(of: $0.shard, count: hotKeysMax)
             )
         } then: { state, cores in
@@ -88,24 +84,76 @@ extension CoreState {
         node.persistence.saves.store(0, ordering: .relaxed)
     }
 
+    /// - Parameter needs: by default those of the sections.
     private mutating func answerWithReport(
-        _ index: ConnectionIndex, withLatencies: Bool = false,
+        _ index: ConnectionIndex, on sections: [InfoSection], needs: ReportNeeds? = nil,
         write: @escaping @Sendable (NodeReport, inout ReplyWriter) -> Void
     ) -> Progress {
-        askAllCores(for: index) {
-            $0.coreAnswer(withLatencies: withLatencies)
-        } finish: { state, cores, reply in
-            write(state.nodeReport(cores), &reply)
+        let needs = needs ?? sections.reduce([]) { $0.union($1.needs) }
+        let cores =
+            needs.contains(.allCores) ? (0..<coreCount).map { CoreID($0) } : [needs.isEmpty ? id : .first]
+        // The question has to follow the connection's earlier requests to each core.
+        guard cores != [id], mayReportInPipeline(index) else {
+            return askAllCores(for: index, only: cores, { $0.coreAnswer(needs: needs) }) {
+                state, answers, reply in
+                write(state.nodeReport(answers, for: sections), &reply)
+            }
         }
+        guard hasRoomForReport(index, isLarge: !ReportNeeds.allCores.isSuperset(of: needs)) else {
+            return stopUntilAnswered(index)
+        }
+        let stamp = (statistics.counters.turns, statistics.counters.messagesSent)
+        if reports.question.map({ $0.needs != needs || $0.stamp != stamp }) ?? true {
+            let known = cores.map { ReportNeeds.allCores.isSuperset(of: needs) ? sleeperAnswer(of: $0) : nil }
+            let asked = zip(cores, known).filter { $0 != id && $1 == nil }.map(\.0)
+            let complete: @Sendable (inout CoreState, [CoreAnswer]) -> [CoreAnswer] = { state, answers in
+                var answers = answers[...]
+                return zip(cores, known).map {
+                    $0 == state.id ? state.coreAnswer(needs: needs) : $1 ?? answers.removeFirst()
+                }
+            }
+            if asked.isEmpty {
+                return askAllCores(for: index, only: [id], { complete(&$0, []) }) { state, answers, reply in
+                    write(state.nodeReport(answers[0], for: sections), &reply)
+                }
+            }
+            let question = ReportState.OpenQuestion(needs: needs, stamp: stamp)
+            reports.question = question
+            collect(on: asked) { state in
+                state.reports.wasAsked = needs.isSubset(of: .allCores)
+                return state.coreAnswer(needs: needs)
+            } then: { state, answers in
+                if state.reports.question === question { state.reports.question = nil }
+                let all = complete(&state, answers)
+                for reader in question.readers { reader(&state, all) }
+            }
+        }
+        let client = awaitReport(index)
+        reports.question?.readers.append { state, answers in
+            state.answer(client) { write($0.nodeReport(answers, for: sections), &$1) }
+        }
+        return .goOn
+    }
+
+    /// The inbox comes first: a core that has emptied it has withdrawn its report before.
+    private func sleeperAnswer(of core: CoreID) -> CoreAnswer? {
+        guard core != id, !outbox.hasMail(for: core), !office.hasMail(for: core),
+            let (answer, time) = node.sleeperReports[core.index].answer.withLock({ $0 }),
+            instant < time.advanced(byMillis: SleeperReport.ageMillisMax)
+        else { return nil }
+        return answer
     }
 
     // MARK: One core
 
-    /// Visits every connection.
-    private mutating func coreAnswer(withLatencies: Bool) -> CoreAnswer {
-        countClientBytes()
+    mutating func coreAnswer(needs: ReportNeeds) -> CoreAnswer {
+        if needs.contains(.allCores),
+            instant >= reports.nextClientCount || connectionCount <= ReportState.connectionsCountedMax
+        {
+            countClients()
+        }
         var report = admin.report(
-            of: shard, statistics, databaseCount: tuning.databases, withLatencies: withLatencies, at: now)
+            of: shard, statistics, databaseCount: tuning.databases, needs: needs, at: now)
         report.isLoading = conditions.contains(.loading)
         report.isCongested = pause.isCongested || pause.isForGood
         addClients(to: &report)
@@ -123,7 +171,8 @@ extension CoreState {
             aof: aof.report(isLoading: conditions.contains(.loading)),
             replication: replicationReport,
             caching: caching.report(of: shard),
-            compression: compression.report(of: shard), keyGroups: keyGroups.report(of: shard, at: now))
+            compression: compression.report(of: shard),
+            keyGroups: needs.contains(.keyGroups) ? keyGroups.report(of: shard, at: now) : nil)
     }
 
     private func addClients(to report: inout CoreReport) {
@@ -136,31 +185,71 @@ extension CoreState {
         report.clientsTimed = blocking.timed.count + caching.leaseWaitCount
         report.clientsTimed += aof.timedWaitCount
         report.clientsTimed += replication.waitingClients.timed
+        let counts = reports.clients
+        (report.inputBufferMax, report.outputBufferMax) = (counts.inputBufferMax, counts.outputBufferMax)
+        (report.monitors, report.replicas, report.subscribers) = (
+            counts.monitors, counts.replicas, counts.subscribers
+        )
+        report.watching = counts.watching
+        report.clientsBlocked += counts.paused
+    }
+
+    /// Visits every connection.
+    private mutating func countClients() {
+        countClientBytes()
+        var counts = ReportState.ClientCounts()
         for index in connections.indices where connections[index].flags.contains(.open) {
-            report.inputBufferMax = max(report.inputBufferMax, connections[index].inputCapacity)
-            report.outputBufferMax = max(report.outputBufferMax, connections[index].outputCapacity)
-            if connections[index].flags.contains(.monitor) { report.monitors += 1 }
-            if connections[index].flags.contains(.replicaLink) { report.replicas += 1 }
-            if connections[index].flags.contains(.subscribed) { report.subscribers += 1 }
-            report.watching.clients += min(1, watched(index).count)
-            report.watching.keys += watched(index).count
-            if connections[index].isPaused { report.clientsBlocked += 1 }
+            counts.inputBufferMax = max(counts.inputBufferMax, connections[index].inputCapacity)
+            counts.outputBufferMax = max(counts.outputBufferMax, connections[index].outputCapacity)
+            if connections[index].flags.contains(.monitor) { counts.monitors += 1 }
+            if connections[index].flags.contains(.replicaLink) { counts.replicas += 1 }
+            if connections[index].flags.contains(.subscribed) { counts.subscribers += 1 }
+            counts.watching.clients += min(1, watched(index).count)
+            counts.watching.keys += watched(index).count
+            if connections[index].isPaused { counts.paused += 1 }
         }
+        reports.clients = counts
+        reports.nextClientCount = instant.advanced(
+            byNanoseconds: UInt64(connectionCount) * ReportState.reuseNanosPerConnection)
     }
 
     // MARK: The node
 
-    private mutating func nodeReport(_ cores: [CoreAnswer]) -> NodeReport {
+    /// - Parameter cores: those that the sections need.
+    private mutating func nodeReport(
+        _ cores: [CoreAnswer], for sections: [InfoSection] = InfoSection.allCases
+    ) -> NodeReport {
         let nowMicros = SystemClock.wallNanos / 1000
         var info = FeatureInfo()
+        if sections.contains(where: { $0.needs.contains(.firstCore) }) {
+            addReplication(cores[0].replication, to: &info)
+        }
+        if sections.contains(where: { $0.needs.contains(.allCores) }) {
+            addFeatures(cores, nowMicros: nowMicros, to: &info)
+        }
+
+        let regionFields = node.region?.infoFields(journalEnd: node.journal.end, nowMillis: now.rawValue)
+        for (name, value) in regionFields ?? [] { info.regions.field(name, value) }
+
+        var report = admin.nodeReport(
+            cores.map(\.report), features: info, for: sections, nowMicros: nowMicros)
+        (report.facts.startedAt, report.facts.runID) = (node.identity.startedAt, node.identity.runID)
+        (report.facts.corePorts, report.facts.tls) = (node.corePorts, node.tls.report)
+        report.facts.usedBytesPeak = node.memory.updatePeak()
+        report.facts.usedBytesAtStart = node.memory.startupBytes
+        return report
+    }
+
+    private func addFeatures(_ cores: [CoreAnswer], nowMicros: Int64, to info: inout FeatureInfo) {
         addDiskStalls(to: &info)
         addPersistence(cores, nowSeconds: nowMicros / 1_000_000, to: &info)
-        addReplication(cores[0].replication, to: &info)
         addCaching(cores.map(\.caching), to: &info)
         info.compression = CompressionReport(sumOf: cores.map(\.compression)).infoLines
-        info.keyGroups = { KeyGroupReport(cores.map(\.keyGroups)).infoLines }
-        info.fullestKeyGroup = { [policy = tuning.eviction.policy] in
-            KeyGroupReport(cores.map(\.keyGroups)).fullestGroup(unableToEvictBy: policy)
+        if case let groups = cores.compactMap(\.keyGroups), !groups.isEmpty {
+            info.keyGroups = { KeyGroupReport(groups).infoLines }
+            info.fullestKeyGroup = { [policy = tuning.eviction.policy] in
+                KeyGroupReport(groups).fullestGroup(unableToEvictBy: policy)
+            }
         }
         (info.scripts, info.evictedScripts) = (node.scripting.infoLines, node.scripting.scripts.evictedCount)
         (info.scriptCacheBytes, info.functionBytes) = node.scripting.codeBytes
@@ -170,16 +259,6 @@ extension CoreState {
 
         info.clusterLinks.count = node.cluster?.linkCount.load(ordering: .relaxed) ?? 0
         info.clusterLinks.bytes = node.cluster?.linkBytes.load(ordering: .relaxed) ?? 0
-
-        let regionFields = node.region?.infoFields(journalEnd: node.journal.end, nowMillis: now.rawValue)
-        for (name, value) in regionFields ?? [] { info.regions.field(name, value) }
-
-        var report = admin.nodeReport(cores.map(\.report), features: info, nowMicros: nowMicros)
-        (report.facts.startedAt, report.facts.runID) = (node.identity.startedAt, node.identity.runID)
-        (report.facts.corePorts, report.facts.tls) = (node.corePorts, node.tls.report)
-        report.facts.usedBytesPeak = node.memory.updatePeak()
-        report.facts.usedBytesAtStart = node.memory.startupBytes
-        return report
     }
 
     private func addDiskStalls(to info: inout FeatureInfo) {

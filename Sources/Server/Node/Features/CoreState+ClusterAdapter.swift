@@ -97,7 +97,12 @@ extension CoreState {
             return .goOn
         }
         // It must see the connection's earlier writes.
-        guard connections[index].order.isEmpty else { return stopUntilAnswered(index) }
+        let isReport = call.command.onlyReports(call.arguments) && mayReportInPipeline(index)
+        let hasRoom =
+            isReport
+            ? hasRoomForReport(index, isLarge: subcommand != .clusterCountKeysInSlot)
+            : connections[index].order.isEmpty
+        guard hasRoom else { return stopUntilAnswered(index) }
         let flags = connections[index].flags
         if subcommand == .clusterSlotStats { return slotStatistics(index, call) }
         let query: ClusterQuery
@@ -110,13 +115,13 @@ extension CoreState {
         let client = ClusterClient(
             socket: connections[index].socket, id: connections[index].id, descriptor: tcpDescriptor(index),
             isOnCorePort: flags.contains(.corePort), usesOtherPort: usesOtherPort(index))
-        let pending = awaitClusterReply(index)
+        let pending = awaitClusterReply(index, isReport: isReport)
         cluster.submit(query, from: client, for: pending)
         if cluster.importConnections[connections[index].id] != nil {
             connections[index].flags.insert(.staysOnCore)
         }
         performClusterActions()
-        return .stopAfter
+        return isReport ? .goOn : .stopAfter
     }
 
     private mutating func slotStatistics(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
@@ -190,9 +195,13 @@ extension CoreState {
         connections[index].flags.contains(.unixSocket) ? nil : connections[index].descriptor
     }
 
-    /// Blocks the connection until the first core answers. The command is counted then.
-    private mutating func awaitClusterReply(_ index: ConnectionIndex) -> PendingClusterReply {
-        PendingClusterReply(origin: id, number: awaitCores(index), version: connections[index].reply.version)
+    /// The connection's other requests wait until the first core answers. The command is counted then.
+    private mutating func awaitClusterReply(_ index: ConnectionIndex, isReport: Bool = false)
+        -> PendingClusterReply
+    {
+        PendingClusterReply(
+            origin: id, number: isReport ? awaitReport(index) : awaitCores(index),
+            version: connections[index].reply.version)
     }
 
     // MARK: Actions

@@ -216,7 +216,11 @@ extension CoreState {
         guard !clients.isEmpty else { return 0 }
         var frame = pubsub.frame(message, matching: pattern)
         var receivers = 0
+        // A cluster client takes each core port for a node, and subscribes on all of them.
+        let isForeign =
+            !node.corePorts.isEmpty && message.eventKey.map { owner(of: $0.span.raw) != id } == true
         for index in clients where !connections[index].isLeaving {
+            if isForeign, connections[index].flags.contains(.corePort) { continue }
             sendFrame(frame.buffer.bytes, to: index)
             receivers += 1
         }

@@ -47,6 +47,8 @@ struct ControlState {
         let pending: PendingReply
         /// What its reply counts against.
         let account: OutputAccount?
+        /// Its connection's later requests wait for the answer.
+        var isBlocked = true
         var cycles: UInt64 = 0
         /// For the statistics; set when the command has returned to the dispatcher.
         var command: (index: StatIndex, id: CommandID, request: RequestCopy)?
@@ -216,6 +218,50 @@ extension CoreState {
         return control.clientCount
     }
 
+    // MARK: For a command that only reports. Several of them in a pipeline share their round trip, and all else waits for them.
+
+    func mayReportInPipeline(_ index: ConnectionIndex) -> Bool {
+        let flags = connections[index].flags
+        guard coreCount > 1, tuning.followsDependencies, flags.isDisjoint(with: [.executing, .primaryLink])
+        else { return false }
+        return connections[index].order.isEmpty
+            || flags.contains(.hasDependencies)
+                && ordering.dependencies[connections[index].dependencies].isScanning
+    }
+
+    /// Replies cannot be held back once they are asked for.
+    func hasRoomForReport(_ index: ConnectionIndex, isLarge: Bool) -> Bool {
+        connections[index].order.count < (isLarge ? 32 : 256)
+    }
+
+    /// Takes a place for a reply that `answer` gives, with the number that this returns. The caller `mayReportInPipeline`.
+    mutating func awaitReport(_ index: ConnectionIndex) -> UInt64 {
+        let account = replyAccount(index)
+        let pending = PendingReply(
+            client: connections[index].socket, ticket: awaitScan(index),
+            version: connections[index].reply.version)
+        control.clientCount += 1
+        control.clients[control.clientCount] = ControlState.Client(
+            pending: pending, account: account, isBlocked: false)
+        return control.clientCount
+    }
+
+    /// As `askAllCores`, for a question that changes nothing.
+    mutating func report<Answer: Sendable>(
+        for index: ConnectionIndex, from cores: [CoreID]? = nil, _ body: @escaping CoreTask<Answer>,
+        finish: @escaping @Sendable (inout CoreState, [Answer], inout ReplyWriter) -> Void
+    ) -> Progress {
+        guard mayReportInPipeline(index), cores != [id] else {
+            return askAllCores(for: index, only: cores, body, finish: finish)
+        }
+        guard hasRoomForReport(index, isLarge: true) else { return stopUntilAnswered(index) }
+        let client = awaitReport(index)
+        collect(on: cores, for: client, body) { state, answers in
+            state.answer(client) { finish(&$0, answers, &$1) }
+        }
+        return .goOn
+    }
+
     /// The reply has a writer of its own: `write` may change anything of this core, connections included.
     private mutating func answerAtOnce(
         _ index: ConnectionIndex, _ write: (inout CoreState, inout ReplyWriter) -> Void
@@ -243,6 +289,6 @@ extension CoreState {
             noteDone(cycles, command, request.arguments, reply.buffer.count, of: client.pending.client)
         }
         fulfil(client.pending.client, ticket: client.pending.ticket, with: reply.buffer.bytes)
-        unblock(client.pending.client)
+        if client.isBlocked { unblock(client.pending.client) }
     }
 }

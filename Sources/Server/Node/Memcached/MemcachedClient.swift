@@ -13,6 +13,8 @@ import Wire
 /// Input is translated as it arrives and output as it is sent. In between, the connection is a RESP client like any other.
 final class MemcachedClient {
     var session: MemcachedSession
+    /// How far the listing of keys has come that is its next request.
+    var listing: KeyListing?
 
     init(needsLogin: Bool) { session = MemcachedSession(needsLogin: needsLogin) }
 }

@@ -42,6 +42,10 @@ final class NodeMetrics: MetricsSource {
         var snapshot = Snapshot(
             info: InfoText.write(InfoSection.allCases.filter { $0 != .latencystats }, of: report))
         snapshot.latencies = Self.latencies(report)
+        let requests = report.requests
+        snapshot.requests = RequestLatency(
+            counts: requests.histogram.counts(upToMicros: RequestLatency.boundsMicros),
+            seconds: requests.seconds)
         snapshot.hotKeys = collected.hotKeys.sorted { $0.rate > $1.rate }.prefix(Snapshot.hotKeysMax).map {
             Snapshot.HotKey(key: $0.key, perSecond: Double($0.rate))
         }

@@ -6,13 +6,14 @@ package struct ClusterCreation {
     private let plan: CreationPlan
 
     /// Reads and checks all nodes, and changes none.
-    package init(nodes: [NodeAddress], replicas: Int, client: AdminClient) throws {
+    package init(nodes: [NodeAddress], replicas: Int, layout: SlotLayout = .ring, client: AdminClient) throws
+    {
         _ = try CreationPlan.primaryCount(nodes: nodes.count, replicas: replicas)
         let candidates = try nodes.map {
             try Candidate(address: $0, ip: client.ip(of: $0), state: client.state(of: $0))
         }
         self.client = client
-        plan = try CreationPlan(candidates, replicas: replicas)
+        plan = try CreationPlan(candidates, replicas: replicas, layout: layout)
         for group in plan.groups where !group.replicas.isEmpty { try checkPasswords(in: group) }
     }
 

@@ -17,13 +17,13 @@ struct CreationPlan {
     var nodes: [Candidate] { groups.flatMap(\.nodes) }
 
     /// Throws unless every node is new, or in a state that an interrupted run of this plan leaves behind.
-    init(_ nodes: [Candidate], replicas: Int) throws {
+    init(_ nodes: [Candidate], replicas: Int, layout: SlotLayout = .ring) throws {
         let count = try Self.primaryCount(nodes: nodes.count, replicas: replicas)
         try Self.checkAddresses(of: nodes)
         let members = ReplicaPlacement.groups(of: nodes.map(\.site), count: count).map {
             $0.map { nodes[$0] }
         }
-        let slots = SlotPlacement(members.map { $0[0].capacity }).slots
+        let slots = SlotPlacement(members.map { $0[0].capacity }, layout: layout).slots
         groups = zip(members, slots).map { Group(primary: $0[0], replicas: Array($0.dropFirst()), slots: $1) }
         try checkNodesAreUnused()
         if let empty = groups.first(where: \.slots.isEmpty) {

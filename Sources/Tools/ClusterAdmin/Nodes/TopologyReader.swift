@@ -130,7 +130,9 @@ package final class TopologyReader {
                 id: member.id, host: isReporter && member.address.host.isEmpty ? ownIP : member.address.host,
                 port: member.address.port, epoch: member.primaryID == nil ? member.configEpoch : 0,
                 slots: member.slots)
-            node.primary = member.primaryID
+            (node.primary, node.hostname) = (
+                member.primaryID, member.hostname.isEmpty ? nil : member.hostname
+            )
             node.failed = member.flags.contains("fail")
             if let cores {
                 node.cores = Self.corePorts(of: member, in: cores)

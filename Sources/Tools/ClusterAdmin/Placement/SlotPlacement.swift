@@ -7,6 +7,8 @@ import Wire
 /// 2. Stripes move from the fullest nodes to the emptiest until each is within one stripe of its share.
 ///
 /// Slots that already have an owner move only in step 2, so a node that joins takes its share and nothing else moves.
+///
+/// With `SlotLayout.ranges`, step 1 gives each node one range, and step 2 cuts pieces from the ends of ranges.
 struct SlotPlacement {
     /// The defaults describe a redis-server.
     struct Primary {
@@ -33,9 +35,9 @@ struct SlotPlacement {
 
     /// - Parameter current: The slots that each primary owns now, in the order of `primaries`; may be shorter. A stripe
     ///   counts for the owner of its first slot.
-    init(_ primaries: [Primary], current: [[ClosedRange<Int>]] = []) {
+    init(_ primaries: [Primary], current: [[ClosedRange<Int>]] = [], layout: SlotLayout = .ring) {
         precondition(primaries.contains { $0.weight > 0 }, "some primary has to take slots")
-        let width = 1 << primaries.reduce(Slot.count) { $0 | $1.stripeWidth }.trailingZeroBitCount
+        let width = Self.commonWidth(of: primaries)
         let totalWeight = primaries.reduce(0.0) { $0 + Double($1.weight) }
         self.primaries = primaries
         self.width = width
@@ -50,10 +52,20 @@ struct SlotPlacement {
                 give(slot, to: node)
             }
         }
+        let quotas = quotas()
         for stripe in stride(from: 0, to: Slot.count, by: width) where !owned.contains(stripe) {
-            give(stripe, to: firstWithRoom(for: stripe))
+            let next = layout == .ranges ? primaries.indices.first { stripes[$0].count < quotas[$0] } : nil
+            give(stripe, to: next ?? firstWithRoom(for: stripe))
         }
-        balance()
+        balance(layout)
+    }
+
+    static func layout(of slots: [[ClosedRange<Int>]], among primaries: [Primary]) -> SlotLayout {
+        SlotLayout(of: slots, stripeWidth: commonWidth(of: primaries))
+    }
+
+    private static func commonWidth(of primaries: [Primary]) -> Int {
+        1 << primaries.reduce(Slot.count) { $0 | $1.stripeWidth }.trailingZeroBitCount
     }
 
     /// For each primary, its slots as ascending ranges that do not touch.
@@ -79,14 +91,42 @@ struct SlotPlacement {
         return best.node
     }
 
-    private mutating func balance() {
+    private mutating func balance(_ layout: SlotLayout) {
         var surplus = zip(stripes, quotas()).map { $0.count - $1 }
         while let source = surplus.indices.max(by: { surplus[$0] < surplus[$1] }), surplus[source] > 0,
             let target = surplus.indices.min(by: { surplus[$0] < surplus[$1] })
         {
-            moveOneStripe(from: source, to: target)
-            surplus[source] -= 1
-            surplus[target] += 1
+            // In one go, or the targets of a node that leaves would take turns along its range.
+            let count = layout == .ring ? 1 : min(surplus[source], -surplus[target])
+            if layout == .ring {
+                moveOneStripe(from: source, to: target)
+            } else {
+                movePiece(of: count, from: source, to: target)
+            }
+            surplus[source] -= count
+            surplus[target] += count
+        }
+    }
+
+    /// Moves the stripes that add the fewest ranges, as long as that leaves no core of the target with much more than its share.
+    private mutating func movePiece(of count: Int, from source: Int, to target: Int) {
+        var owners = [Int?](repeating: nil, count: Slot.count / width + 2)
+        for node in stripes.indices { for stripe in stripes[node] { owners[stripe / width + 1] = node } }
+        let loadMax = Int((shares[target] / Double(primaries[target].cores) * 1.125).rounded(.up))
+        for _ in 0..<count {
+            var best = (index: 0, rank: (Int.max, Int.max, Int.max))
+            for (index, stripe) in stripes[source].enumerated() {
+                let (before, after) = (owners[stripe / width], owners[stripe / width + 2])
+                let added = [before, after].reduce(0) { $0 + ($1 == source ? 1 : $1 == target ? -1 : 0) }
+                let overload = max(0, coreLoads[target][primaries[target].core(ofSlot: stripe)] + 1 - loadMax)
+                // Between two nodes, the other one's piece can join this one.
+                let rank = (overload, added, before == nil || after == nil ? Slot.count + stripe : stripe)
+                if rank < best.rank { best = (index, rank) }
+            }
+            let stripe = stripes[source].remove(at: best.index)
+            coreLoads[source][primaries[source].core(ofSlot: stripe)] -= 1
+            owners[stripe / width + 1] = target
+            give(stripe, to: target)
         }
     }
 

@@ -57,7 +57,7 @@ package struct ChangePlan {
             }
             guard takesSlots else { return }
             let primaries = survey.primaries.filter { !$0.member.slots.isEmpty && $0.id != new.id } + [new]
-            try move(ringMoves(among: primaries).filter { $0.target == new.id })
+            try move(shareMoves(among: primaries).filter { $0.target == new.id })
         }
     }
 
@@ -82,7 +82,7 @@ package struct ChangePlan {
             let serving = primaries.filter { !$0.member.slots.isEmpty || $0.id == id }
             if serving.count <= 3 { warnings.append("automatic failover needs at least 3 primaries") }
             try move(
-                ringMoves(among: serving.count > 1 ? serving : primaries, emptying: id).filter {
+                shareMoves(among: serving.count > 1 ? serving : primaries, emptying: id).filter {
                     $0.source == id
                 })
         }
@@ -96,7 +96,9 @@ package struct ChangePlan {
         if entry.state != nil { steps.append(.reset(try node(id))) }
     }
 
-    package init(rebalancing member: NodeAddress, by measure: Measure, client: AdminClient) throws {
+    package init(
+        rebalancing member: NodeAddress, by measure: Measure, layout: SlotLayout? = nil, client: AdminClient
+    ) throws {
         try self.init(asking: member, client: client)
         try survey.requireAllOwners()
         let primaries = survey.primaries
@@ -108,7 +110,7 @@ package struct ChangePlan {
             let better = survey.betterPrimaries
             steps = primaries.compactMap { old in better[old.id].map { .handOver(from: old, to: $0) } }
         } else if measure == .ring {
-            try move(ringMoves(among: primaries))
+            try move(shareMoves(among: primaries, layout: layout))
         } else {
             let costs = try slotCosts(by: measure)
             try move(
@@ -217,10 +219,13 @@ package struct ChangePlan {
         steps.append(.forget(member))
     }
 
-    private func ringMoves(among primaries: [Candidate], emptying leaving: String? = nil) -> [SlotMove] {
+    private func shareMoves(
+        among primaries: [Candidate], emptying leaving: String? = nil, layout: SlotLayout? = nil
+    ) -> [SlotMove] {
         var capacities = primaries.map(\.capacity)
         if let index = primaries.firstIndex(where: { $0.id == leaving }) { capacities[index].weight = 0 }
-        return SlotMove.byRing(owners: survey.owners, ids: primaries.map(\.id), primaries: capacities)
+        return SlotMove.byShare(
+            owners: survey.owners, ids: primaries.map(\.id), primaries: capacities, layout: layout)
     }
 
     private mutating func move(_ planned: [SlotMove]) throws {

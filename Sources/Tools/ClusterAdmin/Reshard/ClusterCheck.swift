@@ -15,7 +15,9 @@ package struct ClusterCheck {
         let totalWeight = primaries.reduce(0) { $0 + $1.capacity.weight }
         var status = survey.status
         status.compareMembers(client: client)
-        (problems, warnings) = (status.allProblems, status.warnings)
+        (problems, warnings) = (
+            status.allProblems, status.warnings + (try Self.adviceOnMap(of: survey, client: client))
+        )
         for node in primaries {
             let leaving = Set(survey.unfinished.filter { $0.source == node.id }.flatMap(\.slots))
             if !leaving.isEmpty {
@@ -42,6 +44,29 @@ package struct ClusterCheck {
                 notes.append("\(node.address) has no replica")
             }
         }
+    }
+
+    /// Clients that keep the map fetch it rarely. Those that fetch it for every page view spend most of their time on a large one.
+    private static func adviceOnMap(of survey: ClusterSurvey, client: AdminClient) throws -> [String] {
+        let slots = survey.primaries.map(\.member.slots)
+        guard slots.joined().count > SlotLayout.smallMapRanges,
+            SlotPlacement.layout(of: slots, among: survey.primaries.map(\.capacity)) == .ring
+        else { return [] }
+        for node in survey.nodes {
+            let fields = NodeState.fields(
+                of: try client.request(["INFO", "commandstats"], on: node.address).text)
+            let calls = ["slots", "shards", "nodes"].reduce(0) {
+                $0
+                    + (NodeState.count(NodeState.parts(of: fields["cmdstat_cluster|\($1)"] ?? "")["calls"])
+                        ?? 0)
+            }
+            guard calls >= max(1000, 5 * (node.state.number("uptime_in_seconds") ?? 0)) else { continue }
+            return [
+                "clients have fetched the slot map of \(slots.joined().count) ranges \(calls) times from \(node.address); "
+                    + "`coronet cluster rebalance \(node.address) --placement ranges` makes it small"
+            ]
+        }
+        return []
     }
 
     package var hasPassed: Bool { problems.isEmpty && (!isStrict || warnings.isEmpty) }

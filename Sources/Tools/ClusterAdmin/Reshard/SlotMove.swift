@@ -25,30 +25,47 @@ struct SlotMove: Equatable {
     }
 
     /// Gives each primary its weight's share of the slots.
-    static func byRing(owners: [String?], ids: [String], primaries: [SlotPlacement.Primary]) -> [SlotMove] {
-        let owned = Dictionary(grouping: owners.indices) { owners[$0] }
+    /// - Parameter wanted: Nil keeps the layout that the slots have. Changing it moves most of them.
+    static func byShare(
+        owners: [String?], ids: [String], primaries: [SlotPlacement.Primary], layout wanted: SlotLayout? = nil
+    )
+        -> [SlotMove]
+    {
+        let current = ranges(of: ids, in: owners)
+        let layout = SlotPlacement.layout(of: current, among: primaries)
+        // A change to ranges that was interrupted near its end has left a large map of that layout.
+        let isLarge = current.joined().count > max(SlotLayout.smallMapRanges, ids.count * ids.count)
+        let startsAnew =
+            wanted != nil && wanted != layout && current.count(where: { !$0.isEmpty }) > 1
+            || wanted == .ranges && isLarge
         var goal = owners
         for (id, ranges) in zip(
-            ids, SlotPlacement(primaries, current: ids.map { (owned[$0] ?? []).runs }).slots)
+            ids, SlotPlacement(primaries, current: startsAnew ? [] : current, layout: wanted ?? layout).slots)
         {
             for slot in ranges.joined() { goal[slot] = id }
         }
         return moves(from: owners, to: goal)
     }
 
+    private static func ranges(of ids: [String], in owners: [String?]) -> [[ClosedRange<Int>]] {
+        let owned = Dictionary(grouping: owners.indices) { owners[$0] }
+        return ids.map { (owned[$0] ?? []).runs }
+    }
+
     /// Gives each primary its weight's share of the slots' costs. Stripes go from the node furthest above its share to the one
-    /// furthest below, the most expensive first, as long as that brings the two closer.
+    /// furthest below, the most expensive first, as long as that brings the two closer. A map of ranges gives only stripes at their ends.
     static func byCost(
         _ costs: [Double], owners: [String?], ids: [String], primaries: [SlotPlacement.Primary]
     ) -> [SlotMove] {
         let width = primaries.map(\.stripeWidth).min() ?? 1
         let owned = Dictionary(grouping: owners.indices) { owners[$0] }
+        let keepsRanges = SlotPlacement.layout(of: ranges(of: ids, in: owners), among: primaries) == .ranges
         var stripes = ids.map { id -> [(slots: [Int], cost: Double)] in
             let groups = Dictionary(grouping: owned[id] ?? []) { $0 / width }.sorted { $0.key < $1.key }
             let priced = groups.map { group in
                 (slots: group.value, cost: group.value.reduce(0.0) { $0 + costs[$1] })
             }
-            return priced.filter { $0.cost > 0 }.sorted { $0.cost > $1.cost }
+            return priced.filter { $0.cost > 0 || keepsRanges }.sorted { $0.cost > $1.cost }
         }
         let perWeight = costs.reduce(0, +) / Double(primaries.reduce(0) { $0 + $1.weight })
         let shares = primaries.map { Double($0.weight) * perWeight }
@@ -59,7 +76,20 @@ struct SlotMove: Equatable {
             let target = ids.indices.min(by: { excess[$0] < excess[$1] })
         {
             let room = (excess[source] - excess[target]) / 2
-            guard let index = stripes[source].firstIndex(where: { $0.cost <= room }) else {
+            func fitting(beside isNeighbour: (String?) -> Bool) -> Int? {
+                stripes[source].firstIndex { slots, cost in
+                    let sides = [slots[0] - 1, slots[slots.count - 1] + 1].map {
+                        goal.indices.contains($0) ? goal[$0] : nil
+                    }
+                    return cost <= room && sides.contains(where: isNeighbour)
+                }
+            }
+            let isWorthMoving = stripes[source].contains { $0.cost > 0 && $0.cost <= room }
+            let next =
+                keepsRanges
+                ? fitting { $0 == ids[target] } ?? fitting { $0 != ids[source] } ?? fitting { _ in true }
+                : fitting { _ in true }
+            guard isWorthMoving, let index = next else {
                 sources.removeAll { $0 == source }
                 continue
             }

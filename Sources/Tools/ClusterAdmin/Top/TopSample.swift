@@ -11,7 +11,8 @@ struct TopSample: Sendable {
 
     var at = SystemClock.monotonic
     var info: [String: String]
-    /// Calls by the upper bound of their execution time in microseconds, over all commands of applications.
+    /// Sampled requests by the upper bound of their latency in microseconds. For a server that samples none: all calls of applications,
+    /// by their execution time.
     var calls: [Int64: Int64] = [:]
     /// Nil if the node has no HOTKEYS, or refuses it to this user.
     var hotKeys: [HotKey]?
@@ -62,7 +63,10 @@ extension TopSample {
             info["cluster_up"] = fields["cluster_state"].map { $0 == "ok" ? "1" : "0" }
         }
         // Without the permission, or while the node loads, these two stay empty.
-        calls = Self.calls(in: try client.request(["LATENCY", "HISTOGRAM"], on: node))
+        calls =
+            info["request_latency_samples"] != nil
+            ? Self.calls(inField: info["request_latency_histogram_usec"] ?? "")
+            : Self.calls(in: try client.request(["LATENCY", "HISTOGRAM"], on: node))
         guard info["hot_keys"] != nil, case .array(let rows) = try client.request(["HOTKEYS"], on: node)
         else {
             return
@@ -73,6 +77,16 @@ extension TopSample {
             else { return nil }
             return HotKey(key: key, perSecond: rate, writesPerSecond: writes)
         }
+    }
+
+    /// `bound=requests up to it,...`
+    static func calls(inField field: String) -> [Int64: Int64] {
+        let totals = NodeState.parts(of: field).compactMap { bound, count in
+            Int64(bound).map { ($0, Int64(count) ?? 0) }
+        }
+        var (calls, below) = ([Int64: Int64](), Int64(0))
+        for (bound, count) in totals.sorted(by: <) { (calls[bound], below) = (count &- below, count) }
+        return calls
     }
 
     /// LATENCY HISTOGRAM: `command, [calls, n, histogram_usec, [bound, calls up to it, ...]], ...`

@@ -15,6 +15,20 @@ struct Exposition {
             "hot_key_requests_per_second", "gauge", "Request rates of the hottest keys.",
             Series(label: "rank", values: Dictionary(uniqueKeysWithValues: ranks)))
         write(snapshot.latencies)
+        if let requests = snapshot.requests { write(requests) }
+    }
+
+    private mutating func write(_ requests: RequestLatency) {
+        let name = "coronet_request_duration_seconds"
+        text +=
+            "# HELP \(name) Time from a request's arrival to the sending of its reply, for a sample of requests.\n"
+        text += "# TYPE \(name) histogram\n"
+        for (bound, count) in zip(
+            RequestLatency.boundsMicros.map { Self.number($0 / 1e6) } + ["+Inf"], requests.counts)
+        {
+            text += "\(name)_bucket{le=\"\(bound)\"} \(count)\n"
+        }
+        text += "\(name)_sum \(Self.number(requests.seconds))\n\(name)_count \(requests.counts.last ?? 0)\n"
     }
 
     private mutating func write(_ name: String, _ type: String, _ help: String, _ series: Series) {

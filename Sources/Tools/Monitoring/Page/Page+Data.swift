@@ -44,7 +44,7 @@ extension Page {
             const change = value(name, label) - pick(before, name, label);
             return change >= 0 ? change / seconds : NaN;
           };
-          const calls = now && before ? now.counts.map((total, index) => total - before.counts[index]) : [];
+          const calls = now?.requestCounts?.map((total, index) => total - before?.requestCounts?.[index]) ?? [];
           return {...node, status: now, value, rate, calls: calls.every(each => each >= 0) ? calls : []};
         }
 
@@ -55,7 +55,7 @@ extension Page {
 
         // Interpolated within its bucket, as Prometheus does.
         function p99(nodes) {
-          const bounds = nodes.find(node => node.status)?.status.bounds ?? [];
+          const bounds = nodes.find(node => node.status?.requestBounds)?.status.requestBounds ?? [];
           const calls = [...bounds, 0].map((_, index) => sum(nodes.map(node => node.calls[index])));
           const rank = 0.99 * calls.at(-1), index = calls.findIndex(each => each >= rank);
           if (!(rank > 0)) return NaN;
@@ -73,7 +73,7 @@ extension Page {
         const nodeCharts = () => [
           new Chart("Commands per second", count, totalRate("commands_total")),
           new Chart("Hit rate", percent, hitRate, 1),
-          new Chart("Execution time, p99", micros, p99),
+          new Chart("Latency, p99", micros, p99),
           new Chart("Memory", bytes, total("memory_used_bytes")),
           new Chart("Evictions per second", count, totalRate("evicted_keys_total")),
           new Chart("Replication lag", millis, nodes => 1000 * largest(nodes.flatMap(node => Object.values(lags(node))))),

@@ -50,6 +50,8 @@ extension Snapshot {
             "micros": Double(fields["server_time_usec"] ?? "").map(JSON.number) ?? .null,
             "notReady": notReady.map(JSON.text) ?? .null, "metrics": .object(values),
             "bounds": .array(CommandLatency.boundsMicros.map(JSON.number)), "counts": .array(counts),
+            "requestBounds": .array(RequestLatency.boundsMicros.map(JSON.number)),
+            "requestCounts": .array((requests?.counts ?? []).map(JSON.integer)),
             "hotKeys": .array(keys), "keyAccess": .text(access.name), "migrations": .array(moves),
             "groupPrefixes": .array(prefixes),
         ])

@@ -1,3 +1,4 @@
+import Hooks
 import Reactor
 import Wire
 
@@ -53,6 +54,8 @@ final class Backend: Connection {
     /// How the next script is sent, and the leading replies to the first request if that is a script.
     var scriptForm = ScriptForm.askForMarks
     var scriptReplies: [[UInt8]] = []
+    /// What it has sent by SCRIPT LOAD in an epoch of the `ScriptTexts`.
+    var loadedScripts = (epoch: 0, digests: Set<SHA1>())
     /// Unanswered requests. None is written before the handshake has succeeded.
     var requests = RequestQueue()
     var requestBytes = 0
@@ -119,7 +122,8 @@ final class Backend: Connection {
     /// How many replies to what `write` wrote come before the one that counts.
     func leadingReplies(of request: Request) -> Int {
         let state = request.state
-        return state.leadingReplies + (state.isAsking ? 1 : 0) + (state.kind == .firstWatch ? 1 : 0)
+        return state.loadReplies + state.leadingReplies + (state.isAsking ? 1 : 0)
+            + (state.kind == .firstWatch ? 1 : 0)
     }
 
     /// Stops counting the unfinished reply for its client.

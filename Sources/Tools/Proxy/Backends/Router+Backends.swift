@@ -90,7 +90,7 @@ extension Router {
         if backend.requests.isEmpty { backend.lastProgress = now }
         backend.requests.append(request)
         backend.requestBytes += request.command.count
-        if backend.isReady { backend.write(request) } else { request.state.bufferedAt = .max }
+        if backend.isReady { write(request, to: backend) } else { request.state.bufferedAt = .max }
         schedule(backend)
     }
 
@@ -248,7 +248,7 @@ extension Router {
         if backend.servesTracking { finishTrackingHandshake(of: backend) }
         backend.greeting = nil
         withdrawDroppedWrites(from: backend)
-        for request in backend.requests.all { backend.write(request) }
+        for request in backend.requests.all { write(request, to: backend) }
         schedule(backend)
     }
 
@@ -261,6 +261,9 @@ extension Router {
         guard let request = backend.requests.first else { return close(backend, because: "unexpected reply") }
         if backend.skippedReplies < backend.leadingReplies(of: request) {
             backend.skippedReplies += 1
+            if backend.skippedReplies <= request.state.loadReplies {
+                return receiveLoadReply(error: error, from: backend)
+            }
             backend.skippedError = backend.skippedError ?? error
             if request.state.scriptForm != nil { backend.scriptReplies.append(reply.copied()) }
             return

@@ -17,9 +17,7 @@ extension Router {
         switch words.first ?? "" {
         case "MOVED", "ASK":
             context.redirects.add(1, ordering: .relaxed)
-            if let target = NodeAddress(redirection: cause, by: backend.endpoint.host),
-                let member = map.member(at: target)
-            {
+            if let member = target(of: cause, isAsking: words[0] == "ASK", from: backend) {
                 redirect(request, to: member, isAsking: words[0] == "ASK")
             } else if words[0] == "ASK", let main = map.mainPort(behind: backend.endpoint) {
                 // The topology lists no core port without slots. A main port redirects to a main port.
@@ -44,6 +42,16 @@ extension Router {
         default: return false
         }
         return true
+    }
+
+    /// The endpoint that a MOVED or ASK names, if the topology lists it.
+    private func target(of redirection: Substring, isAsking: Bool, from backend: Backend) -> Int? {
+        guard let named = NodeAddress(redirection: redirection, by: "?") else { return nil }
+        guard named.host == "?" else { return map.member(at: named) }
+        // No topology says where a slot is being imported. A primary that does not import it answers MOVED, so a guess is safe.
+        let others = map.primaries(atPort: named.port).filter { map.endpoints[$0] != backend.endpoint }
+        if isAsking || others.count == 1, let guess = others.randomElement() { return guess }
+        return map.member(at: NodeAddress(host: backend.endpoint.host, port: named.port))
     }
 
     private func redirect(_ request: Request, to endpoint: Int, isAsking: Bool) {

@@ -1,3 +1,4 @@
+import Commands
 import Memcached
 import Reactor
 import Wire
@@ -25,8 +26,13 @@ final class Client: Connection {
         case ready
     }
 
+    /// CLIENT REPLY
+    enum ReplyMode { case on, off, skipsNext }
+
     final class Translator {
         var session: MemcachedSession
+        /// How far the listing of keys has come that is its next request.
+        var listing: ProxyListing?
 
         init(needsLogin: Bool) { session = MemcachedSession(needsLogin: needsLogin) }
     }
@@ -65,6 +71,13 @@ final class Client: Connection {
     private var pendingWrites: [(request: ObjectIdentifier, keys: WrittenKeys)] = []
     var name: [UInt8] = []
     var readsFromReplicas: Bool
+    var replyMode = ReplyMode.on
+    /// The request that is being routed gets no reply.
+    var dropsReply = false
+    /// It has asked for another database than 0, and may believe that it is there.
+    var hasRefusedSelect = false
+    /// EVAL or EVAL_RO, whichever it has last sent.
+    var sendsTextBy: CommandID?
     var transaction: Transaction?
     var watch: Watch?
     var tracking: Tracking?
@@ -101,7 +114,9 @@ final class Client: Connection {
     }
 
     var isInSubscriberMode: Bool { version == .v2 && !subscriptions.isEmpty }
-    var isInPlainMode: Bool { isAuthenticated && transaction == nil && !isInSubscriberMode }
+    var isInPlainMode: Bool {
+        isAuthenticated && transaction == nil && !isInSubscriberMode && !hasRefusedSelect
+    }
     var mayUseReplica: Bool { readsFromReplicas && watch == nil && tracking == nil }
 
     /// Its oldest request is a blocking command that has blocked.

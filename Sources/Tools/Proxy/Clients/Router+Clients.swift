@@ -202,7 +202,13 @@ extension Router {
             close(client)
             return true
         }
+        let mode = client.replyMode
+        client.dropsReply = mode != .on
         let isRouted = route(arguments, of: client)
+        client.dropsReply = false
+        if isRouted, mode == .skipsNext, client.replyMode == mode, !Self.isReplySkip(arguments) {
+            client.replyMode = .on
+        }
         if isRouted, let tracking = client.tracking, client.transaction == nil, !name.spells("client") {
             tracking.hasCachingChoice = false
         }

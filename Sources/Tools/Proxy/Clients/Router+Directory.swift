@@ -11,6 +11,7 @@ struct ClientRecord: Sendable {
     let mailbox: RedirectMailbox
     var name = ""
     var user = "default"
+    var library = (name: "", version: "")
 }
 
 extension Router {
@@ -21,6 +22,17 @@ extension Router {
         context.directory.withLock {
             $0[client.id]?.name = name
             $0[client.id]?.user = user
+        }
+    }
+
+    /// CLIENT SETINFO. What could break a line of CLIENT LIST is left out.
+    func noteLibrary(_ arguments: Arguments, of client: Client) {
+        let value = String(
+            decoding: arguments[3].copied().prefix(256).filter { (33...126).contains($0) }, as: UTF8.self)
+        let (isName, isVersion) = (arguments[2].spells("lib-name"), arguments[2].spells("lib-ver"))
+        context.directory.withLock {
+            if isName { $0[client.id]?.library.name = value }
+            if isVersion { $0[client.id]?.library.version = value }
         }
     }
 
@@ -42,7 +54,8 @@ extension Router {
             records[id].map { record in
                 let age = max(now, record.since).nanoseconds(since: record.since) / 1_000_000_000
                 return
-                    "id=\(id) addr=\(record.address) name=\(record.name) age=\(age) db=0 user=\(record.user)\n"
+                    "id=\(id) addr=\(record.address) name=\(record.name) age=\(age) db=0 user=\(record.user)"
+                    + " lib-name=\(record.library.name) lib-ver=\(record.library.version)\n"
             }
         }.joined()
     }

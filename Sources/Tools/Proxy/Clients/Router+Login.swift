@@ -16,6 +16,9 @@ final class Login {
     let id: Int
     let credentials: Credentials
     var clientCount = 0
+    /// A node has taken SCRIPT LOAD from this user.
+    var loadsScripts = false
+    var recentTotals = RecentTotals()
     /// As `Router.backendCache`.
     var backendCache: [Backend?] = []
 

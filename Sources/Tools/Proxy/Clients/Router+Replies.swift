@@ -29,6 +29,7 @@ extension Router {
     func complete(_ request: Request, bytes: RawSpan) {
         let whole = request.detailsIfAny?.parent.take()
         if request.detailsIfAny?.asksForPrefixes == true { return receivePrefixes(bytes) }
+        if let use = request.state.scriptUse { review(bytes, of: use) }
         guard let client = request.client, !client.isClosed else { return }
         if let waits = request.detailsIfAny?.readWaits {
             return receive(bytes, to: request, for: waits, of: client)

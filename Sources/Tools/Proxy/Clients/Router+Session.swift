@@ -27,6 +27,7 @@ extension Router {
             out.emptyArray()
         case .select:
             if arguments[1].spells("0") {
+                client.hasRefusedSelect = false
                 out.ok()
             } else {
                 out.error("ERR SELECT is not allowed in cluster mode")
@@ -43,6 +44,9 @@ extension Router {
             (client.isAuthenticated, client.readsFromReplicas) = (
                 options.password == nil, options.readsFromReplicas
             )
+            (client.replyMode, client.dropsReply, client.hasRefusedSelect, client.sendsTextBy) = (
+                .on, false, false, nil
+            )
             setLogin(nil, of: client)
             updateRecord(of: client)
             out.simple("RESET")
@@ -51,7 +55,10 @@ extension Router {
         case .client where spec.subcommand == .clientID: out.integer(client.id)
         case .client where spec.subcommand == .clientInfo: out.verbatim(clientLines(of: [client.id]))
         case .client where spec.subcommand == .clientList: listClients(arguments, &out)
-        case .client where spec.subcommand == .clientSetInfo: out.ok()
+        case .client where spec.subcommand == .clientSetInfo:
+            noteLibrary(arguments, of: client)
+            out.ok()
+        case .client where spec.subcommand == .clientReply: chooseReplies(arguments[2], client, &out)
         // The proxy follows redirects itself.
         case .client where spec.subcommand == .clientCapa: out.ok()
         case .module where spec.subcommand == .moduleList: out.emptyArray()
@@ -63,6 +70,24 @@ extension Router {
         }
         answer(client, bytes: out.buffer.bytes)
         return true
+    }
+
+    private func chooseReplies(_ mode: RawSpan, _ client: Client, _ out: inout ReplyWriter) {
+        if mode.spells("on") {
+            (client.replyMode, client.dropsReply) = (.on, false)
+        } else if mode.spells("off") {
+            (client.replyMode, client.dropsReply) = (.off, true)
+        } else if mode.spells("skip") {
+            (client.replyMode, client.dropsReply) = (client.replyMode == .off ? .off : .skipsNext, true)
+        } else {
+            return out.error("ERR syntax error")
+        }
+        out.ok()
+    }
+
+    static func isReplySkip(_ arguments: Arguments) -> Bool {
+        arguments.count == 3 && arguments[0].spells("client") && arguments[1].spells("reply")
+            && arguments[2].spells("skip")
     }
 
     static func keyword(_ word: [UInt8]) -> String {

@@ -131,6 +131,8 @@ extension Router {
         let split = SplitTransaction()
         transaction.commands.forEachCommand { split.add($0, $1, slots($0, $1)) }
         let stages = split.stages(watching: watch?.slot).map { $0.map { makePart(of: $0, for: client) } }
+        let use = transaction.scriptUse
+        for part in stages.joined() { part.state.scriptUse = use }
         (split.running, split.waiting) = (stages[0], stages.dropFirst())
         let merge = ReplyMerge.custom { split.merge($0, into: &$1) }
         let whole = makeWhole(of: split.running, merge, for: client)

@@ -6,8 +6,6 @@ enum ReplyMerge {
     case first, sum, concatenate, random
     /// Arrays of names and counts, with the same names.
     case sumByName
-    /// Arrays of 0 and 1, of one length: 1 where all have it.
-    case allTrue
     /// The exception: an error is the reply only if all parts fail, and NOTBUSY only if all say it.
     case anySuccess
     /// For each key, the part that holds it.
@@ -38,13 +36,6 @@ enum ReplyMerge {
         guard let first = replies.first else { return false }
         switch self {
         case .first, .fixed, .anySuccess, .custom: out.buffer.append(first)
-        case .allTrue:
-            let lists = replies.map(Self.elements)
-            guard lists.allSatisfy({ $0.count == lists[0].count }) else { return false }
-            out.array(lists[0].count)
-            for index in lists[0].indices {
-                out.integer(lists.allSatisfy { Self.value($0[index]) == .integer(1) } ? 1 : 0)
-            }
         case .random:
             out.buffer.append(replies.filter { Self.value($0[...]) != .null }.randomElement() ?? first)
         case .sum: return Self.writeSum(replies.map { $0[...] }, into: &out)

@@ -57,6 +57,11 @@ final class Request {
         /// Replies that precede the one that counts, such as those to MULTI and the queued commands.
         var leadingReplies = 0
         var isAsking = false
+        var scriptUse: ScriptUse?
+        /// Replies to the SCRIPT LOADs that were last written ahead of it.
+        var loadReplies = 0
+        /// Its client has said CLIENT REPLY OFF or SKIP.
+        var isSilent = false
         /// How it was last sent; nil unless it runs a script.
         var scriptForm: ScriptForm?
         /// The script's next attempt is `ScriptForm.bare`.
@@ -120,7 +125,7 @@ extension Router {
     func makeRequest(for client: Client) -> Request {
         let request = spareRequests.popLast() ?? Request()
         request.state = Request.State(version: client.version, started: now)
-        request.client = client
+        (request.client, request.state.isSilent) = (client, client.dropsReply)
         if let tracking = client.tracking { request.state.isTracked = tracking.coversNextCommand }
         return request
     }

@@ -6,6 +6,16 @@ import Wire
 extension Router {
     static let crossSlot =
         "CROSSSLOT Keys in request don't hash to the same slot; give them a common {hash tag}"
+    private static let noSelect = """
+        NOSELECT SELECT was refused, since only database 0 exists, and this command would have used it. Use database 0 with a \
+        key prefix, or start the proxy with --continue-after-select
+        """
+    /// What a connection may still do after a refused SELECT, besides subscribing: none of it depends on the database.
+    private static let commandsWithoutDatabase: Set<CommandID> = [
+        .select, .reset, .quit, .auth, .hello, .ping, .echo, .client, .command, .info, .time, .publish,
+        .spublish, .pubsub,
+        .exec, .discard,
+    ]
     private static let tooManyKeys = "ERR the command has too many keys for the proxy's --total-buffer-mb"
 
     func route(_ arguments: Arguments, of client: Client) -> Bool {
@@ -36,6 +46,9 @@ extension Router {
             return true
         }
         if let error = obstacle(to: spec, for: client) { return refuse(client, error) }
+        if spec.id == .select, !arguments[1].spells("0"), !options.continuesAfterSelect {
+            client.hasRefusedSelect = true
+        }
         // Before any list of its keys is made.
         if spec.keyRange.last < 0 || spec.flags.contains(.movableKeys),
             arguments.count / max(1, Int(spec.keyRange.step)) * MemoryUse.splitKeyBytes > memory.share
@@ -53,10 +66,14 @@ extension Router {
             return queueInTransaction(arguments, spec, of: client)
         }
         if let kind = Subscription.Kind(spec.id) {
+            // As in Redis, the confirmations come even with CLIENT REPLY OFF.
+            client.dropsReply = false
             return changeSubscriptions(kind, spec, arguments.words, of: client)
         }
         switch spec.id {
         case .multi, .exec, .discard, .watch, .unwatch: return controlTransaction(arguments, spec, of: client)
+        case .mcstats where client.memcached != nil && arguments.count == 3:
+            return listKeys(arguments, of: client)
         case .mcstats: return broadcast(arguments, spec, .statistics(own: ownMemcachedStatistics), of: client)
         case .clusterscan:
             return forward(arguments, spec.id, to: Slot.of(key: arguments[1]), .everything, of: client)
@@ -82,9 +99,11 @@ extension Router {
     /// Every primary gets every script and library, so that a call finds it wherever its keys are.
     private func routeScriptControl(_ arguments: Arguments, _ spec: CommandSpec, of client: Client) -> Bool {
         switch spec.subcommand {
-        case .scriptExists: broadcast(arguments, spec, .allTrue, of: client)
+        case .scriptLoad, .scriptExists, .scriptFlush:
+            client.admits(.everything)
+                && broadcast(arguments, spec, mergeScriptReplies(spec.subcommand, arguments), of: client)
         case .scriptKill, .functionKill: broadcast(arguments, spec, .anySuccess, of: client)
-        case .scriptLoad, .scriptFlush, .functionLoad, .functionDelete, .functionFlush, .functionRestore:
+        case .functionLoad, .functionDelete, .functionFlush, .functionRestore:
             broadcast(arguments, spec, .first, of: client)
         default: forward(arguments, spec.id, to: Slot(0), .everything, of: client)
         }
@@ -99,6 +118,11 @@ extension Router {
         {
             return
                 "ERR Can't execute '\(spec.name)': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
+        }
+        if client.hasRefusedSelect, !Self.commandsWithoutDatabase.contains(spec.id),
+            Subscription.Kind(spec.id) == nil
+        {
+            return Self.noSelect
         }
         if !spec.flags.isDisjoint(with: [.admin, .asking]),
             ![.configGet, .clientList, .moduleList].contains(spec.subcommand)
@@ -184,13 +208,17 @@ extension Router {
     ) -> Bool {
         let isRead = accesses.first?.isWrite == false
         let request = makeRequest(for: client)
-        request.command.append(command: arguments)
+        if id.runsScript {
+            request.state.scriptUse = append(script: arguments, id, to: &request.command, of: client)
+            request.state.scriptForm = .bare
+        } else {
+            request.command.append(command: arguments)
+        }
         request.state.slot = slot
         request.state.isRepeatable = isRead
         request.state.prefersReplica =
             isRead && client.mayUseReplica && !Self.readsVersion(id, arguments) && id != .evalshaRO
         if isRead, misses != nil { request.state.fallback = fallback(for: id, of: client) }
-        if id.runsScript { request.state.scriptForm = .bare }
         if id == .leaseGet { postponeLeaseWait(of: request, arguments) }
         if id == .mget || id == .mcread && client.memcached != nil && arguments.count == 4 {
             prepareMultiRead(request, id, arguments, firstSlot: slot, of: client)

@@ -42,11 +42,24 @@ extension Router {
         let needed = ClusterTotals.sections.filter { ProxyContext.shows($0, among: sections) }
         let access = needed.isEmpty ? nil : Access(key: nil, isWrite: false)
         guard access.map(client.admits) ?? true else { return false }
+        let (login, isPlain) = (client.login, sections.isEmpty)
+        // A client that has written sees its writes.
+        if isPlain, !client.hasUnconfirmedWrites,
+            let totals = login == nil ? recentTotals.reuse(at: now) : login?.recentTotals.reuse(at: now)
+        {
+            answer(client) {
+                $0.verbatim(context.info(sections: [], map: map, uncounted: commandCount, totals: totals))
+            }
+            return true
+        }
         let parts =
             needed.isEmpty ? [] : partsForShards((["INFO"] + needed).map { Array($0.utf8) }, of: client)
         for part in parts { (part.state.fallback, part.state.isTracked) = (.omit, false) }
         let merge = ReplyMerge.custom { [self] replies, out in
             let totals = needed.isEmpty ? nil : ClusterTotals(replies)
+            if isPlain, let totals {
+                if let login { login.recentTotals.keep(totals) } else { recentTotals.keep(totals) }
+            }
             out.verbatim(context.info(sections: sections, map: map, uncounted: commandCount, totals: totals))
             return true
         }

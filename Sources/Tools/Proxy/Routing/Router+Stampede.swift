@@ -41,6 +41,7 @@ extension Router {
     /// Writes the reply to a client's oldest request, and takes it over if it is a report.
     @inline(__always)
     func write(_ reply: RawSpan, of request: Request, to client: Client) {
+        guard !request.state.isSilent else { return }
         if !reply.isEmpty, reply.byte(at: 0) == UInt8(ascii: "*") || request.detailsIfAny != nil,
             takeReport(reply, of: request, to: client)
         {
@@ -56,7 +57,8 @@ extension Router {
 
     /// Writes a reply without a copy, and empties it. Does nothing unless it would go straight to an empty output.
     func write(moving reply: inout ByteBuffer, of request: Request, to client: Client) {
-        guard client.memcached == nil, client.readWaits == nil, client.output.isEmpty else { return }
+        guard client.memcached == nil, client.readWaits == nil, client.output.isEmpty, !request.state.isSilent
+        else { return }
         if !takeReport(reply.bytes, of: request, to: client) { swap(&client.output, &reply) }
         reply.clear(keeping: 0)
     }

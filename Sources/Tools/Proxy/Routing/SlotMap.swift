@@ -14,6 +14,8 @@ struct SlotMap: Sendable {
     let topology: ClusterTopology
     /// Includes live primaries without slots, which may be importing keys.
     let primaries: [ClusterTopology.Member]
+    /// The slots of primaries that have not failed.
+    let coveredSlotCount: Int
     private(set) var cluster = KnownCluster(seeds: [])
     var refusedLogins: [String: String] = [:]
 
@@ -23,12 +25,15 @@ struct SlotMap: Sendable {
     private(set) var replicas: [[Int]] = []
     private var publishedReplicas: [[Int]] = []
     private var indices: [NodeAddress: Int] = [:]
+    /// The same by announced host name.
+    private var indicesByName: [NodeAddress: Int] = [:]
     private var owners = [Int32](repeating: -1, count: Slot.count)
     private var publishedOwners: [Int32] = []
 
     init(_ topology: ClusterTopology = ClusterTopology(epoch: 0, nodes: [])) {
         self.topology = topology
         primaries = topology.nodes.filter { !$0.slots.isEmpty || $0.primary == nil && !$0.failed }
+        coveredSlotCount = primaries.filter { !$0.failed }.flatMap(\.slots).reduce(0) { $0 + $1.count }
         cluster.adopt(topology.nodes.map(\.id))
         for node in primaries {
             let followers = topology.nodes.filter { $0.primary == node.id && !$0.failed }.compactMap {
@@ -68,7 +73,16 @@ struct SlotMap: Sendable {
     }
 
     /// The index of an endpoint that the topology lists. A redirect is followed to no other.
-    func member(at endpoint: NodeAddress) -> Int? { nodeIDs[endpoint] == nil ? nil : indices[endpoint] }
+    func member(at endpoint: NodeAddress) -> Int? {
+        nodeIDs[endpoint] == nil ? indicesByName[endpoint] : indices[endpoint]
+    }
+
+    /// The endpoints of primaries that have this port, for a redirect that names no host.
+    func primaries(atPort port: UInt16) -> [Int] {
+        primaries.compactMap { node in
+            NodeAddress(known: node.host, port: port).flatMap { nodeIDs[$0] == node.id ? indices[$0] : nil }
+        }
+    }
 
     /// The index of the main port of the node that has this core port.
     func mainPort(behind endpoint: NodeAddress) -> Int? {
@@ -96,6 +110,8 @@ struct SlotMap: Sendable {
     private mutating func add(_ node: ClusterTopology.Member, port: UInt16) -> Int? {
         guard let endpoint = NodeAddress(known: node.host, port: port) else { return nil }
         nodeIDs[endpoint] = node.id
-        return index(of: endpoint)
+        let index = index(of: endpoint)
+        if let name = node.hostname { indicesByName[NodeAddress(host: name, port: port)] = index }
+        return index
     }
 }

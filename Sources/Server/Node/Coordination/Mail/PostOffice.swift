@@ -141,6 +141,9 @@ struct PostOffice: ~Copyable {
         return opened
     }
 
+    /// Whether mail lies in a core's inbox.
+    func hasMail(for core: CoreID) -> Bool { !inboxes[core.index].isEmpty }
+
     /// Whether a core sleeps and has to be woken.
     func mustWake(_ core: CoreID) -> Bool { doorbells[core.index].claim() }
 

@@ -4,7 +4,7 @@
 /// overtaken:
 ///
 /// - A **step** is queued for its keys only after its turn has ended, even on its origin. What shares a key with it follows it.
-/// - A **scan** (SCAN, RANDOMKEY) asks one shard after the other. Everything else waits for it.
+/// - A **scan** (SCAN, RANDOMKEY) asks one shard after the other, and so may a report (INFO, CLUSTER SLOTS). Everything else waits for them.
 ///
 /// A false match costs only the way behind the steps.
 struct Dependencies {

@@ -70,6 +70,9 @@ extension Router {
             sendAgain(request, over: backend)
         case .marked:
             if let error, retry(request, after: error, from: backend) { return }
+            if let error, canLoadAgain(request, after: error, over: backend) {
+                return sendAgain(request, over: backend)
+            }
             guard reply.byte(at: 0) == ReplyKind.bulkError.rawValue,
                 case .element(let element) = ReplyElement.read(reply, at: 0)
             else { return complete(request, bytes: reply) }

@@ -1,0 +1,93 @@
+import Admin
+import Caching
+import Compression
+import Hooks
+import KeyGroups
+import Persistence
+import Reactor
+import Replication
+import Synchronization
+
+/// One core's report for Admin, and those of its other features, which Admin does not know.
+final class CoreAnswer: Sendable {
+    let report: CoreReport
+    let snapshotBytes: (held: Int, peak: Int)
+    let aof: AOFReport
+    let replication: ReplicationReport
+    let caching: CachingReport
+    let compression: CompressionReport
+    /// Nil unless asked for.
+    let keyGroups: CoreGroupReport?
+
+    init(
+        report: CoreReport, snapshotBytes: (held: Int, peak: Int), aof: AOFReport,
+        replication: ReplicationReport,
+        caching: CachingReport, compression: CompressionReport, keyGroups: CoreGroupReport?
+    ) {
+        (self.report, self.snapshotBytes, self.aof, self.replication) = (
+            report, snapshotBytes, aof, replication
+        )
+        (self.caching, self.compression, self.keyGroups) = (caching, compression, keyGroups)
+    }
+}
+
+/// The answer that a core leaves for others while it sleeps, so that the next INFO need not wake it. Waking a core costs several times as
+/// much as its answer, which cannot change before it wakes.
+final class SleeperReport: Sendable {
+    /// Some fields count time, such as the average TTL.
+    static var ageMillisMax: UInt64 { 100 }
+
+    let answer = Mutex<(answer: CoreAnswer, at: Instant)?>(nil)
+}
+
+/// What a core keeps between reports. Lives on that core.
+struct ReportState {
+    /// What takes a visit to every connection.
+    struct ClientCounts {
+        var (inputBufferMax, outputBufferMax) = (0, 0)
+        var (monitors, replicas, subscribers, paused) = (0, 0, 0, 0)
+        var watching = (clients: 0, keys: 0)
+    }
+
+    /// A question to other cores that has not left yet, and which further reports can share.
+    final class OpenQuestion: @unchecked Sendable {
+        let needs: ReportNeeds
+        /// The core's counts of turns and of messages sent, when it was asked.
+        let stamp: (UInt64, UInt64)
+        /// Only the asking core touches them.
+        var readers: [(inout CoreState, [CoreAnswer]) -> Void] = []
+
+        init(needs: ReportNeeds, stamp: (UInt64, UInt64)) { (self.needs, self.stamp) = (needs, stamp) }
+    }
+
+    /// So many connections are counted for every report. With more, a count is reused for this long for each of them.
+    static var connectionsCountedMax: Int { 128 }
+    static var reuseNanosPerConnection: UInt64 { 20_000 }
+
+    var clients = ClientCounts()
+    var nextClientCount = Instant.past
+    var question: OpenQuestion?
+    /// Another core has asked in this turn, so this one leaves a `SleeperReport`.
+    var wasAsked = false
+}
+
+extension Core where Ring: ~Copyable {
+    /// Takes the place of a turn's sleep after the core has answered for a report.
+    @inline(never)
+    mutating func sleepBehindReport() {
+        state.reports.wasAsked = false
+        guard state.tuning.slowTurnNanos == 0 else { return enterKernelTimed() }
+        let (deadline, shown) = (state.deadlineOfSleep(), state.node.sleeperReports[state.id.index])
+        // What the first core says of the journal changes with the other cores' writes.
+        let followsJournal =
+            state.id == .first
+            && (state.effects.isOn || state.replication.hasStream || state.replication.isReplica)
+        guard deadline != .past, state.office.isEmpty, !followsJournal, !state.writesAOF else {
+            return ring.turn(until: deadline, into: &events)
+        }
+        let (answer, instant) = (state.coreAnswer(needs: .allCores), state.instant)
+        shown.answer.withLock { $0 = (answer, instant) }
+        ring.turn(until: deadline, into: &events)
+        shown.answer.withLock { $0 = nil }
+    }
+}
